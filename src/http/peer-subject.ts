@@ -136,6 +136,8 @@ export async function write(peer: Peer, { map, key, payload }: WriteRequest): Pr
     const isThere = values.get(key) !== undefined;
     if (payload === undefined) values.delete(key);
     else values.set(key, payload);
+    // The answer confirms the write, so it must outlive this process.
+    await values.flush();
     return isThere || payload !== undefined;
   });
 }

@@ -214,14 +214,14 @@ const readings: readonly Route[] = [
 const actions: readonly Route[] = [
   post("/api/v1/publish", {
     kinds: peers,
-    summary: "Publishes a message to all peers. Answers when another peer has it.",
+    summary: "Publishes a message to all peers. Answers when peer.publish would resolve.",
     body: schemas.publishRequestSchema,
     answer: schemas.publishedSchema,
     run: ({ services, body }) => services.subject.publish?.(body) ?? unreachableRoute(),
   }),
   post("/api/v1/set", {
     kinds: peers,
-    summary: "Sets a key of a latest map, for all peers.",
+    summary: "Sets a key of a latest map, for all peers. Answers when the change is flushed.",
     body: schemas.setRequestSchema,
     answer: schemas.doneSchema,
     run({ services, body: { text, base64, ...place } }) {
@@ -230,7 +230,7 @@ const actions: readonly Route[] = [
   }),
   post("/api/v1/delete", {
     kinds: peers,
-    summary: "Deletes a key of a latest map, for all peers.",
+    summary: "Deletes a key of a latest map, for all peers. Answers when the change is flushed.",
     body: schemas.deleteRequestSchema,
     answer: schemas.doneSchema,
     run: ({ services, body }) => written(services, { ...body, payload: undefined }),

@@ -2,6 +2,8 @@
 import { Command } from "commander";
 import { expect, test, vi } from "vitest";
 import { HearsayError } from "../../src/api/errors.js";
+import { askCommand } from "../../src/cli/commands/ask-command.js";
+import { requestCommand } from "../../src/cli/commands/call-commands.js";
 import { getCommand, setCommand } from "../../src/cli/commands/latest-commands.js";
 import { prepareRedis } from "../../src/cli/commands/peer/redis-port.js";
 import { runJobs } from "../../src/cli/commands/queue/change.js";
@@ -29,6 +31,18 @@ test.each(["remove", "retry"] as const)("%s matches keys only for jobs that the 
   await runJobs(action, "mail", [], { allDoubtful: true });
   await runJobs(action, "mail", ["a"], {});
   expect(change.mock.calls.map(([job]) => job)).toEqual([{ id: "a" }, { id: "a" }, "a"]);
+});
+
+test.each([
+  ["request", requestCommand],
+  ["ask", askCommand],
+])("%s waits as long as the library's call, unless --timeout is given", async (name, command) => {
+  const call = vi.fn(async (_topic, _payload, _options) => Promise.reject(new Error("enough")));
+  given.peer = { [name]: call };
+  for (const flags of [[], ["--timeout", "2s"]]) {
+    await expect(command().parseAsync(["price", ...flags], { from: "user" })).rejects.toThrow("enough");
+  }
+  expect(call.mock.calls.map(([, , options]) => options.timeoutMs)).toEqual([undefined, 2_000]);
 });
 
 test("get and set exit with code 8 if the values do not arrive", async () => {

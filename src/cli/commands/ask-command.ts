@@ -5,7 +5,7 @@ import { Command } from "commander";
 import { action } from "../action.js";
 import { exitFine, exitTimeout } from "../exit-codes.js";
 import type { ObserverOptions } from "../observer.js";
-import { contactOptions, portOption, secondsOption } from "../options/flags.js";
+import { callTimeoutOption, contactOptions, joinDefaultMs, portOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
 import { onOneLine } from "../terminal/escapes.js";
 import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
@@ -27,28 +27,32 @@ export function askCommand(): Command {
     .argument("<topic>", "topic of the request, 1 to 255 bytes", topicValue)
     .argument("[text]", "payload of the request (default: empty)")
     .addOption(portOption())
-    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answers", 10))
+    .addOption(callTimeoutOption("the answers"))
     .addHelpText("after", askHelp)
     .action(action(runAsk));
 }
 
 /** Sends the request. Resolves with the exit code when all peers have answered, died or left. */
-async function runAsk(topic: string, text: string | undefined, options: ObserverOptions): Promise<number> {
+async function runAsk(topic: string, text: string | undefined, options: Partial<ObserverOptions>): Promise<number> {
   const { withObserver } = await import("../observer.js");
-  return withObserver(options, "stopped before all peers had answered", async (peer, output) => {
-    await sleep(settleMs);
-    const asking = peer.ask(topic, text, { timeoutMs: options.timeout });
-    const { answers, missing } = await withProgress(output, "waiting for answers", asking);
-    for (const answer of answers) {
-      output.line(`${answer.peer.address}: ${onOneLine(textOrBase64(answer))}`);
-      output.jsonLine({ peer: answer.peer.address, id: answer.peer.id, ...payloadFields(answer) });
-    }
-    for (const { peer: silent, reason, message } of missing) {
-      output.warning(`No answer from ${silent.address}: ${message}`);
-      output.jsonLine({ peer: silent.address, id: silent.id, missing: reason, message });
-    }
-    return missing.length === 0 ? exitFine : exitTimeout;
-  });
+  return withObserver(
+    { timeout: joinDefaultMs, ...options },
+    "stopped before all peers had answered",
+    async (peer, output) => {
+      await sleep(settleMs);
+      const asking = peer.ask(topic, text, { timeoutMs: options.timeout });
+      const { answers, missing } = await withProgress(output, "waiting for answers", asking);
+      for (const answer of answers) {
+        output.line(`${answer.peer.address}: ${onOneLine(textOrBase64(answer))}`);
+        output.jsonLine({ peer: answer.peer.address, id: answer.peer.id, ...payloadFields(answer) });
+      }
+      for (const { peer: silent, reason, message } of missing) {
+        output.warning(`No answer from ${silent.address}: ${message}`);
+        output.jsonLine({ peer: silent.address, id: silent.id, missing: reason, message });
+      }
+      return missing.length === 0 ? exitFine : exitTimeout;
+    },
+  );
 }
 
 const askHelp = `

@@ -7,13 +7,13 @@ import { action } from "../action.js";
 import { exitAlone, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import type { ObserverOptions } from "../observer.js";
-import { contactOptions, day, portOption, secondsOption } from "../options/flags.js";
+import { callTimeoutOption, contactOptions, day, joinDefaultMs, portOption, secondsOption } from "../options/flags.js";
 import { countValue, durationValue, topicValue } from "../options/values.js";
 import { payloadFields, payloadText } from "../terminal/message-print.js";
 import { type Output, withProgress } from "../terminal/output.js";
 import { wholeInput } from "../terminal/whole-input.js";
 
-interface RequestCommandOptions extends ObserverOptions {
+interface RequestCommandOptions extends Partial<ObserverOptions> {
   readonly key?: string;
   readonly retry?: boolean;
 }
@@ -31,7 +31,7 @@ export function requestCommand(): Command {
     .description("Joins the network, asks one peer whose program calls peer.answer() for this topic, and leaves.")
     .option("--key <key>", "requests with the same key go to the same responder (default: any responder)")
     .option("--retry", "retry on another responder if the first one dies or leaves; the handler must be idempotent")
-    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the answer", 10))
+    .addOption(callTimeoutOption("the answer"))
     .addHelpText("after", requestHelp)
     .action(action(runRequest));
 }
@@ -65,7 +65,9 @@ function callCommand(name: string, what: string): Command {
 
 function runRequest(topic: string, text: string | undefined, options: RequestCommandOptions): Promise<number> {
   const { key, retry, timeout: timeoutMs } = options;
-  return call(text, options, "the answer", (peer, payload) => peer.request(topic, payload, { key, retry, timeoutMs }));
+  return call(text, { timeout: joinDefaultMs, ...options }, "the answer", (peer, payload) =>
+    peer.request(topic, payload, { key, retry, timeoutMs }),
+  );
 }
 
 function runDispatch(topic: string, text: string | undefined, options: DispatchCommandOptions): Promise<number> {

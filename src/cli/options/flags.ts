@@ -109,14 +109,14 @@ export function serviceOption(): Option {
 /** `--http`, the address of the admin endpoint. `defaultText` tells the help what happens without the flag. */
 export function httpOption(defaultText: string): Option {
   const text =
-    "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them, and any other IP needs a token; 0 picks a free port";
+    "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them, and any other IP needs a token of your own; 0 picks a free port";
   return new Option("--http <place>", `${text} (default: ${defaultText})`).argParser(httpValue);
 }
 
 /** `--http-token-file`, for commands that serve an admin endpoint and for those that read one. */
 export function tokenOption(): Option {
   const text =
-    "file with the authentication token for the dashboard and its API, at least 16 characters (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN)";
+    "file with the authentication token for the dashboard and its API, at least 16 characters (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN; a server without any token generates one for the link that it prints)";
   return new Option("--http-token-file <file>", text);
 }
 
@@ -125,6 +125,15 @@ export function metricsTokenOption(): Option {
   const text =
     "file with a token that opens only /metrics (default: the variable HEARSAY_METRICS_TOKEN_FILE, or the token in HEARSAY_METRICS_TOKEN)";
   return new Option("--metrics-token-file <file>", text);
+}
+
+/** How long a command that calls other peers tries to join, without `--timeout`. */
+export const joinDefaultMs = 10_000;
+
+/** `--timeout` of a command that calls other peers. Without it, the call waits as long as in the library. */
+export function callTimeoutOption(awaited: string): Option {
+  const text = `timeout for joining, and then for ${awaited} (default: ${joinDefaultMs / 1_000}s, and then 30s)`;
+  return new Option("--timeout <time>", text).argParser(durationValue(100, day));
 }
 
 /** A time from 100 ms to a day, with a default in seconds. Its value is in milliseconds. */

@@ -9,7 +9,7 @@ export const publishRequestSchema = z
     text: z.string().optional().describe("the message as text; give text or base64"),
     base64: z.base64().optional().describe("the message in base64; give text or base64"),
     peer: z.string().optional().describe("name of the peer that publishes it; only in a network of one process"),
-    allowAlone: z.boolean().default(false).describe("publish it even if there is no neighbor"),
+    allowAlone: z.boolean().optional().describe("publish it even if there is no neighbor; default: as in peer.publish"),
   })
   .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "give either text or base64")
   .meta({ id: "PublishRequest" });
@@ -28,7 +28,7 @@ export const askRequestSchema = z
   .strictObject({
     topic: z.string().min(1).max(255),
     text: z.string().default("").describe("the request"),
-    timeoutMs: z.int().min(1).max(30_000).default(5_000).describe("longest time for an answer"),
+    timeoutMs: z.int().min(1).max(30_000).optional().describe("longest time for an answer; default: as in peer.ask"),
     peer: z.string().optional().describe("name of the peer that asks; only in a network of one process"),
   })
   .meta({ id: "AskRequest" });

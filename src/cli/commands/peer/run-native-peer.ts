@@ -105,12 +105,12 @@ async function publishMessages(
 }
 
 /**
- * Publishes a message, or warns that it can't. A chat line needs a connected peer, whereas test messages may be
- * published alone, and are replayed to peers that join later.
+ * Publishes a message, or warns that it can't. Test messages may always be published alone, and are replayed to
+ * peers that join later.
  */
 async function publishText(peer: Peer, topic: string, text: string, output: Output): Promise<void> {
   try {
-    const { id, neighbors } = await peer.publish(topic, text, { allowAlone: topic === demoTopic });
+    const { id, neighbors } = await peer.publish(topic, text, topic === demoTopic ? { allowAlone: true } : {});
     output.event("published", { id, topic, neighbors });
   } catch (error) {
     if (!(error instanceof HearsayError)) throw error;
