@@ -168,6 +168,8 @@ async function startPeers(children: ChildProcess[], profileDir: string | undefin
     "--json",
     "--host=127.0.0.1",
     "--redis=0",
+    // redis-server runs without a password too.
+    "--redis-insecure",
   ];
   const first = start(children, process.execPath, words, env);
   const address = await first(/"event":"listening".*"address":"(.*?)"/);

@@ -134,7 +134,9 @@ const server = createServer(async (request, response) => {
 await once(server.listen(Number(process.env.PORT ?? 0), "127.0.0.1"), "listening");
 const admin = await serveAdmin(peer);
 const stopped = new Promise((stop) => process.on("SIGINT", stop).on("SIGTERM", stop));
-console.log(`shop at http://127.0.0.1:${(server.address() as AddressInfo).port}/ and dashboard at ${admin.url}`);
+// Without HEARSAY_HTTP_TOKEN, the URL contains a generated token. So only a terminal gets it, and no log.
+const dashboard = process.stdout.isTTY ? admin.url : new URL("/", admin.url);
+console.log(`shop at http://127.0.0.1:${(server.address() as AddressInfo).port}/ and dashboard at ${dashboard}`);
 
 await stopped;
 // Finish the open HTTP requests first. Then finish the work for other replicas, hand the queue over, and leave.

@@ -19,13 +19,14 @@ x-pod: &pod
 
 x-peer: &peer
   image: hearsay:2.0.0
-  command: [peer, --port=7946, --redis=6379, --http=7947]
+  # Only the program shares the peer's loopback interface, so the Redis port needs no password.
+  command: [peer, --port=7946, --redis=6379, --redis-insecure, --http=7947]
   environment:
     # One name for each deployment, so that two deployments never merge.
     HEARSAY_NETWORK: example-redis
     HEARSAY_PEERS: listener-pod:7946,teller-pod:7946
     HEARSAY_SECRET_FILE: /run/secrets/hearsay
-    # The program shares the peer's loopback interface, and could otherwise read and purge the network's queues.
+    # Without a token, the peer would generate one, and print it to the container's log.
     HEARSAY_HTTP_TOKEN_FILE: /run/secrets/http-token
   restart: unless-stopped
   read_only: true

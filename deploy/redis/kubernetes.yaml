@@ -34,6 +34,8 @@ spec:
           args:
             - peer
             - --redis=6379
+            # Only the containers of this pod reach its loopback interface, so the Redis port needs no password.
+            - --redis-insecure
             # The containers of a pod share their ports, and the program may want 8080.
             - --http=[::]:7947
           env:

@@ -33,8 +33,7 @@ export interface Admin {
  * Makes the dashboard, the health checks, the metrics and the HTTP API of a peer, for a server of your own. It
  * handles every path under its prefix, within your server's limits and timeouts. The peer must come from `createPeer`.
  *
- * It needs a token, or `auth: "application"`. It can't restrict access to local clients instead, because behind a
- * proxy, all requests come from this machine.
+ * It needs a token, or `auth: "application"`. It generates no token, because it does not know its own URL.
  *
  * @throws HearsayError `bad-option`, `closed`
  */

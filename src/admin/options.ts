@@ -6,7 +6,7 @@ export interface AdminOptions {
   /**
    * The admin token. All requests need it, except those for `/healthz`, `/readyz` and the dashboard's files. At least
    * 16 printable ASCII characters. Default: the variable `HEARSAY_HTTP_TOKEN`, or the file in
-   * `HEARSAY_HTTP_TOKEN_FILE`.
+   * `HEARSAY_HTTP_TOKEN_FILE`. Without any token, `serveAdmin` generates one for its `url`.
    */
   readonly token?: string | undefined;
   /**
@@ -31,7 +31,7 @@ export interface ServeAdminOptions extends AdminOptions {
   /** The port to listen on. Default: any free port. */
   readonly port?: number | undefined;
   /**
-   * IP or name to listen on. Default: loopback. Any other host needs a token. `::` is every interface, with IPv4 and,
+   * IP or name to listen on. Default: loopback. Any other host needs a token of your own. `::` is every interface, with IPv4 and,
    * where the host has it, IPv6.
    */
   readonly host?: string | undefined;

@@ -15,7 +15,11 @@ import { registerMetrics } from "./register-metrics.js";
 /** A running admin endpoint. */
 export interface AdminServer extends AsyncDisposable {
   /**
-   * The endpoint's URL, such as `http://127.0.0.1:9090/`. It uses loopback if the endpoint listens on all interfaces.
+   * The URL of the dashboard, to which you can append `metrics` or `api/v1/…`. It uses loopback if the endpoint listens
+   * on all interfaces.
+   *
+   * **If you gave no token, the URL contains a generated one**, as in `http://127.0.0.1:9090/token/0123…/`. Whoever has
+   * it can use the endpoint, so log `port` instead. A token that you gave is never part of it.
    */
   readonly url: string;
   /** The port that it listens on. */

@@ -7,13 +7,15 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { type Context, Hono } from "hono";
 import { compress } from "hono/compress";
+import { getPath } from "hono/utils/url";
 import { now } from "../net/platform/clock.js";
 import { version } from "../observe/version.js";
 import { endWithServer, isServerClosing } from "./closing-server.js";
 import dashboardFiles from "./dashboard-files.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";
 import { firstPage } from "./first-page.js";
-import { type Access, Guard, isOpen } from "./guard.js";
+import { type Access, Guard, hasLink, isOpen } from "./guard.js";
+import { splitLink } from "./link.js";
 import { type EndpointMetrics, endpointMetrics } from "./metrics.js";
 import type { MetricsRegistry } from "./metrics-registry.js";
 import { describeRoutes } from "./openapi.js";
@@ -119,7 +121,9 @@ function makeApplication(
   files: WebFiles,
   onError: (error: unknown) => void,
 ): Hono<Env> {
-  const application = new Hono<Env>({ strict: true });
+  const targetOf = (request: Request) =>
+    hasLink(access) ? splitLink(getPath(request)) : { token: undefined, path: getPath(request) };
+  const application = new Hono<Env>({ getPath: (request) => targetOf(request).path });
   const routes = routesFor(services.subject.kind);
   const lacksSlash = (path: string) => services.hasPlayground && `${path}/` === playgroundPath;
   const isPublic = (path: string) => (files.has(path) || lacksSlash(path)) && routesAt(routes, path).length === 0;
@@ -140,7 +144,7 @@ function makeApplication(
     for (const [name, value] of Object.entries(safety)) context.header(name, value);
     context.header("Cache-Control", "no-store");
     const { method, path } = context.req;
-    guard.check({ method, path, headers: headersOf(context) });
+    guard.check({ method, path, headers: headersOf(context), linkToken: targetOf(context.req.raw).token });
     if (services.stream.isClosed && !isOpen(path)) throw new RequestFailure(503, "closed", "this endpoint is closed");
     await next();
   });

@@ -1,12 +1,11 @@
 /**
- * Decides who may use the endpoint. Without a token, all programs of this machine may use it, but web pages may not. A
- * page could try it through a browser on this machine: by a request to another site, or by giving its own host name the
- * address of this machine (DNS rebinding). With a token, the dashboard's files stay open: they hold no secrets, and
- * people enter the token there.
+ * Decides who may use the endpoint: whoever has a token, but no page of another site. Loopback is no protection, because
+ * all users of a machine share it. The dashboard's files stay open: they hold no secrets, and people enter the token
+ * there.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
-import { isLoopback } from "../core/model/address.js";
+import { adminTokenVariable, metricsTokenVariable } from "../net/security/endpoint-tokens.js";
 import { RequestFailure } from "./request-failure.js";
 
 /** The parts of a request that the guard checks. */
@@ -14,6 +13,8 @@ export interface GuardedRequest {
   readonly method: string;
   readonly path: string;
   readonly headers: IncomingHttpHeaders;
+  /** The token of the link that the request came through. */
+  readonly linkToken: string | undefined;
 }
 
 /** A token, or a function that returns the current one. */
@@ -27,11 +28,19 @@ export interface Tokens {
   readonly metricsToken?: Token | undefined;
 }
 
-/**
- * Who may use the endpoint. `loopback` admits any client of a server that listens only on loopback, and `application`
- * any client that the application's middleware lets through.
- */
-export type Access = "loopback" | "application" | Tokens;
+/** A token that the endpoint has generated. Only this kind is accepted in a URL, where logs of proxies would keep it. */
+export interface GeneratedToken {
+  readonly token: string;
+  readonly isGenerated: true;
+}
+
+/** Who may use the endpoint. `application` admits any client that the application's middleware lets through. */
+export type Access = "application" | Tokens | GeneratedToken;
+
+/** Whether the endpoint answers under its link too. */
+export function hasLink(access: Access): access is GeneratedToken {
+  return access !== "application" && "isGenerated" in access;
+}
 
 /** These paths need no token. They only tell whether the process works, and an orchestrator's probes have no token. */
 const openPaths: readonly string[] = ["/healthz", "/readyz"];
@@ -58,20 +67,17 @@ export class Guard {
    * @throws {@link RequestFailure} if it is not
    */
   check(request: GuardedRequest): void {
-    if (this.#access === "loopback") checkName(request.headers.host);
-    else if (this.#access !== "application") this.#checkToken(request, this.#access);
+    if (this.#access !== "application") this.#checkToken(request, this.#access);
     checkSite(request);
   }
 
-  #checkToken({ method, path, headers }: GuardedRequest, { token, metricsToken }: Tokens): void {
+  #checkToken({ method, path, headers, linkToken }: GuardedRequest, { token, metricsToken }: Tokens): void {
     if (isOpen(path) || (isReading(method) && this.#isPublic(path))) return;
-    const given = tokenOf(headers.authorization);
+    const given = linkToken ?? tokenOf(headers.authorization);
     if (matches(given, token)) return;
     const isForMetrics = matches(given, metricsToken);
     if (isForMetrics && path === "/metrics") return;
-    let message = isForMetrics ? "this token opens only /metrics" : "this endpoint needs a token";
-    if (token === undefined && path !== "/metrics")
-      message = "this endpoint has no admin token, and serves only /metrics";
+    const message = refusalOf(this.#access, path, isForMetrics, token !== undefined);
     // Offering Basic makes browsers show a password prompt. Only direct navigation needs that, because the dashboard
     // has its own form.
     const mode = headers["sec-fetch-mode"];
@@ -81,6 +87,20 @@ export class Guard {
       "WWW-Authenticate": `Bearer realm="hearsay"${basic}`,
     });
   }
+}
+
+/** Says how to get in. */
+function refusalOf(access: Access, path: string, isForMetrics: boolean, hasAdminToken: boolean): string {
+  const variable = path === "/metrics" ? metricsTokenVariable : adminTokenVariable;
+  if (hasLink(access)) {
+    return `this endpoint needs a token: use the link that it got at its start, or restart it with ${variable} and send that as a bearer token`;
+  }
+  if (!hasAdminToken && path !== "/metrics") {
+    return `this endpoint has no admin token, and serves only /metrics: restart it with ${variable}`;
+  }
+  const fault = isForMetrics ? "this token opens only /metrics" : "this endpoint needs a token";
+  const variables = path === "/metrics" ? `${metricsTokenVariable} or ${adminTokenVariable}` : variable;
+  return `${fault}: send the one that it was given, as in ${variables}, as a bearer token`;
 }
 
 function isReading(method: string): boolean {
@@ -105,12 +125,6 @@ function tokenOf(authorization: string | undefined): string | undefined {
   const pair = Buffer.from(value, "base64").toString("utf8");
   const colon = pair.indexOf(":");
   return colon < 0 ? undefined : pair.slice(colon + 1);
-}
-
-function checkName(header: string | undefined): void {
-  const name = /^(?:\[([0-9a-f:.]+)\]|([^:[\]]+))(?::\d+)?$/i.exec(header ?? "");
-  if (name !== null && isLoopback((name[1] ?? name[2])!)) return;
-  throw new RequestFailure(421, "wrong-host", "without a token this endpoint answers to localhost and 127.0.0.1 only");
 }
 
 /** Refuses requests from pages of other sites. Browsers say where a request comes from. */

@@ -12,7 +12,7 @@ const conventions = [
   "Lists come in pages, with `limit` and `after`, or with `offset` for jobs and schedules.",
   "A POST needs `Content-Type: application/json`. Its body can have up to 1 MiB, within the limits for JSON in " +
     "docs/api/limits.md. A payload goes in `text` or `base64`.",
-  "Errors have the schema Error, and the status 400, 401, 403, 404, 405, 409, 413, 415, 421 or 503.",
+  "Errors have the schema Error, and the status 400, 401, 403, 404, 405, 409, 413, 415 or 503.",
   "The routes under `/api/v1/queues` work on any peer, and name a job by its id or key. They answer 404 with the code " +
     "`no-job` or `no-schedule` for an unknown name, and `no-responder` if the queue has no running replica. They " +
     "answer 503 with `busy` if the queue is full, and with `timeout` if the replicas have not responded within 8 s. " +
@@ -43,7 +43,7 @@ export function describeRoutes(routes: readonly Route[], version: string): Json 
       schemas: Object.fromEntries([...components].sort(([a], [b]) => (a < b ? -1 : 1))),
       securitySchemes: { bearer: { type: "http", scheme: "bearer" }, basic: { type: "http", scheme: "basic" } },
     },
-    security: [{}, { bearer: [] }, { basic: [] }],
+    security: [{ bearer: [] }, { basic: [] }],
   };
 }
 

@@ -2,7 +2,7 @@
 import type { ErrorAnswer } from "./schemas.js";
 
 /** The possible statuses of an error. */
-export type FailureStatus = 400 | 401 | 403 | 404 | 405 | 408 | 409 | 413 | 415 | 421 | 500 | 503;
+export type FailureStatus = 400 | 401 | 403 | 404 | 405 | 408 | 409 | 413 | 415 | 500 | 503;
 
 /** Thrown to answer a request with an error. */
 export class RequestFailure extends Error {

@@ -1,11 +1,13 @@
 /** The admin endpoint of a peer, a seed or a network in one process: a separate HTTP server. */
 
+import { randomBytes } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { isLoopback } from "../core/model/address.js";
 import { listen } from "../net/addresses/listen.js";
 import { type ApplicationOptions, createApplication } from "./application.js";
-import type { Tokens } from "./guard.js";
+import type { Access, Tokens } from "./guard.js";
+import { linkOf, linkTokenBytes } from "./link.js";
 import type { Subject } from "./subject.js";
 
 /** Options of {@link startEndpoint}. */
@@ -18,9 +20,9 @@ export interface EndpointOptions extends ApplicationOptions, Tokens {
 
 /** A running endpoint. */
 export interface Endpoint {
-  /**
-   * The endpoint's URL, such as `http://127.0.0.1:8080/`. It uses loopback if the endpoint listens on all interfaces.
-   */
+  /** Such as `http://127.0.0.1:8080/`. It uses loopback if the endpoint listens on all interfaces. */
+  readonly address: string;
+  /** The address, or the link if the endpoint has generated its token. */
   readonly url: string;
   readonly port: number;
   close(): Promise<void>;
@@ -35,7 +37,7 @@ const headerMaxBytes = 16_384;
 const loopback = "127.0.0.1";
 
 /**
- * Starts an endpoint.
+ * Starts an endpoint. Without either token, it generates one for its link.
  *
  * @throws ListenError if it can't listen there; RangeError if other machines could reach it without a token
  */
@@ -43,7 +45,9 @@ export async function startEndpoint(subject: Subject, options: EndpointOptions):
   const { host = loopback, port, token, metricsToken } = options;
   const hasToken = (token ?? metricsToken) !== undefined;
   if (!hasToken && !isLoopback(host)) throw new RangeError(`an endpoint on ${host} needs a token`);
-  const application = createApplication(subject, hasToken ? { token, metricsToken } : "loopback", options);
+  const generated = hasToken ? undefined : randomBytes(linkTokenBytes).toString("hex");
+  const access: Access = generated === undefined ? { token, metricsToken } : { token: generated, isGenerated: true };
+  const application = createApplication(subject, access, options);
   const server = createServer(
     {
       headersTimeout: headersTimeoutMs,
@@ -71,7 +75,8 @@ export async function startEndpoint(subject: Subject, options: EndpointOptions):
     // Accepting failed for lack of sockets. The kernel keeps the connection waiting, and Node.js tries again.
   });
   const ownPort = (server.address() as AddressInfo).port;
-  return { url: urlOf(host, ownPort), port: ownPort, close };
+  const address = urlOf(host, ownPort);
+  return { address, url: generated === undefined ? address : linkOf(address, generated), port: ownPort, close };
 }
 
 /** `::` accepts IPv6 and IPv4. A kernel without IPv6 refuses it, and one manifest must work on both kinds of host. */

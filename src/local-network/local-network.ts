@@ -46,6 +46,8 @@ export interface LocalNetworkOptions {
   readonly basePort?: number | undefined;
   /** The first of consecutive ports at which native peers serve Redis clients. 0: any free ports. Default: none. */
   readonly redisPort?: number | undefined;
+  /** The password of those ports. Without one, every user of this machine can use them. */
+  readonly redisPassword?: string | undefined;
   readonly dialect: NetworkDialect;
   /** Milliseconds between two probes of a neighbor. Default: the dialect's. */
   readonly livenessMs?: number | undefined;
@@ -419,12 +421,17 @@ export class LocalNetwork {
 
   /** Starts a Redis server for a native peer, if the options ask for one. The server closes when the peer ends. */
   async #serveRedis({ name, peer }: RunningPeer): Promise<void> {
-    const { redisPort } = this.#options;
+    const { redisPort, redisPassword: password } = this.#options;
     if (redisPort === undefined || peer.native === undefined || this.#closed) return;
     const wanted = redisPort === 0 ? 0 : redisPort + this.#redisCount++;
     const { serveRedis } = await import("../redis/index.js");
     const onWarning = (line: string) => this.#warning(name, line);
-    const { url, port } = await serveRedis(peer.native.peer, { port: wanted, onWarning });
+    const { url, port } = await serveRedis(peer.native.peer, {
+      port: wanted,
+      password,
+      insecure: password === undefined,
+      onWarning,
+    });
     this.#redisPorts.set(name, port);
     this.#emit({ type: "redis", peer: name, url });
   }

@@ -26,7 +26,7 @@ export interface RedisServer extends AsyncDisposable {
  * Serves Redis clients. Their channels are the topics of the peer's network. There are no keys.
  *
  * ```ts
- * const redis = await serveRedis(peer, { port: 6379 });
+ * const redis = await serveRedis(peer, { port: 6379, password: process.env.REDIS_PASSWORD });
  * ```
  *
  * The supported commands reply like Redis 7.0, with these differences:
@@ -40,8 +40,8 @@ export interface RedisServer extends AsyncDisposable {
  *   and `CLIENT KILL` has no `LADDR` filter.
  * - An inline command may contain a null byte. Replies to commands that precede an HTTP line are still sent.
  *
- * @throws HearsayError as a rejection: `bad-option`, also for a host that other machines can reach without a password
- *   and TLS; `closed`. ListenError if the port or the path is not available
+ * @throws HearsayError as a rejection: `bad-option`, also for a port without a password, or one that other machines can
+ *   reach without TLS; `closed`. ListenError if the port or the path is not available
  */
 export async function serveRedis(peer: Peer, options: RedisOptions = {}): Promise<RedisServer> {
   if (typeof peer?.listen !== "function") {

@@ -1,5 +1,6 @@
 /** Accepts connections on a port or a Unix socket, with or without TLS. */
 import { once } from "node:events";
+import { chmodSync } from "node:fs";
 import { lstat, unlink } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
@@ -36,7 +37,8 @@ export interface Listener {
 }
 
 /** @throws ListenError; HearsayError `bad-option` for a certificate that can't be used */
-export async function openListener({ place, tls, maxClients }: Settings, owner: ListenerOwner): Promise<Listener> {
+export async function openListener(settings: Settings, owner: ListenerOwner): Promise<Listener> {
+  const { place, tls, maxClients, isOwnerOnly } = settings;
   const accept = (socket: Socket) => owner.accept(socket.on("error", () => socket.destroy()));
   const server = tls === undefined ? createServer(socketOptions, accept) : await tlsServerOf(tls, accept, owner);
   const sockets = new Set<Socket>();
@@ -48,6 +50,8 @@ export async function openListener({ place, tls, maxClients }: Settings, owner: 
     if ("host" in place) await checkListenPermission(place.host, place.port);
     // Without `exclusive`, the workers of a `node:cluster` would share one port.
     await once(server.listen({ ...place, backlog: 1_024, exclusive: true }), "listening");
+    // The umask may let other users connect. Windows has named pipes instead, to which only their owner may write.
+    if ("path" in place && isOwnerOnly && process.platform !== "win32") chmodSync(place.path, 0o600);
   } catch (error) {
     server.close();
     throw listenErrorOf(error as NodeJS.ErrnoException, place);

@@ -4,10 +4,11 @@
 export interface RedisOptions {
   /** Default: 6379. 0 takes any free port. */
   readonly port?: number | undefined;
-  /** Default: 127.0.0.1. A host that other machines can reach needs `password` and `tls`, or `insecure`. */
+  /** Default: 127.0.0.1. A port needs `password`, and also `tls` if other machines can reach its host. */
   readonly host?: string | undefined;
   /**
-   * A Unix socket to listen on, instead of a port. The permissions of its file decide who may connect. Default: none.
+   * A Unix socket to listen on, instead of a port. It needs no password, because only your own user may open its file.
+   * With `password` or `insecure`, the umask decides who may. Default: none.
    */
   readonly path?: string | undefined;
   /**
@@ -17,7 +18,7 @@ export interface RedisOptions {
   readonly password?: string | { readonly file: string } | undefined;
   /** Makes the port speak only TLS, for `rediss://`. Changed files are read again within ten seconds. Default: none. */
   readonly tls?: RedisTlsOptions | undefined;
-  /** Allows other machines to connect without a password, or without TLS. Default: false. */
+  /** Allows a port without a password, or without TLS. Whoever reaches it can use every topic. Default: false. */
   readonly insecure?: boolean | undefined;
   /** The maximum number of clients. Further clients get an error, and are disconnected. Default: 10,000. */
   readonly maxClients?: number | undefined;

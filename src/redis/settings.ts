@@ -13,6 +13,8 @@ import type { RedisOptions, RedisTlsOptions } from "./options.js";
 export interface Settings {
   readonly place: { readonly host: string; readonly port: number } | { readonly path: string };
   readonly password: string | undefined;
+  /** Whether only the permissions of the socket's file keep other users out. */
+  readonly isOwnerOnly: boolean;
   readonly tls: RedisTlsOptions | undefined;
   readonly maxClients: number;
   readonly publishCount: "local" | "network";
@@ -53,12 +55,24 @@ export async function settingsOf(options: RedisOptions): Promise<Settings> {
   warnOfUnknown("password of serveRedis", options.password, { file: true }, options.onWarning);
   const place = placeOf(options);
   const password = await passwordOf(options.password, onWarning);
-  if ("host" in place && !isLoopback(place.host) && !insecure && (password === undefined || tls === undefined)) {
-    const lacks = [...(password === undefined ? ["a password"] : []), ...(tls === undefined ? ["TLS"] : [])];
+  if (!insecure) checkProtection(place, password !== undefined, tls !== undefined);
+  const isOwnerOnly = "path" in place && password === undefined && !insecure;
+  return { place, password, isOwnerOnly, tls, maxClients, publishCount, onWarning: guarded("onWarning", onWarning) };
+}
+
+/** Redis clients read every topic without the network's secret, so strangers must be kept out. */
+function checkProtection(place: Settings["place"], hasPassword: boolean, hasTls: boolean): void {
+  if ("host" in place && !isLoopback(place.host)) {
+    if (hasPassword && hasTls) return;
+    const lacks = [...(hasPassword ? [] : ["a password"]), ...(hasTls ? [] : ["TLS"])];
     const danger = `other machines can reach the Redis port on ${place.host}, so it needs ${lacks.join(" and ")}`;
     throw new HearsayError("bad-option", `${danger}: pass password and tls, or insecure: true`, { cause: { danger } });
   }
-  return { place, password, tls, maxClients, publishCount, onWarning: guarded("onWarning", onWarning) };
+  // An abstract socket of Linux has no file, and so no permissions.
+  if (hasPassword || ("path" in place && !place.path.startsWith("\0"))) return;
+  const danger = "every user of this machine can reach the Redis port, so it needs a password";
+  const steps = `pass password or set ${passwordVariable}, pass the path of a socket file, or pass insecure: true`;
+  throw new HearsayError("bad-option", `${danger}: ${steps}`, { cause: { danger, isLocal: true } });
 }
 
 function checkTypes(options: RedisOptions): void {
@@ -117,7 +131,7 @@ async function passwordOf(given: RedisOptions["password"], warn: Settings["onWar
  * Reads the password from its variable, or from the file that the `_FILE` variable names. Both may be set if they
  * agree, because a container's entry point often copies the file into the variable.
  */
-async function passwordOfEnvironment(): Promise<string | undefined> {
+export async function passwordOfEnvironment(): Promise<string | undefined> {
   const fileVariable = `${passwordVariable}_FILE`;
   const [text, file] = [passwordVariable, fileVariable].map((name) => process.env[name]?.trim() || undefined);
   if (file === undefined) return text;

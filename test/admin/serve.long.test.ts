@@ -26,7 +26,7 @@ describe("serveAdmin", () => {
     const [unused] = await freePorts(1);
     const peer = await startTestPeer({ listen: { host: "127.0.0.1" }, peers: [`127.0.0.1:${unused}`] });
     const { url } = await serveAdmin(peer);
-    expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/$/);
+    expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/token\/[0-9a-f]{32}\/$/);
     expect(await (await get(url, "readyz")).json()).toEqual({
       isReady: false,
       reasons: ["no other peer can be reached"],
@@ -97,6 +97,19 @@ describe("serveAdmin", () => {
     finish!();
     await Promise.all([asking, draining]);
     await expect(get(url, "healthz")).rejects.toThrow();
+  });
+
+  test("keeps its generated token out of the peer's log, and out of what it serves", async () => {
+    const lines: unknown[] = [];
+    const log = (...line: unknown[]) => void lines.push(line);
+    const peer = await startTestPeer({ logger: { debug: log, info: log, warn: log, error: log } });
+    const { url, port } = await serveAdmin(peer);
+    expect((await get(`http://127.0.0.1:${port}/`, "api/v1/queues")).status).toBe(401);
+    const paths = ["api/v1/self", "api/v1/config", "metrics", "nothing"];
+    const answers = await Promise.all(paths.map(async (path) => (await get(url, path)).text()));
+    await peer.close();
+    expect(lines).not.toEqual([]);
+    expect(JSON.stringify([lines, answers])).not.toContain(url.split("/").at(-2));
   });
 
   test("takes the token from the environment", async () => {

@@ -1,12 +1,14 @@
-import { writeFileSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { closeSync, fchmodSync, openSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { describe, expect, test } from "vitest";
 import { ratesOf } from "../../src/cli/commands/top/snapshot.js";
 import { renderTop, type TopState } from "../../src/cli/commands/top/view.js";
 import { environment } from "../../src/runtime/environment.js";
+import { killedAtEnd } from "../support/cleanup.js";
 import { serve } from "../support/ports.js";
 import { type Running, until, Workshop } from "./running.js";
 
@@ -63,6 +65,48 @@ describe("--http", () => {
     expect(missing.stderr()).toContain("there is no such file");
   });
 
+  test.each([
+    "peer --host 127.0.0.1 --log-dir logs",
+    "seed --port 0 --host 127.0.0.1 --log-dir logs",
+    "queue replica mail --host 127.0.0.1",
+    "up --peers 2 --seeds 1 --messages 0 --log-dir logs",
+    "up --peers 2 --seeds 1 --messages 0 --log-dir logs --dialect classic",
+  ])("of %s lets in only those who have its link, which no log file has", async (command) => {
+    const place = new Workshop();
+    const running = place.run([...command.split(" "), "--http", "0"]);
+    const url = await urlOf(running);
+    const { origin, port, pathname } = new URL(url);
+    const generated = pathname.split("/")[2]!;
+    const urls = [`${url}api/v1/self`, `${origin}/api/v1/self`, `${origin}/metrics`, `${origin}/healthz`];
+    expect(await Promise.all(urls.map(async (one) => (await fetch(one)).status))).toEqual([200, 401, 401, 200]);
+    const top = (env = {}) => place.run(["top", port, "--count", "1"], "", env);
+    const refused = top();
+    expect([await refused.exit(), refused.stderr()]).toEqual([10, expect.stringContaining("set HEARSAY_HTTP_TOKEN")]);
+    expect(await top({ HEARSAY_HTTP_TOKEN: generated }).exit()).toBe(0);
+    running.child.kill("SIGINT");
+    expect(await running.exit()).toBe(0);
+    const logs = readdirSync(place.folder, { recursive: true, encoding: "utf8" }).filter((name) => /\.txt$/.test(name));
+    expect(logs.length > 0).toBe(command.includes("--log-dir"));
+    for (const name of logs) expect(place.read(name)).not.toContain(generated);
+  });
+
+  test.each([
+    ["peer --host 127.0.0.1", 0o644, false],
+    ["peer --host 127.0.0.1 --json", 0o644, false],
+    ["up --peers 1 --seeds 1", 0o644, false],
+    ["peer --host 127.0.0.1", 0o600, true],
+  ])("of %s writes its link to a file only if that is private (mode %d)", async (command, mode, hasLink) => {
+    const place = new Workshop();
+    const file = openSync(join(place.folder, "output.log"), "w");
+    fchmodSync(file, mode);
+    const words = [resolve("lib/cli/main.js"), ...command.split(" "), "--http", "0"];
+    killedAtEnd(spawn(process.execPath, words, { cwd: place.folder, stdio: ["pipe", file, file] }));
+    closeSync(file);
+    await until(() => place.read("output.log").includes("http://"), "it prints its address");
+    expect(place.read("output.log").includes("/token/")).toBe(hasLink);
+    expect(place.read("output.log").includes("set HEARSAY_HTTP_TOKEN")).toBe(!hasLink);
+  });
+
   test("serves a seed's registrations, and is refused for a taken port, a bad value or a classic peer", async () => {
     const seed = await workshop.listening(["seed", "--port", "0", "--http", "0"]);
     const url = await urlOf(seed);
@@ -83,7 +127,7 @@ describe("hearsay up", () => {
     const up = workshop.run(["up", "--peers", "3", "--seeds", "1", "--messages", "0", "--json"], "");
     const url = await urlOf(up);
     await until(() => up.stdout().includes('"ready"'), "all are linked", up);
-    const top = workshop.run(["top", new URL(url).port, "--json", "--every", "100ms"], "");
+    const top = workshop.run(["top", url, "--json", "--every", "100ms"], "");
     await until(() => top.events().length >= 2, "two looks", top);
     const headers = { "Content-Type": "application/json" };
     const answer = await fetch(`${url}api/v1/peers/p2/freeze`, { method: "POST", headers });

@@ -51,6 +51,8 @@ test.runIf(hasScript())(
       devNull,
     );
     await shows(/all are linked/);
+    const [link] = /http:\S+\/token\/\w+\//.exec(printed())!;
+    expect((await fetch(`${link}api/v1/self`)).status).toBe(200);
     expect(printed()).toContain("logs/seedlog_<port>.txt and logs/peerlog_<port>.txt");
     await shows(/p\d gossips [\d.]+:127\.0\.0\.1:\d+:GOSSIP1.*hop 2 .*dropped by Message List: p\d→p\d/s);
     child.stdin.write("ffk");

@@ -23,6 +23,17 @@ describe("the live view", () => {
     expect(lines.at(-1)).toBe("a add a peer   k kill one   p publish   q quit");
   });
 
+  test("at 80 columns shows the whole link, and commands for Redis clients that include the password", () => {
+    const generated = "0123456789abcdef".repeat(2);
+    const url = `http://127.0.0.1:54321/token/${generated}/`;
+    const linesOf = (redisPassword: ViewState["redisPassword"]) =>
+      renderView({ ...stateOf(8), url, redisPorts: [["p1", 7001]], redisPassword }, { columns: 80, rows: 24 }, plain);
+    expect(linesOf(undefined)[1]).toBe(url);
+    expect(linesOf(undefined)[3]).toBe("redis-cli -p  p1 7001");
+    expect(linesOf({ generated }).slice(3, 5)).toEqual([`export REDISCLI_AUTH=${generated}`, "redis-cli -p  p1 7001"]);
+    expect(linesOf({ generated: undefined })[3]).toBe("redis-cli --askpass -p  p1 7001");
+  });
+
   test("lists living peers first, and counts those that don't fit", () => {
     const lines = renderView(stateOf(30), { columns: 80, rows: 24 }, plain);
     expect(lines.find((text) => text.startsWith("…"))).toMatch(/^… and \d+ more \(1 killed\)$/);

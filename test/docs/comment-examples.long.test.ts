@@ -64,7 +64,8 @@ async function surroundingsOf(code: string, printed: string[]) {
     // The reader's folders and ports may be in use here.
     createPeer: (options: hearsay.PeerOptions) => startTestPeer({ ...options, dataDir: tempFolder() }),
     serveAdmin: async (on: hearsay.Peer) => closedAtEnd(await admin.serveAdmin(on, { port: 0 })),
-    serveRedis: async (on: hearsay.Peer) => closedAtEnd(await redis.serveRedis(on, { port: 0 })),
+    serveRedis: async (on: hearsay.Peer) =>
+      closedAtEnd(await redis.serveRedis(on, { port: 0, password: "open sesame" })),
   };
 }
 

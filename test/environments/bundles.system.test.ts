@@ -30,12 +30,12 @@ const body = `
 
     const admin = await all["hearsay/admin"].serveAdmin(first, { port: 0 });
     const read = async (path) => (await fetch(new URL(path, admin.url))).text();
-    seen.page = await read("/");
+    seen.page = await read("");
     seen.script = await read(/src="([^"]+)"/.exec(seen.page)[1]);
-    seen.metrics = await read("/metrics");
+    seen.metrics = await read("metrics");
     await admin.close();
 
-    await (await all["hearsay/redis"].serveRedis(first, { port: 0 })).close();
+    await (await all["hearsay/redis"].serveRedis(first, { port: 0, insecure: true })).close();
     all["hearsay/otel"].tracePeer(first);
     all["hearsay/crossws"].hearsay({ peer: first, channel: "chat" });
     seen.empty = Object.keys(all).filter((name) => !Object.values(all[name]).some((one) => typeof one === "function"));

@@ -23,6 +23,7 @@ const tracing = `
   };
   new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();`;
 const secret = randomBytes(32).toString("hex");
+const token = randomBytes(16).toString("hex");
 let cwd: string;
 
 beforeAll(async () => {
@@ -38,7 +39,7 @@ beforeAll(async () => {
 async function startReplica(name: string, variables: NodeJS.ProcessEnv) {
   const child = spawn(process.execPath, ["--import", "tsx", "--import", "./tracing.mjs", "service.mts"], {
     cwd,
-    env: { ...process.env, NAME: name, PORT: "0", ...variables },
+    env: { ...process.env, NAME: name, PORT: "0", HEARSAY_HTTP_TOKEN: token, ...variables },
     stdio: ["ignore", "pipe", "inherit"],
   });
   killedAtEnd(child);
@@ -88,7 +89,9 @@ test("three replicas of the example service share their work, and no order or in
     .toEqual(tracesOf(one, "publish user:{id}:ordered"));
 
   expect((await fetch(`${one.admin}readyz`)).status).toBe(200);
-  expect(await (await fetch(`${one.admin}metrics`)).text()).toMatch(/^hearsay_messages_published_total [1-9]/m);
+  expect(await (await fetch(`${one.admin}metrics`, { headers: { authorization: `Bearer ${token}` } })).text()).toMatch(
+    /^hearsay_messages_published_total [1-9]/m,
+  );
 
   // Customers go on ordering at one replica, while the two others are replaced.
   let isOpen = true;

@@ -51,7 +51,7 @@ const cwd = projectWith({
     const one = await createPeer({ secret });
     const other = await createPeer({ secret, peers: ["localhost:" + one.address.split(":")[1]] });
     one.answer("address", () => one.address);
-    const redis = net.connect((await serveRedis(one, { port: 0 })).port, "127.0.0.1");
+    const redis = net.connect((await serveRedis(one, { port: 0, insecure: true })).port, "127.0.0.1");
     redis.write("PING\\r\\n");
     await once(redis, "data");
     const files = [];

@@ -16,7 +16,7 @@ const service = `
     await queue.schedule("often", "report", { cron: "* * * * * *", timeZone: "Europe/Berlin" });
     console.log(await new Promise((resolve) => queue.work((job) => resolve(job.text()))));
     const admin = await all["hearsay/admin"].serveAdmin(peer, { host: "127.0.0.1", port: 0 });
-    for (const path of ["/", "/metrics"]) console.log((await fetch(new URL(path, admin.url))).status);
+    for (const path of ["", "metrics"]) console.log((await fetch(new URL(path, admin.url))).status);
     await admin.close();
     await peer.close();
   }

@@ -90,7 +90,7 @@ async function sceneOf(subject: Subject, options: Options): Promise<Scene> {
   const get = (path: string, init: RequestInit = {}) => {
     // The server closes an idle connection after 5 s. On a busy machine, a request could race with that.
     const headers = { Connection: "close", ...(init.headers as Record<string, string> | undefined) };
-    return fetch(new URL(path, endpoint.url), { ...init, headers });
+    return fetch(`${endpoint.url}${path.slice(1)}`, { ...init, headers });
   };
   return {
     endpoint,

@@ -82,22 +82,36 @@ describe("without a token", () => {
     await expect(startEndpoint(nobody, { host: "0.0.0.0", port: 0 })).rejects.toThrow("needs a token");
   });
 
-  test("only this machine's own names are accepted in the Host header", async () => {
-    const { port } = open.endpoint;
-    const status = (name: string) => asked(port, "/api/v1/self", { Host: name });
-    for (const name of [`127.0.0.1:${port}`, `localhost:${port}`, "LOCALHOST", `[::1]:${port}`, "127.1.2.3"]) {
-      expect([name, await status(name)]).toEqual([name, 200]);
+  test("one is generated, and a client that knows only the port gets only the probes", async () => {
+    const { port, address, url } = open.endpoint;
+    expect(url).toMatch(new RegExp(`^${address}token/[0-9a-f]{32}/$`));
+    expect((await peerScene()).endpoint.url.slice(-33)).not.toBe(url.slice(-33));
+    const wrong = `/token/${"0".repeat(32)}`;
+    for (const path of ["/metrics", "/api/v1/self", "/api/v1/events", `${wrong}/api/v1/self`, "/token//metrics"]) {
+      expect([path, await asked(port, path, {})]).toEqual([path, 401]);
     }
-    for (const name of [`evil.example:${port}`, "localhost.evil.example", "10.0.0.1", "127.0.0.1.evil.example"]) {
-      expect([name, await status(name)]).toEqual([name, 421]);
-    }
+    expect(await asked(port, "/api/v1/queues/purge", {}, "POST")).toBe(401);
+    for (const path of ["/healthz", "/readyz"]) expect(await asked(port, path, {})).toBe(200);
+  });
+
+  test("the generated one works in the link and as a bearer token, under any host name", async () => {
+    const { port, url } = open.endpoint;
+    const { pathname } = new URL(url);
+    const Host = "ops.example";
+    expect(await asked(port, `${pathname}api/v1/self`, { Host })).toBe(200);
+    expect(await asked(port, "/metrics", { Host, Authorization: `Bearer ${pathname.split("/")[2]}` })).toBe(200);
   });
 
   test("cross-site requests can neither read nor change anything", async () => {
-    const { port } = open.endpoint;
+    const { port, url } = open.endpoint;
     const own = { Host: `127.0.0.1:${port}`, "Content-Type": "application/json" };
     const status = (headers: Record<string, string>, method = "POST") =>
-      asked(port, method === "POST" ? "/api/v1/publish" : "/api/v1/self", { ...own, ...headers }, method);
+      asked(
+        port,
+        `${new URL(url).pathname}api/v1/${method === "POST" ? "publish" : "self"}`,
+        { ...own, ...headers },
+        method,
+      );
     expect(await status({ Origin: "http://evil.example" })).toBe(403);
     expect(await status({ Origin: `http://localhost:${port + 1}` })).toBe(403);
     expect(await status({ Origin: "null" })).toBe(403);
@@ -123,7 +137,24 @@ test("a probe of HTTP/1.0 needs no Host, and a token is still needed", async () 
   for (const scene of [open, closed]) {
     expect([await status(scene, "GET /healthz"), await status(scene, "HEAD /readyz")]).toEqual([200, 200]);
   }
-  expect([await status(open, "GET /metrics"), await status(closed, "GET /metrics")]).toEqual([200, 401]);
+  expect([await status(open, "GET /metrics"), await status(closed, "GET /metrics")]).toEqual([401, 401]);
+});
+
+test("a refusal names the variable to set, and never the token", async () => {
+  const onlyMetrics = await peerScene({ metricsToken: token });
+  for (const { endpoint } of [open, closed, onlyMetrics]) {
+    const refusal = async (path: string) => (await json(await fetch(`${endpoint.address}${path}`))).error.message;
+    expect(await refusal("metrics")).toContain("HEARSAY_METRICS_TOKEN");
+    expect(await refusal("api/v1/self")).toContain("HEARSAY_HTTP_TOKEN");
+    expect(await refusal("api/v1/self")).not.toMatch(/[0-9a-f]{32}|horse/);
+  }
+});
+
+test("a token that was given is neither part of the URL nor accepted there", async () => {
+  const given = "a".repeat(32);
+  const { endpoint, get } = await peerScene({ token: given });
+  expect(endpoint.url).toBe(endpoint.address);
+  expect((await get(`/token/${given}/metrics`)).status).toBe(401);
 });
 
 test("behind a proxy, actions work if it passes Host on, and the refusal names the proxy if it does not", async () => {

@@ -27,12 +27,13 @@ async function streaming(limits: Partial<StreamLimits>) {
   const port = await serve(server);
   const observer = { id: null, name: null, address: "a" };
   const say = (text: string) => tell({ type: "notice", at: 1, observer, code: "c", text });
-  return { events, port, say };
+  return { events, url: `http://127.0.0.1:${port}/`, say };
 }
 
 /** A listener that asks, and after the first answer reads nothing. */
-function deaf(port: number) {
-  const socket = connect(port, "127.0.0.1");
+function deaf(url: string) {
+  const { port, pathname } = new URL(url);
+  const socket = connect(Number(port), "127.0.0.1");
   atEnd(() => socket.destroy());
   let text = "";
   let isClosed = false;
@@ -49,14 +50,14 @@ function deaf(port: number) {
       resolve();
     });
   });
-  socket.write(`GET /api/v1/events HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\n\r\n`);
+  socket.write(`GET ${pathname}api/v1/events HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\n\r\n`);
   return { socket, connected, text: () => text, isClosed: () => isClosed };
 }
 
 describe("a listener that does not read", () => {
   test("loses events, gets their count, and receives all other events once and in order", async () => {
-    const { events, port, say } = await streaming({ entriesMax: 100 });
-    const listener = deaf(port);
+    const { events, url, say } = await streaming({ entriesMax: 100 });
+    const listener = deaf(url);
     await listener.connected;
     let said = 0;
     // More than the kernel takes for it; in portions, as things happen.
@@ -81,8 +82,8 @@ describe("a listener that does not read", () => {
   });
 
   test("is disconnected after a timeout, unlike a listener that had no events to read", async () => {
-    const { events, port, say } = await streaming({ stuckMs: 500, pingMs: 60_000 });
-    const stuck = deaf(port);
+    const { events, url, say } = await streaming({ stuckMs: 500, pingMs: 60_000 });
+    const stuck = deaf(url);
     await stuck.connected;
     // Until the kernel takes no more for it: it is not stuck before.
     await expect
@@ -91,7 +92,7 @@ describe("a listener that does not read", () => {
         return events.size;
       })
       .toBe(0);
-    const idle = deaf(port);
+    const idle = deaf(url);
     await idle.connected;
     await sleep(700);
     expect([events.size, idle.isClosed()]).toEqual([1, false]);
@@ -102,7 +103,7 @@ test("200 stuck listeners delay no message, and nothing more is written or queue
   const { first, second, endpoint, get } = await peerScene({ stream: { stuckMs: 3_600_000 } });
   const opened = vi.spyOn(EventStream.prototype, "open");
   atEnd(() => opened.mockRestore());
-  const listeners = Array.from({ length: 200 }, () => deaf(endpoint.port));
+  const listeners = Array.from({ length: 200 }, () => deaf(endpoint.url));
   await Promise.all(listeners.map(({ connected }) => connected));
   const responses = opened.mock.calls.map(([response]) => response as ServerResponse);
   // As if the kernel took no more. To fill its buffers would need a gigabyte.

@@ -55,7 +55,7 @@ test("clients and channels show in the metrics", async () => {
   await (await dial(peer!)).call("PUBLISH", "a", "1");
   const urlOf = () => peer!.running.events().find(({ event }) => event === "http")?.url;
   await until(() => urlOf() !== undefined, "the endpoint listens");
-  const metrics = await (await fetch(new URL("/metrics", urlOf() as string))).text();
+  const metrics = await (await fetch(new URL("metrics", urlOf() as string))).text();
   expect(metrics.match(/^hearsay_redis_.*/gm)).toEqual(
     [
       "clients 3",
@@ -82,6 +82,7 @@ test("a peer serves a Unix socket with a password, and ends its clients when it 
 });
 
 test.each([
+  ["--redis 0", "so it needs a password: give --redis-password-file or HEARSAY_REDIS_PASSWORD"],
   ["--redis 0.0.0.0:0", "so it needs a password and TLS: give --redis-password-file"],
   ["--redis 0.0.0.0:0 --secret-file secret.txt --insecure", "or --redis-insecure"],
   ["--redis redis://localhost", "Expected a port, ip:port, or the path of a Unix socket"],
@@ -96,19 +97,32 @@ test.each([
   expect([await peer.exit(), peer.stderr()]).toEqual([2, expect.stringContaining(message)]);
 });
 
-test("hearsay up --redis opens a port at each peer", async () => {
+test("hearsay up --redis opens a port at each peer, with the password that it prints", async () => {
   const up = new Workshop().run(["up", "--redis", "--peers", "2", "--seeds", "1", "--messages", "0", "--json"]);
   await until(() => up.events().some(({ event }) => event === "ready"), "the peers are linked", up);
   const urls = up.events().flatMap(({ event, url }) => (event === "redis" ? [new URL(url as string)] : []));
   const [here, there] = urls.map(({ port }) => ({ port: Number(port) }));
-  const listener = await subscriber(here!, "SUBSCRIBE", "news");
-  await (await dial(there!)).call("PUBLISH", "news", "hello");
+  const password = up.events().find(({ event }) => event === "redis-password")!.password as string;
+  const [listener, publisher] = [await dial(here!), await dial(there!)];
+  expect(await publisher.call("PUBLISH", "news", "forged")).toBe("-NOAUTH Authentication required.");
+  for (const client of [listener, publisher]) await client.call("AUTH", password);
+  await listener.call("SUBSCRIBE", "news");
+  await publisher.call("PUBLISH", "news", "hello");
   expect(await listener.next()).toEqual(["message", "news", "hello"]);
+});
+
+test("hearsay up --redis uses the password of the environment, and does not print it", async () => {
+  const env = { HEARSAY_REDIS_PASSWORD: "open sesame" };
+  const up = new Workshop().run(["up", "--redis", "--peers", "1", "--seeds", "1"], undefined, env);
+  await until(() => up.stdout().includes("dashboard: "), "it listens", up);
+  const client = await dial({ port: Number(/redis:\/\/.*:(\d+)/.exec(up.stdout())![1]) });
+  expect(await client.call("AUTH", "open sesame")).toBe("OK");
+  expect(up.stdout()).not.toContain("sesame");
 });
 
 test("hearsay up --redis takes the given port for its first peer", async () => {
   const port = await freePort();
-  const up = new Workshop().run(["up", "--redis", `${port}`, "--peers", "1", "--seeds", "1", "--no-http"]);
+  const up = new Workshop().run(["up", "--redis", `${port}`, "--peers", "1", "--seeds", "1", "--redis-insecure"]);
   await until(() => up.stdout().includes(`p1 serves Redis clients at redis://127.0.0.1:${port}\n`), "it listens", up);
   expect(await (await dial({ port })).call("PING")).toBe("PONG");
 });

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
@@ -30,10 +30,42 @@ describe("the listen address", () => {
     expect(url).toBe(`redis://127.0.0.1:${port}`);
   });
 
+  test.each([{ port: 0 }, { port: 0, host: "::1" }, { path: "\0hearsay-test" }])(
+    "%j needs a password, because every user of the machine can reach it",
+    async (place) => {
+      const [peer] = await linkedPeers(1);
+      const message = expect.stringMatching(/needs a password: .*HEARSAY_REDIS_PASSWORD.*insecure: true/);
+      await expect(serveRedis(peer!, place)).rejects.toMatchObject({ code: "bad-option", message });
+    },
+  );
+
+  test("a password is enough on loopback", async () => {
+    const client = await dial(await servedPeer({ password, insecure: false }));
+    expect([await client.call("PING"), await client.call("AUTH", password)]).toEqual([
+      "-NOAUTH Authentication required.",
+      "OK",
+    ]);
+  });
+
+  test.each([
+    [{}, 0o600],
+    [{ password }, 0o777],
+    [{ insecure: true }, 0o777],
+  ])(
+    "a Unix socket with %j is closed to other users only if nothing else decides who gets in",
+    async (options, mode) => {
+      const [peer] = await linkedPeers(1);
+      const path = join(tempFolder(), "redis.sock");
+      const umask = process.umask(0);
+      await served(peer!, { path, ...options }).finally(() => process.umask(umask));
+      expect(statSync(path).mode & 0o777).toBe(mode);
+    },
+  );
+
   test("another host needs a password and TLS, or insecure", async () => {
     const [peer] = await linkedPeers(1);
     const tls = selfSignedCertificate();
-    const open = (options: RedisOptions) => served(peer!, { host: "0.0.0.0", ...options });
+    const open = (options: RedisOptions) => served(peer!, { host: "0.0.0.0", insecure: false, ...options });
     await expect(open({})).rejects.toThrow("needs a password and TLS: pass password and tls, or insecure: true");
     await expect(open({ password })).rejects.toThrow("needs TLS");
     await expect(open({ tls })).rejects.toThrow("needs a password:");
@@ -58,13 +90,15 @@ describe("the listen address", () => {
     [{ tls: { cert: "package.json", key: "package.json" } }, "certificate and its key can't be used"],
   ])("the options %j are refused", async (options, message) => {
     const [peer] = await linkedPeers(1);
-    const started = serveRedis(peer!, { port: 0, ...options } as RedisOptions);
+    const started = serveRedis(peer!, { port: 0, insecure: true, ...options } as RedisOptions);
     await expect(started).rejects.toMatchObject({ code: "bad-option", message: expect.stringContaining(message) });
   });
 
   test("a taken port is an error, and the peer can serve at another one", async () => {
     const [one, other] = await linkedPeers(2);
-    await expect(serveRedis(other!, { port: (await served(one!)).port })).rejects.toMatchObject({ code: "port-taken" });
+    await expect(serveRedis(other!, { port: (await served(one!)).port, password })).rejects.toMatchObject({
+      code: "port-taken",
+    });
     expect(await (await dial(await served(other!))).call("PING")).toBe("PONG");
   });
 

@@ -13,7 +13,7 @@ export interface RedisPeer {
 export async function redisPeers(workshop: Workshop, count: number, flags: string[] = []): Promise<RedisPeer[]> {
   const eventsOf = (running: Running, name: string) => running.events().filter(({ event }) => event === name);
   const start = async (contact: string[]): Promise<RedisPeer> => {
-    const words = ["peer", "--json", "--host", "127.0.0.1", "--redis", "0", ...flags, ...contact];
+    const words = ["peer", "--json", "--host", "127.0.0.1", "--redis", "0", "--redis-insecure", ...flags, ...contact];
     const running = workshop.run(words, undefined, { HEARSAY_SECRET: secret });
     await until(() => ["listening", "redis"].every((name) => eventsOf(running, name)[0]), "it listens", running);
     const url = eventsOf(running, "redis")[0]!.url as string;

@@ -48,7 +48,7 @@ test("the peers have the image of this version", () => {
 
 test("a lone sidecar passes the checks that let its program start, and leaves port 8080 free", async () => {
   const workshop = new Workshop();
-  const peer = workshop.run(["peer", "--json", "--host=127.0.0.1", "--redis=0", "--http=0"]);
+  const peer = workshop.run(["peer", "--json", "--host=127.0.0.1", "--redis=0", "--redis-insecure", "--http=0"]);
   const urlOf = () => peer.events().find(({ event }) => event === "http")?.url as string | undefined;
   await until(() => urlOf() !== undefined, "the endpoint listens", peer);
   const composePath = /:7947(\/\w+)/.exec(composed["x-peer"].healthcheck.test.at(-1))![1];

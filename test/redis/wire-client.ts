@@ -123,7 +123,7 @@ export interface Served extends RedisServer {
 
 export async function served(peer: Peer, options: RedisOptions = {}): Promise<Served> {
   const warnings: string[] = [];
-  const place = options.path === undefined ? { port: 0 } : {};
+  const place = options.path === undefined ? { port: 0, insecure: true } : {};
   const server = await serveRedis(peer, { ...place, onWarning: (line) => warnings.push(line), ...options });
   return { ...closedAtEnd(server), peer, warnings };
 }

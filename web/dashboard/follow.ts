@@ -97,7 +97,7 @@ export class EndpointFollower {
           return;
         }
         const reason = error instanceof Error ? error.message : String(error);
-        const isHopeless = error instanceof RequestError && [403, 404, 421].includes(error.status);
+        const isHopeless = error instanceof RequestError && [403, 404].includes(error.status);
         if (isHopeless) {
           state.connection.value = { type: "failed", reason };
           return;

@@ -5,9 +5,10 @@ import { Endpoint } from "./endpoint.js";
 import { EndpointFollower } from "./follow.js";
 import { followLocation } from "./location.js";
 import { connection } from "./state.js";
-import { storedToken, storeToken } from "./token.js";
+import { storedToken, storeToken, takeLinkToken } from "./token.js";
 
-const endpoint = new Endpoint(new URL(".", document.baseURI).href, storedToken());
+const linkToken = takeLinkToken();
+const endpoint = new Endpoint(new URL(".", document.baseURI).href, linkToken ?? storedToken());
 let follower = new EndpointFollower(endpoint);
 const actionClient = new ActionClient(endpoint, () => follower.refresh());
 

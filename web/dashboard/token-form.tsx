@@ -13,8 +13,8 @@ export function TokenForm(props: { readonly wasRefused: boolean; readonly onToke
     <form class="token" onSubmit={onSubmit}>
       <h2>This endpoint requires a token</h2>
       <p>
-        Ask the person who started the process at <b>{location.host}</b>. The token is in the variable{" "}
-        <code>HEARSAY_HTTP_TOKEN</code>, or in a file.
+        Open the link that the process at <b>{location.host}</b> printed at its latest start. If it was given a token,
+        that is in the variable <code>HEARSAY_HTTP_TOKEN</code>, or in a file.
       </p>
       <label for="token">Token</label>
       <input

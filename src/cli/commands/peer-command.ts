@@ -160,5 +160,5 @@ Examples:
   hearsay peer --seed 10.0.0.1:5001 --secret-file secret.txt
   hearsay peer --port 6001 --subscribe news   # reads config.txt, if it exists
   hearsay peer --peer 127.0.0.1:6001 --json   # joins without a seed
-  hearsay peer --redis 6379                   # serves local Redis clients
+  hearsay peer --redis ./redis.sock           # serves local Redis clients
   hearsay peer --dialect classic 6002         # speaks the original protocol`;

@@ -70,11 +70,12 @@ export function upCommand(): Command {
     .addOption(
       new Option(
         "--redis [port]",
-        "serve Redis clients on each native peer, starting at this port (default: any free ports)",
+        "serve Redis clients on each native peer, starting at this port, with the password in HEARSAY_REDIS_PASSWORD or a generated one (default: any free ports)",
       )
         .argParser(portValue)
         .preset("0"),
     )
+    .option("--redis-insecure", "generate no password, so that every user of this machine can use the Redis ports")
     .addOption(httpOption("a free port"))
     .option("--no-http", "disable the dashboard")
     .addOption(tokenOption())

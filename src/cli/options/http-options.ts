@@ -17,6 +17,7 @@ import { packageFile } from "../../observe/package-files.js";
 import { exitToken } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
 import type { Output } from "../terminal/output.js";
+import { isSharedFile } from "../terminal/shared-file.js";
 
 /** The value of `--http`. */
 export interface HttpAddress {
@@ -75,11 +76,21 @@ export async function openEndpoint(
   return startEndpoint(await subjectOf(), { ...address, token, metricsToken, onError, playgroundFolder });
 }
 
-/** Prints the address of the endpoint. */
+/** The URL that may be printed on this stream. A link is a credential, so a file that others can read gets none. */
+export function printableUrl({ url, address }: Endpoint, stream: { readonly fd: number }, output: Output): string {
+  if (url === address || !isSharedFile(stream)) return url;
+  output.warning(
+    `other users can read this output, so it omits the admin endpoint's generated token: set ${adminTokenVariable}`,
+  );
+  return address;
+}
+
+/** Prints the URL of the endpoint. */
 export function printEndpoint(endpoint: Endpoint | undefined, output: Output): void {
   if (endpoint === undefined) return;
-  output.note(`Admin endpoint: ${endpoint.url}`);
-  output.event("http", { url: endpoint.url });
+  const url = printableUrl(endpoint, output.json ? process.stdout : process.stderr, output);
+  output.note(`Admin endpoint: ${url}`);
+  output.event("http", { url });
 }
 
 /**

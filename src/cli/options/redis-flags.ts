@@ -27,7 +27,7 @@ export function withRedisFlags(command: Command): Command {
     .addOption(
       new Option(
         "--redis <[ip:]port|path>",
-        "serve Redis pub/sub clients on this port, by default on loopback, or on a Unix socket such as ./redis.sock; --history then defaults to none (default: no Redis port)",
+        "serve Redis pub/sub clients on this port, by default on loopback, which needs a password, or on a Unix socket such as ./redis.sock, which needs none; --history then defaults to none (default: no Redis port)",
       )
         .argParser(redisValue)
         // Redis clients never get retained messages, and a replay of those would only delay the first new ones.
@@ -39,7 +39,7 @@ export function withRedisFlags(command: Command): Command {
     )
     .option("--redis-tls-cert <file>", "certificate of the Redis port, which then requires TLS (default: no TLS)")
     .option("--redis-tls-key <file>", "private key of that certificate (default: none)")
-    .option("--redis-insecure", "allow remote Redis clients without a password, or without TLS")
+    .option("--redis-insecure", "allow Redis clients without a password, and remote ones without TLS")
     .option(
       "--redis-max-clients <count>",
       "maximum number of Redis connections (default: 10000)",

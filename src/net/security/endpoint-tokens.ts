@@ -16,7 +16,7 @@ export interface FoundToken {
   readonly file?: string;
 }
 
-/** The tokens of an endpoint. Without either, it has no authentication. */
+/** The tokens that an endpoint was given. */
 export interface FoundTokens {
   readonly admin: FoundToken | undefined;
   readonly metrics: FoundToken | undefined;
@@ -35,7 +35,7 @@ export interface FollowedTokens {
  * container's entry point often copies the file into the variable.
  *
  * @param read - reads a variable. The default throws if Deno denies access, because ignoring the admin token would
- *   leave the endpoint open
+ *   lock out the clients that have it
  * @throws HearsayError `bad-option`
  */
 export function tokenOfEnvironment(

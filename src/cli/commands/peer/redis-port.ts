@@ -12,6 +12,8 @@ import type { Output } from "../../terminal/output.js";
 /** Opens the port, and prints its address. Throws a {@link Failure}, or the errors of `serveRedis`. */
 export type OpenRedis = (peer: Peer, output: Output, onWarning: (line: string) => void) => Promise<RedisServer>;
 
+const localRemedies =
+  "give --redis-password-file or HEARSAY_REDIS_PASSWORD, a Unix socket such as --redis ./redis.sock, or --redis-insecure";
 const remedies =
   "give --redis-password-file or HEARSAY_REDIS_PASSWORD, with --redis-tls-cert and --redis-tls-key; or --redis-insecure";
 
@@ -28,8 +30,11 @@ export async function prepareRedis(flags: RedisFlags & SecretOptions): Promise<O
   return async (peer, output, onWarning) => {
     if (lastPort !== undefined) output.warning(`--redis takes no range, so only port ${options.port} is used`);
     const server = await serveRedis(peer, { ...options, onWarning }).catch((error: unknown) => {
-      const { danger } = ((error instanceof HearsayError && error.cause) || {}) as { danger?: string };
-      throw danger === undefined ? error : usageFailure(`${danger}: ${remedies}`);
+      const { danger, isLocal } = ((error instanceof HearsayError && error.cause) || {}) as {
+        danger?: string;
+        isLocal?: true;
+      };
+      throw danger === undefined ? error : usageFailure(`${danger}: ${isLocal ? localRemedies : remedies}`);
     });
     output.note(`Redis clients: ${server.url}`);
     output.event("redis", { url: server.url });

@@ -63,7 +63,10 @@ export class Remote {
 
   async #refusal(response: Response): Promise<Failure> {
     if (response.status === 401) {
-      return new Failure(`${this.url} requires a token: give --http-token-file, or set HEARSAY_HTTP_TOKEN`, exitToken);
+      const fault = "Authorization" in this.#headers ? "refuses this token" : "requires a token";
+      const step =
+        "set HEARSAY_HTTP_TOKEN to its token, which may be in the link that it printed, or give --http-token-file";
+      return new Failure(`${this.url} ${fault}: ${step}`, exitToken);
     }
     let message = `status ${response.status}`;
     try {

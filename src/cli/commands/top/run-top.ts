@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import pc from "picocolors";
+import { splitLink } from "../../../http/link.js";
 import type { StreamEvent } from "../../../http/schemas.js";
 import { exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
@@ -25,9 +26,13 @@ export interface TopCommandOptions extends OutputOptions {
 const eventsMax = 200;
 
 /** Shows an endpoint until stopped. Throws a {@link Failure} only if nothing answers at the start. */
-export async function runTop(url: string, options: TopCommandOptions): Promise<number> {
+export async function runTop(given: string, options: TopCommandOptions): Promise<number> {
   const { output, shutdown } = takeTerminal(options);
-  const remote = new Remote(url, await readToken(options.httpTokenFile));
+  // The token of a link moves into a header, so that no message repeats it.
+  const { origin, pathname } = new URL(given);
+  const link = splitLink(pathname);
+  const url = `${origin}${link.path}`;
+  const remote = new Remote(url, link.token ?? (await readToken(options.httpTokenFile)));
   const first = await takeSnapshot(remote, undefined);
   const stop = new AbortController();
   const isLive = !output.json && process.stdout.isTTY && process.env.TERM !== "dumb";

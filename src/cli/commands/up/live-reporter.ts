@@ -45,6 +45,7 @@ export class LiveReporter implements Reporter {
   #isOverloaded = false;
   #url: string | undefined;
   #logs: string | undefined;
+  #redisPassword: ViewState["redisPassword"];
   #endsAt: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -74,6 +75,10 @@ export class LiveReporter implements Reporter {
 
   logs(place: string): void {
     this.#logs = place;
+  }
+
+  redisPassword(generated: string | undefined): void {
+    this.#redisPassword = { generated };
   }
 
   event(event: NetworkEvent): void {
@@ -186,6 +191,7 @@ export class LiveReporter implements Reporter {
       url: this.#url,
       logs: this.#logs,
       redisPorts: network?.redisPorts(),
+      redisPassword: this.#redisPassword,
       upMs: at - this.#startedAt,
       leftMs: this.#endsAt === undefined ? undefined : this.#endsAt - at,
       seeds: network?.seeds() ?? [],

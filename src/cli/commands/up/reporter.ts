@@ -21,6 +21,8 @@ export interface Reporter {
   starting(seeds: number, peers: number): void;
   /** Says where the log files are written. Not called without `--log-dir`. */
   logs(place: string): void;
+  /** The Redis ports need a password. @param generated - undefined if the password is the user's own */
+  redisPassword(generated: string | undefined): void;
   /** Says something about the setup that is no problem. */
   note(text: string): void;
   /** An event of the network, at any time between start and end. */
@@ -58,6 +60,10 @@ export class PlainReporter implements Reporter {
 
   logs(place: string): void {
     this.#output.line(`logs: ${place}`);
+  }
+
+  redisPassword(generated: string | undefined): void {
+    if (generated !== undefined) this.#output.line(`Redis password: ${generated}`);
   }
 
   note(text: string): void {
@@ -131,6 +137,10 @@ export class JsonReporter implements Reporter {
   }
 
   logs(): void {}
+
+  redisPassword(generated: string | undefined): void {
+    if (generated !== undefined) this.#output.event("redis-password", { password: generated });
+  }
 
   note(text: string): void {
     this.#output.event("note", { line: text });

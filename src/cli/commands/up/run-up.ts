@@ -15,25 +15,30 @@ import { now } from "../../../net/platform/clock.js";
 import { counted, printable } from "../../../observe/format.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure, usageFailure } from "../../failure.js";
-import { type EndpointSettings, endpointSettings, type HttpOptions, openEndpoint } from "../../options/http-options.js";
+import {
+  type EndpointSettings,
+  endpointSettings,
+  type HttpOptions,
+  openEndpoint,
+  printableUrl,
+} from "../../options/http-options.js";
 import type { Output, OutputOptions } from "../../terminal/output.js";
 import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
 import { LiveReporter } from "./live-reporter.js";
 import { overlayWriter } from "./overlay-file.js";
 import { defaultMessages, messagesThatFit, publishInterval } from "./pace.js";
+import { type RedisAccess, redisAccessOf, type UpRedisFlags } from "./redis-access.js";
 import { JsonReporter, PlainReporter, type Reporter } from "./reporter.js";
 import { type SeedPorts, seedPortsOf } from "./seed-ports.js";
 
 /** The options of `hearsay up`. Times are in milliseconds. */
-export interface UpCommandOptions extends OutputOptions, HttpOptions {
+export interface UpCommandOptions extends OutputOptions, HttpOptions, UpRedisFlags {
   readonly demo?: boolean;
   readonly seeds?: number;
   /** A list of the seeds to run. */
   readonly config?: string;
   readonly peers: number;
   readonly basePort?: number;
-  /** The first port for Redis clients. 0: any free ports. */
-  readonly redis?: number;
   readonly for?: number;
   readonly messages?: number;
   readonly every?: number;
@@ -76,24 +81,28 @@ export async function runUp(options: UpCommandOptions): Promise<number> {
   }
   const place =
     options.http === false ? undefined : await endpointSettings({ ...options, http: options.http ?? { port: 0 } });
+  const redisAccess = await redisAccessOf(options);
   const writeOverlay = options.overlay === undefined ? undefined : overlayWriter(options.overlay);
   const { output, shutdown } = takeTerminal(options);
   const reporter = reporterFor(options, output, shutdown);
   try {
-    return await runNetwork({ ...options, writeOverlay }, place, output, shutdown, reporter);
+    return await runNetwork({ ...options, writeOverlay, redisAccess }, place, output, shutdown, reporter);
   } finally {
     reporter.close();
   }
 }
 
 async function runNetwork(
-  options: UpCommandOptions & { readonly writeOverlay: ((network: LocalNetwork) => void) | undefined },
+  options: UpCommandOptions & {
+    readonly writeOverlay: ((network: LocalNetwork) => void) | undefined;
+    readonly redisAccess: RedisAccess | undefined;
+  },
   place: EndpointSettings | undefined,
   output: Output,
   shutdown: ShutdownSignal,
   reporter: Reporter,
 ): Promise<number> {
-  const { config, peers, basePort, dialect, logDir, randomSeed } = options;
+  const { config, peers, basePort, dialect, logDir, randomSeed, redisAccess } = options;
   const usesConfig = config !== undefined && options.seeds === undefined && basePort === undefined;
   const listed: SeedPorts = usesConfig ? await seedPortsOf(config) : {};
   const seeds = listed.ports?.length ?? options.seeds ?? defaultSeeds;
@@ -101,12 +110,15 @@ async function runNetwork(
   const messages = options.messages ?? defaultMessages(options.every ?? defaultMs, options.for);
   reporter.starting(seeds, peers);
   if (logDir !== undefined) reporter.logs(logFilesText(logDir));
+  if (redisAccess?.password !== undefined)
+    reporter.redisPassword(redisAccess.isGenerated ? redisAccess.password : undefined);
   const network = await LocalNetwork.start({
     seeds,
     seedPorts: listed.ports,
     peers,
     basePort,
     redisPort: options.redis,
+    redisPassword: redisAccess?.password,
     logDir,
     randomSeed,
     dialect,
@@ -133,7 +145,7 @@ async function runNetwork(
       const { NetworkSubject } = await import("../../../local-network/subject.js");
       return new NetworkSubject(network, { dialect, onAdded: (name) => publisher.add(name) });
     });
-    if (endpoint !== undefined) reporter.endpoint(endpoint.url);
+    if (endpoint !== undefined) reporter.endpoint(printableUrl(endpoint, process.stdout, output));
     if (await allLinked(network, reporter, output, shutdown)) {
       const fitting = messagesThatFit({ intervalMs, messages, peers, forMs: options.for });
       if (fitting < messages) {

@@ -27,6 +27,8 @@ export interface ViewState {
   readonly url?: string | undefined;
   /** The ports for Redis clients, by peer. */
   readonly redisPorts?: readonly (readonly [peer: string, port: number])[] | undefined;
+  /** Undefined if those ports need no password. The user's own password is not shown. */
+  readonly redisPassword?: { readonly generated: string | undefined } | undefined;
   /** Where the log files are. Undefined without any. */
   readonly logs?: string | undefined;
   readonly upMs: number;
@@ -82,12 +84,22 @@ export function renderView(state: ViewState, size: Size, colors: Colors): string
   return [...head, ...table, ...spacer, ...events.slice(0, Math.max(0, eventRows)), ...foot].slice(0, height);
 }
 
-/** The state of the run, the seeds, and where the logs and the Redis ports are. */
+/** The state of the run, the seeds, and where the dashboard, the logs and the Redis ports are. */
 export function headLines(state: ViewState, columns: number, colors: Colors): string[] {
-  const ports = state.redisPorts?.map(([peer, port]) => `${peer} ${port}`).join("  ");
-  const redis = ports ? [line([["redis-cli -p", colors.bold], `  ${ports}`], columns)] : [];
+  // A link that is cut does not work, so it has a line of its own, and no label.
+  const link = state.url === undefined ? [] : [line([state.url], columns)];
   const logs = state.logs === undefined ? [] : [line([["logs", colors.bold], ` ${state.logs}`], columns)];
-  return [headLine(state, columns, colors), seedsLine(state, columns, colors), ...logs, ...redis];
+  const redis = redisLines(state, columns, colors);
+  return [headLine(state, columns, colors), ...link, seedsLine(state, columns, colors), ...logs, ...redis];
+}
+
+function redisLines({ redisPorts, redisPassword }: ViewState, columns: number, { bold }: Colors): string[] {
+  const ports = redisPorts?.map(([peer, port]) => `${peer} ${port}`).join("  ");
+  if (!ports) return [];
+  const generated = redisPassword?.generated;
+  const command = redisPassword !== undefined && generated === undefined ? "redis-cli --askpass -p" : "redis-cli -p";
+  const password = generated === undefined ? [] : [line([`export REDISCLI_AUTH=${generated}`], columns)];
+  return [...password, line([[command, bold], `  ${ports}`], columns)];
 }
 
 function headLine(state: ViewState, columns: number, { bold, dim }: Colors): string {
@@ -98,7 +110,6 @@ function headLine(state: ViewState, columns: number, { bold, dim }: Colors): str
     state.phase,
   ];
   if (state.leftMs !== undefined) parts.push([` · ends in ${seconds(state.leftMs)}`, dim]);
-  if (state.url !== undefined) parts.push([` · ${state.url}`, dim]);
   return line(parts, columns);
 }
 
