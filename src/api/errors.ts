@@ -1,5 +1,7 @@
 /** Errors of the public API. Each has a code for programs, and a message that says what to do. */
 
+import { emptiedPartOf, plainDataAdvice } from "./messages/emptied-json.js";
+
 /** Why a call failed. Check this `code` of a {@link HearsayError} rather than its message. */
 export type HearsayErrorCode =
   /** The caller's `AbortSignal` has fired. The error's name is `AbortError`, and its `cause` is the signal's reason. */
@@ -104,6 +106,11 @@ function checkedDetail(code: string, data: unknown): ErrorDetail {
     text = JSON.stringify({ code, data });
   } catch (cause) {
     throw new HearsayError("bad-payload", "the data of an AnswerError can't be serialized as JSON", { cause });
+  }
+  const emptied = emptiedPartOf(data, text);
+  if (emptied !== undefined) {
+    const message = `JSON can't hold the ${emptied} in the data of an AnswerError: ${plainDataAdvice}`;
+    throw new HearsayError("bad-payload", message);
   }
   const bytes = text.length + 5 * (text.match(/[\x7f-\uffff]/g)?.length ?? 0);
   if (bytes <= detailMaxBytes) return JSON.parse(text);

@@ -606,7 +606,7 @@ export interface LocalQueue {
 
 /** The calls that a test double written for an earlier release may lack. */
 type QueueAdditions<Value, Result> = Added<{
-  /** Like {@link Queue.add}, with a value that is stored as JSON. The worker reads it as `job.data`. */
+  /** Like {@link Queue.add}, with a value that is stored as by `json`. The worker reads it as `job.data`. */
   addJson?(data: Value, options?: AddOptions): Promise<string>;
   /**
    * Resolves with what a job's handler has returned, after a round trip through JSON. **The job needs `keepResultMs`,
@@ -730,8 +730,8 @@ export interface Queue<Value = unknown, Result = any> extends AsyncDisposable, Q
    * Runs jobs in this process, `concurrency` at a time (default: 1). An attempt has one of these outcomes:
    *
    * - The handler returns. The job is deleted, or kept with the return value as JSON. A result that must be kept but is
-   *   too large or not JSON is dropped with the event `handler-error`, and the job still completes. If JSON only
-   *   empties a part of it, such as a `Map`, the queue warns once.
+   *   too large or not JSON is dropped with the event `handler-error`, and the job still completes. One with a part
+   *   that JSON would empty, such as a `Map`, is dropped too, with one warning.
    * - The handler throws, or exceeds `timeoutMs`. The attempt fails. An `AnswerError` also prevents further attempts.
    * - A drain times out, or `peer.close()` cuts it short. The job is handed back without using an attempt, and the
    *   handler's result is ignored.

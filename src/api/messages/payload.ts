@@ -7,6 +7,7 @@
  * ```
  */
 import { HearsayError } from "../errors.js";
+import { emptiedPartOf, plainDataAdvice } from "./emptied-json.js";
 
 const encoder = new TextEncoder();
 // `ignoreBOM` keeps a byte order mark in the text, so that subscribers read exactly the published text.
@@ -51,9 +52,10 @@ export function text(text: string): Uint8Array {
 
 /**
  * Turns a value into a payload: JSON in UTF-8. The compiler checks the value against the place that takes the result,
- * such as `publish` on a typed topic.
+ * such as `publish` on a typed topic. As with `JSON.stringify`, a `Date` becomes a string, and `NaN` becomes `null`.
  *
- * @throws HearsayError `bad-payload` if the value can't be JSON: undefined, functions, BigInts, circular references
+ * @throws HearsayError `bad-payload` if the value can't be JSON: undefined, functions, BigInts, circular references,
+ *   and objects that JSON would empty, such as a `Map`, a `Set`, an `Error` or a promise
  */
 // biome-ignore lint/suspicious/noExplicitAny: a variable that has held one payload must take any other.
 export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
@@ -65,6 +67,10 @@ export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
   }
   if (written === undefined) {
     throw new HearsayError("bad-payload", `the value can't be written as JSON: it is ${nameOf(value)}`);
+  }
+  const emptied = emptiedPartOf(value, written);
+  if (emptied !== undefined) {
+    throw new HearsayError("bad-payload", `JSON can't hold the ${emptied} in the value: ${plainDataAdvice}`);
   }
   return encoder.encode(written) as Json<Value>;
 }

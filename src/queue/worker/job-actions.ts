@@ -1,5 +1,6 @@
 /** What a handler can do with its job besides finishing it. */
 import { HearsayError } from "../../api/errors.js";
+import { emptiedPartOf, plainDataAdvice } from "../../api/messages/emptied-json.js";
 import { readJson } from "../../api/messages/payload.js";
 import type { Client } from "../client/client.js";
 import type { Group } from "../group/group.js";
@@ -27,6 +28,13 @@ export function jsonOf(what: "result" | "progress", value: unknown, maxBytes: nu
   return text;
 }
 
+function progressOf(value: unknown, maxBytes: number): string {
+  const text = jsonOf("progress", value, maxBytes);
+  const emptied = emptiedPartOf(value, text);
+  if (emptied === undefined) return text;
+  throw new HearsayError("bad-payload", `JSON can't hold the ${emptied} in the progress: ${plainDataAdvice}`);
+}
+
 /**
  * Marks a call's rejection as handled. Handlers seldom await progress or a log line, and an unhandled rejection would
  * end their process.
@@ -46,7 +54,7 @@ export function jobActions(group: Group, client: Client, postpone: JobActions["p
           job,
           "annotate",
           { job: job.id, by: "id" },
-          { records: attributeRecords({ progress: jsonOf("progress", value, group.jobMaxBytes) }) },
+          { records: attributeRecords({ progress: progressOf(value, group.jobMaxBytes) }) },
         ),
       ),
     log: (job, line) =>

@@ -33,7 +33,7 @@ import { Claims } from "./claims.js";
 import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
 import { type JobActions, RunningJob } from "./jobs.js";
-import { warnOfLossyResult } from "./lossy-result.js";
+import { lossOf, warnOfLossyResult } from "./lossy-result.js";
 import { SlotOffer } from "./slot-offer.js";
 import { framesOf, messageOf, stackOf } from "./thrown.js";
 
@@ -461,8 +461,10 @@ export class Worker {
     try {
       if (value === undefined) return { outcome: "completed", value: "" };
       const text = jsonOf("result", value, jobMaxBytes - contentBytes(record));
+      const loss = lossOf(value, text);
+      if (loss === undefined) return { outcome: "completed", value: text };
       warnOfLossyResult(this.#group, value, text);
-      return { outcome: "completed", value: text };
+      return { outcome: "completed", value: "", detail: loss };
     } catch (error) {
       const message = `the job ${job.id} of the queue ${JSON.stringify(job.topic)} is completed without its result: ${messageOf(error)}`;
       hooks.emit({ type: "handler-error", kind: "work", topic: job.topic, origin: job.origin, error, message });
