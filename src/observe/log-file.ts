@@ -1,7 +1,7 @@
 /**
  * A log file that never blocks the program: lines are written in the background. A disk that is full, gone or read-only
  * is reported once, and tried again later. Both the unwritten text and the file have a size limit. A full file is
- * renamed to `<name>.1`, and replaces the earlier one.
+ * renamed to `<name>.1`, and replaces the earlier one. Only its owner can read a new file.
  */
 
 import { copyFileSync, createWriteStream, existsSync, fstatSync, renameSync, type WriteStream } from "node:fs";
@@ -129,7 +129,8 @@ export class LogFile {
   }
 
   #use(flags: "a" | "w"): WriteStream {
-    const stream = createWriteStream(this.path, { flags });
+    // A classic peer logs every message, and a warning may quote refused bytes.
+    const stream = createWriteStream(this.path, { flags, mode: 0o600 });
     this.#stream = stream;
     this.#bytes = 0;
     stream.once("open", (file) => {

@@ -1,9 +1,12 @@
 /** `hearsay queue export` and `import` of the built command line. */
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { chmodSync, closeSync, openSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openQueue, type QueueOptions } from "../../src/queue/index.js";
 import { startTestPeer } from "../support/api/loopback.js";
+import { killedAtEnd } from "../support/cleanup.js";
 import { Workshop } from "./running.js";
 
 const stored = readFileSync("test/cli/queue-export-1.jsonl", "utf8");
@@ -15,6 +18,7 @@ async function service(options: QueueOptions = {}) {
   writeFileSync(file, stored);
   return {
     file,
+    address: peer.address,
     folder: workshop.folder,
     queue: await openQueue(peer, "renamed", { store: true, copies: 1, ...options }),
     async run(command: string, words: string[], input?: string) {
@@ -39,6 +43,19 @@ test("an import under another name is exported again with the same jobs, except 
   expect([jobsOf(readFileSync(file, "utf8")), statSync(file).mode & 0o777]).toEqual([expected, 0o600]);
   expect(readdirSync(folder).filter((name) => name.startsWith("again.jsonl."))).toEqual([]);
   expect((await run("export", [join(folder, "missing", "mail.jsonl")])).code).toBe(6);
+});
+
+test("an export to stdout makes the file of a shell's redirection private", async () => {
+  const { run, folder, address } = await service();
+  await run("import", [], stored);
+  const file = join(folder, "redirected.jsonl");
+  const stdout = openSync(file, "w");
+  chmodSync(file, 0o644);
+  const words = ["lib/cli/main.js", "queue", "export", "renamed", "--peer", address];
+  const child = killedAtEnd(spawn(process.execPath, words, { stdio: ["ignore", stdout, "ignore"] }));
+  closeSync(stdout);
+  expect(await once(child, "exit")).toEqual([0, null]);
+  expect([jobsOf(readFileSync(file, "utf8")).length, statSync(file).mode & 0o777]).toEqual([6, 0o600]);
 });
 
 test("a repeated import adds nothing, and --new-ids brings a removed job back once", async () => {

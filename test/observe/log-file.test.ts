@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { LogFile } from "../../src/observe/log-file.js";
@@ -21,6 +21,16 @@ describe("a log file", () => {
     }
     const lines = Array.from({ length: 2_000 }, (_, i) => `line ${i}\n`);
     expect(readFileSync(path, "utf8")).toBe(`before\n${lines.join("")}`);
+  });
+
+  test.skipIf(process.platform === "win32")("is readable only by its owner, also after a rotation", async () => {
+    const path = join(folder, "private.txt");
+    await (await LogFile.open(path, unexpected)).close();
+    truncateSync(path, 11_000_000);
+    const log = await LogFile.open(path, unexpected);
+    log.line("a message");
+    await log.close();
+    expect([path, `${path}.1`].map((file) => statSync(file).mode & 0o777)).toEqual([0o600, 0o600]);
   });
 
   test("creates its folder and any missing parents", async () => {

@@ -48,8 +48,9 @@ The queue keeps running. Each job appears once, even across a failover, in the
 state in which it was read. Jobs that are added or completed meanwhile may be
 missing.
 
-The file is readable only by its owner, and replaces an existing one only when
-it is complete. Later releases will keep reading it.
+The file is readable only by its owner, also with "> file". As an argument, it
+replaces an existing one only when it is complete. Later releases will keep
+reading it.
 
 If absent replicas may have newer jobs, the command refuses. For a queue that
 recovers automatically, it may only warn. Start those replicas, and give the
@@ -58,7 +59,7 @@ what is left.
 
 Examples:
   hearsay queue export mail mail.jsonl
-  hearsay queue export mail | gzip > mail.jsonl.gz`,
+  (umask 077; hearsay queue export mail | gzip > mail.jsonl.gz)`,
 
   import: `
 Run it again if it is interrupted or the queue fills up. It skips the jobs that

@@ -11,6 +11,7 @@ import { exitFine, exitUnwritable } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
+import { makeOutputPrivate } from "../../terminal/private-output.js";
 import { headerLine, itemLines, trailerLine } from "./export-format.js";
 import { gapRemedy, gapText } from "./gap-text.js";
 import { withObserverQueue } from "./observer-queue.js";
@@ -25,6 +26,7 @@ export interface ExportCommandOptions extends ObserverOptions {
 export function runExport(name: string, given: string | undefined, options: ExportCommandOptions): Promise<number> {
   const file = given === "-" ? undefined : given;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
+    if (file === undefined) makeOutputPrivate(output);
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const { isPaused, missingCopies } = transfer.status;
     const lostMajority = lostMajorityText(transfer.status, peer);
