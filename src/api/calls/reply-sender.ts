@@ -111,9 +111,10 @@ export class ReplySender {
         const { handler } = run;
         this.#sources.handlerWarnings.droppedResult(handler, handler.topic, () => {
           const reason = run.stream === undefined ? textOf(error) : "a job's result can't be a stream";
-          return `the worker for ${JSON.stringify(handler.topic)} has finished a job, but its dispatcher gets an empty result: ${reason}. If no result is needed, return nothing`;
+          return `the worker for ${JSON.stringify(handler.topic)} has finished a job, but its dispatcher gets no result: ${reason}. If no result is needed, return nothing`;
         });
-        this.#sendResult(run, undefined);
+        this.#runs.end(run, false);
+        this.#finish(run, { kind: "answer", payload: noBytes, note: writeNote({ isDropped: true }) });
         return;
       }
       // A retry would repeat the work and produce the same unsendable result, so mark the failure as final.

@@ -50,6 +50,8 @@ export interface Note {
   readonly state?: string | undefined;
   /** With `busy`: the responder has a standing queue, which has not emptied for longer than any burst lasts. */
   readonly isStanding?: true | undefined;
+  /** In the empty answer to a job: its worker has returned something that is no payload. */
+  readonly isDropped?: true | undefined;
   /**
    * In a chunk: the stream offset at which the chunk ends. It includes the overhead per chunk, as stream credits do.
    */
@@ -133,6 +135,7 @@ export function readNote(text: string | undefined): Note | undefined {
     attempt: numberOf(fields.attempt),
     state: typeof state === "string" ? state : undefined,
     isStanding: fields.isStanding === true || undefined,
+    isDropped: fields.isDropped === true || undefined,
     position: numberOf(fields.position),
     timeoutMs: numberOf(fields.timeoutMs),
     handler: typeof handler === "string" ? handler : undefined,

@@ -1,5 +1,6 @@
 /** The warnings about errors and results of handlers that nothing else would show. */
 import { Readable } from "node:stream";
+import { inspect } from "node:util";
 import { describe, expect, test, vi } from "vitest";
 import { AnswerError, createPeer, createTestNetwork, json } from "../../../src/index.js";
 import { openQueue } from "../../../src/queue/index.js";
@@ -46,17 +47,33 @@ describe("peer.work", () => {
     ["an object", () => ({ width: 3 })],
     ["a number", () => 7],
     ["a stream", () => chunks("a")],
-  ])("%s as a result warns once, and the job succeeds without an event", async (what, handler) => {
-    const { network, caller, server, warnings, settle } = await scene();
-    const listener = vi.fn();
-    server.on("handler-error", listener);
-    server.work("resize", handler);
-    for (let count = 0; count < 2; count++) {
-      expect((await settle(caller.dispatch("resize"))).text()).toBe("");
-      await network.advance(60_000);
-    }
-    expect(warnings).toEqual([expect.stringMatching(new RegExp(`"resize".*empty result.*can't be ${what}`))]);
-    expect(listener).not.toHaveBeenCalled();
+  ])(
+    "%s as a result warns once, and the job succeeds without an event, but reading its answer throws",
+    async (what, handler) => {
+      const { network, caller, server, warnings } = await scene();
+      const listener = vi.fn();
+      server.on("handler-error", listener);
+      server.work("resize", handler);
+      for (let count = 0; count < 2; count++) {
+        const answer = await network.until(caller.dispatch("resize"));
+        for (const read of [() => answer.text(), () => answer.json(), () => answer.payload])
+          expect(read).toThrow(
+            expect.objectContaining({ code: "bad-payload", message: expect.stringContaining("is done") }),
+          );
+        expect(JSON.parse(JSON.stringify(answer)).peer.id).toBe(server.id);
+        expect(inspect(answer)).toContain(server.id);
+        await network.advance(60_000);
+      }
+      expect(warnings).toEqual([expect.stringMatching(new RegExp(`"resize".*no result.*can't be ${what}`))]);
+      expect(listener).not.toHaveBeenCalled();
+    },
+  );
+
+  test("a worker that returns nothing gives an empty answer", async () => {
+    const { network, caller, server, warnings } = await scene();
+    server.work("resize", () => {});
+    expect((await network.until(caller.dispatch("resize"))).text()).toBe("");
+    expect(warnings).toEqual([]);
   });
 
   test("a logger gets a failure once", async () => {

@@ -124,7 +124,7 @@ test("a finished job does not run again because its result is invalid or too lar
   peers[1].work("t", (job) => (runs.push(job.text()) === 1 ? ({ rows: 1 } as never) : new Uint8Array(1_048_577)));
   const jobs = ["a", "b"].map((name) => peers[0].dispatch("t", name).catch((error) => error));
   const [first, second] = await world.until(Promise.all(jobs));
-  expect(first.text()).toBe("");
+  expect(() => first.text()).toThrow("the job is done, but its result can't be sent");
   expect(second).toMatchObject({ code: "failed", message: expect.stringMatching(/^the job is done, .* the limit is/) });
   expect(runs).toEqual(["a", "b"]);
 });

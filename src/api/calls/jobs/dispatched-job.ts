@@ -6,10 +6,11 @@ import { HearsayError } from "../../errors.js";
 import { type Note, writeNote } from "../../messages/message-note.js";
 import type { Bytes } from "../../messages/payload.js";
 import { type Backoff, retryDelayMs } from "../../options/retry-backoff.js";
-import { Answer, type NoReplyReason } from "../../outbound/unicast.js";
+import type { Answer, NoReplyReason } from "../../outbound/unicast.js";
 import { Call, type CallRequest, type CallSources, errorOf } from "../call.js";
 import { contentOf } from "../control.js";
 import type { Provider } from "../providers.js";
+import { jobAnswerOf } from "./job-answer.js";
 import type { JobQueue } from "./job-queue.js";
 import type { WaitingJob } from "./waiting-jobs.js";
 
@@ -111,7 +112,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   answered(payload: Bytes, note: Note | undefined): void {
     const worker = this.#release();
     this.#queue.handled(worker, "succeeded");
-    this.succeed(new Answer(worker.peer, payload, note));
+    this.succeed(jobAnswerOf(worker.peer, payload, note));
   }
 
   missing(reason: NoReplyReason, message: string, note: Note | undefined): void {
@@ -216,7 +217,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
       answered: (payload, note) =>
         ended(() => {
           const other = this.provider;
-          this.succeed(new Answer(worker.peer, payload, note));
+          this.succeed(jobAnswerOf(worker.peer, payload, note));
           if (other !== undefined) this.cancelAt(other);
         }),
       missing: (reason, message, note) => {
