@@ -37,6 +37,7 @@ import { warnOfUnknown } from "./options/unknown-options.js";
 import {
   type AskOptions,
   type CloseOptions,
+  checkReceiver,
   closeLimitOf,
   type DispatchOptions,
   type DrainOptions,
@@ -150,6 +151,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     Object.defineProperty(this, "address", Peer.#addressProperty);
     Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(services, traits) });
     services.start(runner, traits.id, traits.maxPayloadBytes, traits.dataDirectory, traits.stableName);
+    if (traits.hasContacts) services.sender.stranded.expectNetwork();
   }
 
   /**
@@ -197,7 +199,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Adds a message to the send buffer, with backpressure: it resolves once less than 16 MiB are ahead of the message.
    * So a loop that awaits each call runs as fast as the network allows. The message is published with `allowAlone`, or
-   * sent to the peer `to`. If it fails later, the peer emits `unsent`.
+   * sent to the peer `to`. If it fails later, or the peer closes without ever having reached its seeds or peers, the
+   * peer emits `unsent`.
    *
    * `drain` and `close` flush the buffer, but a crash loses it. The method has nothing to do with job queues.
    *
@@ -211,6 +214,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<Queued> {
     return this.#sending("enqueue", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.enqueue);
+      checkReceiver(checked);
       this.#mayPublish(checked);
       const queued = this.#services.sender.enqueue(topic, payload, checked);
       this.#services.queueHints.enqueued(topic);
@@ -340,8 +344,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Does the jobs that peers {@link dispatch} on a topic, which can't be a pattern.
    *
-   * @param worker - returns its result like a responder of {@link answer}. A stream or an unsupported value gives an
-   *   empty result, and one warning. A result over 1 MiB fails the job without a retry
+   * @param worker - returns its result like a responder of {@link answer}. A stream or an unsupported value causes
+   *   one warning: the job succeeds, but reading its answer throws `bad-payload`. A result over 1 MiB fails the job
+   *   without a retry
    * @returns a function that removes the worker. Running jobs still finish
    * @throws HearsayError `bad-topic`; `bad-option`, also if this peer already has a worker for the topic; `closed`
    */
@@ -380,6 +385,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ask(topic: string, payload: Uint8Array | string = "", options: AskOptions = {}): Promise<Answers> {
     return this.#sending("ask", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.ask);
+      checkReceiver(checked);
       const { to, where, timeoutMs: givenMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
       const timeoutMs = timeLimit(givenMs);

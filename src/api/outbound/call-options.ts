@@ -22,8 +22,8 @@ export interface SendOptions extends NoteOptions {
 /** Options of `Peer.enqueue`. */
 export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retain" | "ack"> {
   /**
-   * Id of the one peer that gets the message, as with `send`. Default: the message is published to everyone, **also if
-   * `to` is `undefined`**.
+   * Id of the one peer that gets the message, as with `send`. An explicit `undefined` is refused. Default: the message is
+   * published to everyone.
    */
   readonly to?: string | undefined;
   /** Aborts the wait for capacity in the send buffer. The message is then not sent. */
@@ -137,7 +137,7 @@ export interface PublishOptions extends SendOptions {
 
 /** Options of `Peer.ask`. */
 export interface AskOptions extends NoteOptions {
-  /** Id of one peer, or a list of ids. Default: all other peers, except observers. */
+  /** Id of one peer, or a list of ids. An explicit `undefined` is refused. Default: all other peers, except observers. */
   readonly to?: string | readonly string[] | undefined;
   /** Only peers that match this filter, as in `Peer.peers`. Default: all. */
   readonly where?: PeersWhere | undefined;
@@ -179,6 +179,16 @@ export const optionsOf = {
   topics: { limit: true, ...waitOptions } satisfies Known<TopicsOptions>,
   findPeers: { subscribes: true, answers: true, works: true, where: true, ...waitOptions } satisfies Known<FindOptions>,
 } as const;
+
+/**
+ * A lookup that finds no peer gives `undefined`. If that meant "everyone", a call for one peer would go to all.
+ *
+ * @throws HearsayError `bad-option` if the options have `to`, and it is undefined
+ */
+export function checkReceiver(options: EnqueueOptions | AskOptions): void {
+  if (options.to !== undefined || !("to" in options)) return;
+  throw new HearsayError("bad-option", "to is undefined: pass a peer's id, or leave the option out to reach all peers");
+}
 
 /** The timeout of `close` or `drain`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */
 export function closeLimitOf(options: CloseOptions): number | undefined {

@@ -26,6 +26,7 @@ import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options
 import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.js";
 import { type BatchOptions, fillsBatch, type Publications, type Published } from "./publications.js";
 import { Burst, Outgoing, SendBuffer, type Transmit } from "./send-buffer.js";
+import { StrandedMessages } from "./stranded-messages.js";
 import type { Unicast } from "./unicast.js";
 
 /** A message in the queue of `Peer.enqueue`. */
@@ -59,6 +60,7 @@ export const inBursts: unique symbol = Symbol.for("hearsay.inBursts");
  * order.
  */
 export class Sender {
+  readonly stranded: StrandedMessages;
   readonly #sources: SenderSources;
   readonly #copies: PayloadCopies;
   readonly #partBytes: number;
@@ -71,6 +73,7 @@ export class Sender {
 
   constructor(sources: SenderSources, maxPayloadBytes: number) {
     this.#sources = sources;
+    this.stranded = new StrandedMessages(sources.schedule);
     this.#copies = new PayloadCopies(maxPayloadBytes, "pass inParts: true, or store it elsewhere and pass its address");
     this.#partBytes = partBytesOf(maxPayloadBytes);
     this.#toAll = new SendBuffer(sources.schedule);
@@ -133,7 +136,10 @@ export class Sender {
     }
     const buffer = to === undefined ? this.#toAll : this.#bufferFor(to);
     const transmit = to === undefined ? this.#publisher({ allowAlone: true, ack, retain }) : this.#sendTo(to);
-    const queued = new QueuedMessage((error) => this.#failed(topic, to, error as HearsayError));
+    const queued = new QueuedMessage(
+      (error) => this.#failed(topic, to, error as HearsayError),
+      to === undefined ? () => this.stranded.add(topic) : undefined,
+    );
     const message = new Outgoing(buffer, parts, transmit, queued);
     if (buffer.hasCapacity) {
       buffer.add(message);
@@ -153,6 +159,14 @@ export class Sender {
         if (!isQueued) message.fail(closedError());
       };
     });
+  }
+
+  /** Reports the enqueued messages that end with this peer, because it closes without having found its network. */
+  reportStranded(): void {
+    for (const [topic, count] of this.stranded.counts) {
+      const error = new HearsayError("alone", "the peer has closed before it could reach any of its seeds or peers");
+      this.#failed(topic, undefined, error, count);
+    }
   }
 
   /** Fails all buffered messages with `closed`, after the core has stopped. */
@@ -233,12 +247,12 @@ export class Sender {
     ];
   }
 
-  #failed(topic: string, to: string | undefined, error: HearsayError): void {
+  #failed(topic: string, to: string | undefined, error: HearsayError, count = 1): void {
     if (this.#unsent.size === 0) void this.#sources.schedule.runner.nextTurn().then(() => this.#reportUnsent());
     const key = `${to} ${topic}`;
     const unsent = this.#unsent.get(key) ?? { topic, to, count: 0, error };
     this.#unsent.set(key, unsent);
-    unsent.count++;
+    unsent.count += count;
   }
 
   #reportUnsent(): void {
@@ -257,9 +271,11 @@ class QueuedMessage implements Queued, Wait<unknown> {
   onUnobservedError: (error: unknown) => void;
   #sent: ReturnType<typeof deferred<void>> | undefined;
   #outcome: "sent" | { readonly error: unknown } | undefined;
+  readonly #onSent: (() => void) | undefined;
 
-  constructor(onUnobservedError: (error: unknown) => void) {
+  constructor(onUnobservedError: (error: unknown) => void, onSent?: () => void) {
     this.onUnobservedError = onUnobservedError;
+    this.#onSent = onSent;
   }
 
   get sent(): Promise<void> {
@@ -274,6 +290,7 @@ class QueuedMessage implements Queued, Wait<unknown> {
   resolve(): void {
     this.#outcome = "sent";
     this.#sent?.resolve();
+    this.#onSent?.();
   }
 
   reject(error: unknown): void {

@@ -155,6 +155,7 @@ export class GracefulShutdown {
         if (this.#loneDirectory !== undefined) await this.#awaitBusySubscribers(this.#loneDirectory);
         // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
         if (schedule.queue.isBehind) await this.#finishListeners();
+        this.#services.sender.reportStranded();
       }
       if (!this.#services.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
     } finally {

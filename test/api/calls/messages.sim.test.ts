@@ -228,8 +228,8 @@ describe("enqueue", () => {
     const { world, peers } = await peersOf(2);
     const got: number[] = [];
     peers[1].listen("t", (message) => got.push(Number(message.text())));
-    const to = isDirect ? peers[1].id : undefined;
-    const queued = Array.from({ length: 25_000 }, (_, i) => peers[0].enqueue("t", `${i}`, { to }));
+    const options = isDirect ? { to: peers[1].id } : {};
+    const queued = Array.from({ length: 25_000 }, (_, i) => peers[0].enqueue("t", `${i}`, options));
     expect([await stateOf(queued[0]!), await stateOf(queued.at(-1)!)]).toEqual([expect.any(Object), "pending"]);
     await world.until(queued.at(-1)!.then(({ sent }) => sent));
     expect(got).toEqual([...queued.keys()]);

@@ -66,7 +66,7 @@ export class Client {
       }
       case "enqueue":
       case "enqueue-to":
-        await (await peer.enqueue(topic, payload, { ...options, to })).sent;
+        await (await peer.enqueue(topic, payload, { ...options, ...(to !== undefined && { to }) })).sent;
         return {};
       case "send":
         await peer.send(to, topic, payload, options);
