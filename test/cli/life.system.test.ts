@@ -1,4 +1,4 @@
-import { chmodSync, writeFileSync } from "node:fs";
+import { chmodSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { freePort } from "../support/ports.js";
@@ -57,6 +57,18 @@ describe("seeds and classic peers as processes", () => {
       );
     },
   );
+
+  test.each([
+    ["a new file private", "umask 022; %s > secret.txt", 0o600],
+    ["a new file private, also with its note", "umask 022; %s > secret.txt 2>&1", 0o600],
+    ["no change to a file that only a group shares", "umask 027; %s > secret.txt", 0o640],
+    ["no change to a file that has content", "umask 022; echo '# old' > secret.txt; %s >> secret.txt", 0o644],
+  ])("hearsay secret makes %s", async (_what, line, mode) => {
+    await workshop
+      .run(["secret"], "", {}, ["sh", "-c", `rm -f secret.txt; ${line.replace("%s", '"$@"')}`, "sh"])
+      .result();
+    expect(statSync(join(workshop.folder, "secret.txt")).mode & 0o777).toBe(mode);
+  });
 
   test("a seed and a peer warn of a secret's file that every user can read, and name the remedy", async () => {
     const file = join(workshop.folder, "secret.txt");

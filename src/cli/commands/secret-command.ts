@@ -1,4 +1,5 @@
 /** `hearsay secret`: creates a secret. */
+import { fchmodSync, fstatSync } from "node:fs";
 import { Command } from "commander";
 import { action } from "../action.js";
 import { exitFine } from "../exit-codes.js";
@@ -21,6 +22,7 @@ async function runSecret(options: OutputOptions): Promise<number> {
   const output = new Output(options);
   const secret = createSecret();
   const { fingerprint } = await authorityOf(secret);
+  makeOutputPrivate(output);
   output.line(secret);
   output.jsonLine({ secret, mark: fingerprint });
   output.note(
@@ -29,12 +31,28 @@ async function runSecret(options: OutputOptions): Promise<number> {
   return exitFine;
 }
 
+/**
+ * A shell creates the file of `> secret.txt` readable for everyone. A file that has content keeps its mode, because its
+ * owner may have chosen it.
+ */
+function makeOutputPrivate(output: Output): void {
+  const file = fstatSync(process.stdout.fd);
+  if (!file.isFile() || file.size > 0) return;
+  try {
+    // A file that others can't read has not got the usual mode, and its group may be the service's.
+    if ((file.mode & 0o004) !== 0) fchmodSync(process.stdout.fd, file.mode & 0o700);
+  } catch (error) {
+    output.warning(`other users can read the file, whose mode can't be changed: ${(error as Error).message}`);
+  }
+}
+
 const secretHelp = `
-The secret goes to stdout, and its fingerprint to stderr. Seeds and peers print
-the first digits of the fingerprint at startup, and hearsay peers shows which
-secrets each peer has.
+The secret goes to stdout, and its fingerprint to stderr. If stdout is an empty
+file that everyone can read, it is made private. Seeds and peers print the first
+digits of the fingerprint at startup, and hearsay peers shows which secrets each
+peer has.
 
 Examples:
-  (umask 077; hearsay secret > secret.txt)
+  hearsay secret > secret.txt
   hearsay seed --port 5001 --secret-file secret.txt
   hearsay peer --seed 10.0.0.1:5001 --secret-file secret.txt`;
