@@ -5,9 +5,9 @@
  * Copy it into your project as `service.mts`, and start three replicas, each in its own terminal:
  *
  *     npm install tsx @opentelemetry/api
- *     HEARSAY_DATA_DIR="$PWD/data" NAME=one PORT=3001 node --import tsx service.mts
- *     HEARSAY_DATA_DIR="$PWD/data" NAME=two PORT=3002 node --import tsx service.mts
- *     HEARSAY_DATA_DIR="$PWD/data" NAME=three PORT=3003 node --import tsx service.mts
+ *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=one PORT=3001 node --import tsx service.mts
+ *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=two PORT=3002 node --import tsx service.mts
+ *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=three PORT=3003 node --import tsx service.mts
  *
  *     curl -X POST 'http://127.0.0.1:3001/orders?user=ann&item=tea'
  *     curl http://127.0.0.1:3002/orders
@@ -90,7 +90,7 @@ async function takeOrder(user: string, item: string): Promise<Result> {
   const options = { headers: { replica: name }, expiresInMs: 60_000, allowAlone: true };
   await peer.publish(`user:${user}:ordered`, json(order), options);
   // The customer need not wait for an acknowledgement.
-  // `npx --no hearsay subscribe audit --data-dir data` prints these lines.
+  // `npx --no hearsay subscribe audit --data-dir ~/demo-data` prints these lines.
   await peer.enqueue("audit", `${user} has ordered ${item}`);
   return [201, order.id];
 }

@@ -37,7 +37,8 @@ async function outputOf(code: string, language: string, command?: string): Promi
   const variables = words.slice(0, words.indexOf("node")).map((word) => word.replaceAll('"', "").split("="));
   const env = {
     ...process.env,
-    ...Object.fromEntries(variables.map(([name, value]) => [name, value!.replace("$PWD", cwd)])),
+    HOME: cwd,
+    ...Object.fromEntries(variables.map(([name, value]) => [name, value!.replace("$HOME", cwd)])),
   };
   const { stdout, stderr } = await run(process.execPath, args, { cwd, env, timeout: patienceMs });
   expect(stderr, "an example must not warn of its own setup").not.toContain("data directory");
@@ -97,7 +98,7 @@ test("the route of the Next.js recipe keeps its peer when it is loaded again, an
     }
     process.exit();`,
   );
-  const [, directory] = /^export HEARSAY_DATA_DIR="\$PWD(\S+)"/m.exec(recipe)!;
+  const [, directory] = /^export HEARSAY_DATA_DIR="\$HOME(\S+)"/m.exec(recipe)!;
   const options = { cwd, env: { ...process.env, HEARSAY_DATA_DIR: join(cwd, directory!) } };
   const { stdout } = await run(process.execPath, ["--import", "tsx", "server.mts"], {
     ...options,

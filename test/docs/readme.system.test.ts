@@ -22,10 +22,10 @@ function blocksOf(page: string, language: string): string[] {
   );
 }
 
-/** The variables that shell commands set when they run in `cwd`. */
-function variablesOf(commands: string, cwd: string): Record<string, string> {
+/** The variables that shell commands set for a user with this home. */
+function variablesOf(commands: string, home: string): Record<string, string> {
   const pairs = [...commands.matchAll(/(\w+)="?([^\s"]+)/g)];
-  return Object.fromEntries(pairs.map(([, name, value]) => [name, value!.replace("$PWD", cwd)]));
+  return { HOME: home, ...Object.fromEntries(pairs.map(([, name, value]) => [name, value!.replace(/^~/, home)])) };
 }
 
 const gettingStarted = readFileSync("docs/start.md", "utf8");
@@ -85,7 +85,9 @@ describe("in the project that the quick start's commands create", () => {
     await savePrograms();
     writeFileSync(join(cwd, "app.js"), glance!);
     const command = blocksOf(readme, "sh").find((block) => block.endsWith("node app.js\n"))!;
-    expect(await run("sh", ["-ec", command], { cwd, timeout: patienceMs })).toEqual({
+    expect(
+      await run("sh", ["-ec", command], { cwd, env: { ...process.env, HOME: folder }, timeout: patienceMs }),
+    ).toEqual({
       stdout: "new order: tea\nreceipt: tea costs 3\n",
       stderr: "",
     });
@@ -111,7 +113,7 @@ describe("in the project that the quick start's commands create", () => {
 
   test("the quick start's shop runs as one process, and prints what the page says", async () => {
     const port = String(await savePrograms());
-    const { order, printed, complaints, stop } = await openShop({ ...variablesOf(firstStart, cwd), PORT: port });
+    const { order, printed, complaints, stop } = await openShop({ ...variablesOf(firstStart, folder), PORT: port });
     expect(await order("tea")).toBe("tea for 3\n");
     await expect.poll(printed).toBe(blocksOf(gettingStarted, "text")[0]!.replace("3000", port));
     await stop();
@@ -128,7 +130,7 @@ describe("in the project that the quick start's commands create", () => {
       .trim()
       .split("\n")
       // The reader's shell names no network, so the shops take the directory's.
-      .map((line): NodeJS.ProcessEnv => ({ HEARSAY_NETWORK: undefined, ...variablesOf(line, cwd) }));
+      .map((line): NodeJS.ProcessEnv => ({ HEARSAY_NETWORK: undefined, ...variablesOf(line, folder) }));
     const shops = await Promise.all(own.map((variables) => openShop(variables)));
     await shops[0]!.order("tea");
     for (const { printed } of shops) await expect.poll(printed).toContain("ordered: tea for 3\n");
@@ -151,10 +153,10 @@ describe("in the project that the quick start's commands create", () => {
     await alone.stop();
 
     const [generate, launch] = blocksOf(gettingStarted, "sh").slice(-2);
-    await run("sh", ["-ec", generate!], { cwd, timeout: patienceMs });
+    await run("sh", ["-ec", generate!], { cwd, env: { ...process.env, HOME: folder }, timeout: patienceMs });
     const shops = await Promise.all(
       machines.map((machine, index) => {
-        cpSync(join(cwd, "secret.txt"), join(machine, "secret.txt"));
+        cpSync(join(folder, "secret.txt"), join(machine, "secret.txt"));
         const lines = launch!
           .replace(/10\.0\.0\.(\d):7946/g, (_, host) => `127.0.0.1:${peerPorts[host - 1]}`)
           .replace("7946-7955", `127.0.0.1:${peerPorts[index]}`);
