@@ -136,7 +136,13 @@ export type PeerEvent =
   | { readonly type: "mismatched"; readonly address: Address; readonly ours: string; readonly theirs: string }
   /** A seed answers at an address that was given as a peer's. It is used as a seed. */
   | { readonly type: "seed-found"; readonly address: Address }
-  | { readonly type: "registered"; readonly seed: Address; readonly contacts: number }
+  /** `ignoredClassicPeers`: how many classic peers the seed has named, if there are any and this peer is no bridge. */
+  | {
+      readonly type: "registered";
+      readonly seed: Address;
+      readonly contacts: number;
+      readonly ignoredClassicPeers?: number;
+    }
   | { readonly type: "seed-failed"; readonly seed: Address; readonly failure: string; readonly retryInMs: number }
   /** A neighbor has started or stopped to read too slowly. */
   | { readonly type: "slow"; readonly neighbor: NeighborState; readonly isSlow: boolean }
@@ -188,6 +194,8 @@ export interface PeerSelf extends Partial<PeerProfile> {
   readonly signatures?: Signatures;
   /** Whether the peer asks other peers to test its address. Default: false, so it assumes that it can be dialed. */
   readonly testsAddress?: boolean;
+  /** Whether the peer refuses the classic dialect. Default: false, so it is a bridge. */
+  readonly isNativeOnly?: boolean;
 }
 
 /** The addresses with which a peer joins the network. */

@@ -164,6 +164,7 @@ export class LocalNetwork {
       port: this.#port(),
       seeds: this.#seeds.map(({ address }) => address),
       livenessMs: this.#options.livenessMs,
+      isBridge: dialect === "mixed",
       config: this.#options.config,
       logDir: this.#options.logDir,
       randomSeed: this.#randomSeed(),

@@ -60,6 +60,8 @@ export interface LocalPeerOptions {
   readonly seeds: readonly Address[];
   /** Milliseconds between two probes of a neighbor. Undefined: the dialect's default. */
   readonly livenessMs: number | undefined;
+  /** Whether a native peer exchanges messages with classic ones. */
+  readonly isBridge: boolean;
   /** Tunables of a native peer. */
   readonly config: PeerTuning | undefined;
   /** Folder for the log. Undefined: no log. */
@@ -113,7 +115,7 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
     {
       seeds,
       listen: { port, host: loopback },
-      classic: true,
+      classic: options.isBridge,
       config: { ...paceOf(options.livenessMs), ...options.config },
       ...(randomSeed === undefined ? {} : { randomSeed }),
     },

@@ -44,7 +44,7 @@ export class ListenError extends Error {
   }
 }
 
-/** Thrown when a peer or seed without a secret would connect to other machines, or accept their connections. */
+/** Thrown when a peer or seed that is given no secret would connect to other machines, or accept their connections. */
 export class ExposedError extends HearsayError {
   /** The problem without the advice, because the command line suggests flags where the API suggests options. */
   readonly danger: string;

@@ -5,12 +5,14 @@ import type { ClassicPeerConfig } from "../api/options/defaults.js";
 import { warnOfTunables } from "../api/options/tunable-warnings.js";
 import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import { ClassicPeerCore, type ClassicPeerEvent, PeerError } from "../classic/classic-peer-core.js";
+import { classicPeerHost } from "../classic/listen-host.js";
 import { type ClassicMessage, classicPeerDefaults, type Gossip } from "../core/classic.js";
 import type { Effects } from "../core/effects.js";
-import type { Address } from "../core/model/address.js";
+import { type Address, isLoopback, splitAddress, withIp } from "../core/model/address.js";
 import { retiredOfClassicPeer } from "../core/retired-tunables.js";
 import { lookupAll } from "../net/addresses/shared-lookup.js";
 import { isLocalIp } from "../net/addresses/socket-address.js";
+import type { DialectOptions } from "../net/driver/dialect-options.js";
 import { Driver } from "../net/driver/driver.js";
 import type { DriverOptions } from "../net/driver/driver-options.js";
 import { ListenError } from "../net/errors.js";
@@ -22,7 +24,9 @@ import { hashOf, PeerLines } from "../observe/log-lines.js";
 import { ClassicReader, encodeClassic } from "../wire/classic.js";
 
 /** Options of a classic peer. Its log is `peerlog_<port>.txt`. */
-export interface ClassicPeerOptions extends Omit<DriverOptions, "localIp">, JournalOptions<ClassicPeerEvent> {
+export interface ClassicPeerOptions extends Omit<DriverOptions, "localIp" | "host">, JournalOptions<ClassicPeerEvent> {
+  /** IP or name of the interface to listen on. Default: loopback if all seeds are there, otherwise all interfaces. */
+  readonly host?: string | undefined;
   /** The addresses of all seeds. The peer registers with a majority of them. */
   readonly seeds: readonly Address[];
   /**
@@ -81,10 +85,17 @@ export interface MessageListEntry {
 
 /** A running classic peer. */
 export class ClassicPeer {
+  /** The interface that this peer listens on; undefined for all interfaces. */
+  readonly host: string | undefined;
   readonly #driver: Driver<ClassicPeerCore, ClassicPeerEvent>;
   readonly #journal: EventJournal<ClassicPeerEvent>;
 
-  private constructor(driver: Driver<ClassicPeerCore, ClassicPeerEvent>, journal: EventJournal<ClassicPeerEvent>) {
+  private constructor(
+    driver: Driver<ClassicPeerCore, ClassicPeerEvent>,
+    journal: EventJournal<ClassicPeerEvent>,
+    host: string | undefined,
+  ) {
+    this.host = host;
     this.#driver = driver;
     this.#journal = journal;
   }
@@ -112,11 +123,16 @@ export class ClassicPeer {
       const self = { port, advertiseIp, senderOf: tap && ((source: Address) => tap.senderOf(source, port)) };
       return new ClassicPeerCore(self, config, systemRandom(options.randomSeed), effects);
     };
-    const driver = await Driver.start<ClassicPeerCore, ClassicPeerEvent>({ ...options, localIp }, journal, make);
+    const place = placeOf(options, advertiseIp);
+    const driver = await Driver.start<ClassicPeerCore, ClassicPeerEvent>(
+      { ...options, ...place, localIp },
+      journal,
+      make,
+    );
     await journal.open(`peerlog_${driver.port}.txt`);
     if (options.wires !== undefined) journal.collectLines(sharedProcessLogMs);
     driver.call((core, now) => core.start(now, options.seeds));
-    return new ClassicPeer(driver, journal);
+    return new ClassicPeer(driver, journal, place.host);
   }
 
   /** The port that this peer listens on. */
@@ -219,6 +235,17 @@ export class ClassicPeer {
     const tooLong = pushed.refusal?.reason === "too-long";
     throw new PeerError("bad-text", tooLong ? "the text is too long" : "the text would be read as several messages");
   }
+}
+
+function placeOf(
+  { host, seeds }: ClassicPeerOptions,
+  advertiseIp: string | undefined,
+): Pick<DialectOptions, "host" | "reroute"> {
+  const loopback = host === undefined ? classicPeerHost(seeds) : undefined;
+  if (loopback === undefined) return { host };
+  if (advertiseIp !== undefined) return { host: isLoopback(advertiseIp) ? advertiseIp : undefined };
+  // `localhost` may resolve to both families, and a seed lists the IP that this peer dials from.
+  return { host: loopback, reroute: (to) => (splitAddress(to).ip === "localhost" ? withIp(to, loopback)! : to) };
 }
 
 async function resolved(name: string | undefined): Promise<string | undefined> {

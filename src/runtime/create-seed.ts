@@ -19,7 +19,7 @@ import { warnOfFakeTimers } from "../net/platform/fake-timers.js";
 import { systemRandom } from "../net/platform/random.js";
 import { interfaceFor, isConfined } from "../net/security/exposure.js";
 import { createIdentity } from "../net/security/keys.js";
-import { securityOf } from "../net/security/options.js";
+import { isEncrypted } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
 import { EventJournal } from "../observe/journal.js";
@@ -27,6 +27,7 @@ import type { JournalOptions } from "../observe/journal-options.js";
 import { seedLines, seedWarnings } from "../observe/log-lines.js";
 import { type RegisteredView, SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { environment, listenPlace } from "./environment.js";
+import { nativeSecurity } from "./native-security.js";
 import { checkListen, checkNetwork, checkPort } from "./option-checks.js";
 import { warnOfMisspelledVariables } from "./setup-warnings.js";
 
@@ -47,7 +48,7 @@ export interface SeedOptions extends DriverOptions, JournalOptions<SeedEvent>, S
    * Name of the network, at most 255 bytes of UTF-8. Native peers of other networks are refused. Default: `hearsay`.
    */
   readonly network?: string;
-  /** Accepted dialects. Default: both, or `native` alone with a secret or certificate. */
+  /** Accepted dialects. Default: both, or `native` alone if a secret or certificate is given. */
   readonly dialects?: readonly Dialect[];
   /** Overrides of {@link seedDefaults}. */
   readonly config?: Partial<SeedConfig>;
@@ -62,8 +63,8 @@ export interface CreateSeedOptions extends Omit<SeedOptions, "port" | "host" | "
 }
 
 /**
- * Starts a seed, which tells peers the addresses of other peers. Without a secret or certificate, it speaks both
- * dialects on one port. It writes nothing to the disk, except a log if `logDir` is set.
+ * Starts a seed, which tells peers the addresses of other peers. Unless a secret or certificate is given, it speaks
+ * both dialects on one port. It stores no registrations, and writes a log only if `logDir` is set.
  *
  * @throws {@link ListenError} if it can't listen there; HearsayError `bad-option` for an unknown or invalid option, or
  *   for an interface that other machines can reach without `secret`, `tls` or `insecure`
@@ -150,10 +151,10 @@ export class Seed {
     const config = { ...seedDefaults, ...options.config };
     const { connectionLifeMs: life = undecidedLifeMs } = options;
     const identity = createIdentity();
-    const security = await securityOf(options, identity, "server");
+    const security = await nativeSecurity(options, identity, "server");
     if (security !== undefined) security.onTrouble = (event) => journal.event(event);
     const { insecure = false } = options;
-    const dialects = options.dialects ?? (security === undefined ? ["native", "classic"] : ["native"]);
+    const dialects = options.dialects ?? (isEncrypted(options) ? ["native"] : ["native", "classic"]);
     const make = (effects: Effects<AnyMessage, SeedEvent>, port: number) => {
       const contact = { id: identity.id, address: ownAddress(host, port) };
       const self = { contact, epoch: now(), network };
@@ -220,7 +221,7 @@ export class Seed {
     return this.#driver.core.size;
   }
 
-  /** The first eight digits of each accepted secret's fingerprint, the seed's own first. Empty without a secret. */
+  /** The first eight digits of each accepted secret's fingerprint, the seed's own first. Empty if it has none. */
   get secrets(): readonly string[] {
     return this.#security?.secrets ?? [];
   }

@@ -1,10 +1,12 @@
 /** The defaults that follow from a peer's data directory. */
 
 import { abortError, HearsayError } from "../api/errors.js";
+import { secretDigits } from "../core/model/record.js";
 import { readVariable } from "../net/platform/read-variable.js";
 import { isEncrypted } from "../net/security/options.js";
-import { createSecret } from "../net/security/secret.js";
+import { authorityOf, createSecret } from "../net/security/secret.js";
 import { readSecrets } from "../net/security/secret-texts.js";
+import { areInsecure, type ProcessEntry } from "../storage/data-directory/entries.js";
 import {
   createOnce,
   directoryError,
@@ -14,6 +16,7 @@ import {
 } from "../storage/data-directory/layout.js";
 import { ProcessList } from "../storage/data-directory/processes.js";
 import { ProfileKeeper } from "../storage/data-directory/profile.js";
+import { userSecret } from "../storage/user-secret.js";
 import { environment } from "./environment.js";
 import { hasContacts, listenOf, type PeerStartOptions, settingsOf } from "./peer-options.js";
 import { warn, warnOfNewDirectory } from "./setup-warnings.js";
@@ -30,7 +33,7 @@ export interface OpenDirectory {
   readonly path: string;
   /** The peer's options, with the directory's defaults. */
   readonly options: PeerStartOptions;
-  /** The generated secret, if the peer uses it. */
+  /** The directory's generated secret, if the peer uses it. */
   readonly secret: string | undefined;
   /** Whether the peer has no network settings, and so can reach only the directory's processes. */
   readonly isLocal: boolean;
@@ -72,15 +75,32 @@ export async function openDirectory(
     // A full disk must not keep a directory from starting. Each check tries again, and reports a failure.
     await profileKeeper.refresh().catch(() => {});
     const open = { path, isLocal, processes, profileKeeper };
-    // A tool that names only the directory must also reach an application that runs on loopback without a secret.
-    const isPlain = running.length > 0 && running.every(({ credentials }) => credentials.length === 0);
-    if (!isLocal || isPlain) return { ...open, options, secret: undefined };
+    if (!isLocal || (await usesUserSecret(running))) return { ...open, options, secret: undefined };
+    // A tool that names only the directory must also reach an application that runs with `insecure`. A process that
+    // stays must not copy that, or it would outlive the option.
+    if (!isResident && areInsecure(running))
+      return {
+        ...open,
+        options: { ...options, insecure: true, classic: options.classic ?? false, listen: localPlace(given) },
+        secret: undefined,
+      };
     await createOnce(file, `${createSecret()}\n`);
     const [secret] = await readSecrets(file);
     return { ...open, options: { ...options, secret: { file }, listen: localPlace(given) }, secret };
   } catch (error) {
     throw given.signal?.aborted ? abortError(given.signal) : directoryError(path, error);
   }
+}
+
+/**
+ * Whether these processes use the user's secret, as they do if they name seeds or peers on loopback. A script that names
+ * only the directory must then use it too.
+ */
+async function usesUserSecret(running: readonly ProcessEntry[]): Promise<boolean> {
+  const others = running.flatMap((one) => (one.hasGeneratedSecret ? [] : one.credentials));
+  if (others.length === 0) return false;
+  const { fingerprint } = await authorityOf((await userSecret()).secret);
+  return others.includes(fingerprint.slice(0, secretDigits));
 }
 
 /**

@@ -239,9 +239,12 @@ export class DirectoryPeers {
       : own.credentials.some((credential) => other.credentials.includes(credential));
     // After a deletion the directory may have a new secret, which the older processes read within seconds.
     if (agree || (own.hasGeneratedSecret && other.hasGeneratedSecret)) return undefined;
+    const remedy = "give all its processes the same HEARSAY_SECRET and peers";
     return new HearsayError(
       "wrong-secret",
-      `${this.#subjectOf(other)} has another secret or certificate than this one, so they can't share its queues: give all its processes the same HEARSAY_SECRET and peers`,
+      other.credentials.length === 0
+        ? `${this.#subjectOf(other)} has no secret, so they can't share its queues: stop the processes that have none, or ${remedy}`
+        : `${this.#subjectOf(other)} has another secret or certificate than this one, so they can't share its queues: ${remedy}`,
     );
   }
 

@@ -5,7 +5,7 @@ import { type Address, isLoopback, splitAddress } from "../core/model/address.js
 import type { PeerEvent } from "../core/peer-events.js";
 import { isLocalIp } from "../net/addresses/socket-address.js";
 import { causeOf, type Refusal } from "../net/connections/refusals.js";
-import { distrustText } from "../net/security/security.js";
+import { distrustText, type Security } from "../net/security/security.js";
 
 /** Longest delay of a timer, some 24 days. Node.js fires a timer with a longer delay at once. */
 const timerMaxMs = 2_147_483_647;
@@ -20,7 +20,7 @@ const distrusts: ReadonlySet<Refusal["why"]> = new Set([
 /** Decides when the start is over, and whether it has failed. */
 export class Joining {
   #dialed: Set<string>;
-  readonly #isEncrypted: boolean;
+  readonly #security: Security | undefined;
   /** Dialed addresses that refuse this peer. */
   readonly #refusing = new Set<string>();
   /** Whether a given address, or a seed's contact, runs a retired release. Starting alone would split that network. */
@@ -28,9 +28,9 @@ export class Joining {
   #trouble: HearsayError | undefined;
   #settle: ((error?: HearsayError) => void) | undefined;
 
-  constructor(dialed: readonly Address[], isEncrypted: boolean) {
+  constructor(dialed: readonly Address[], security: Security | undefined) {
     this.#dialed = new Set(dialed);
-    this.#isEncrypted = isEncrypted;
+    this.#security = security;
   }
 
   heard(event: PeerEvent): void {
@@ -52,7 +52,7 @@ export class Joining {
     if (!this.#dialed.has(remote)) return;
     const isDistrust = why !== undefined && distrusts.has(why);
     if (isDistrust || nativeRefusal?.reason === "untrusted") {
-      this.#refused(remote, "wrong-secret", distrustText(this.#isEncrypted, refused));
+      this.#refused(remote, "wrong-secret", distrustText(this.#security, refused));
     }
   }
 

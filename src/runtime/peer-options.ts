@@ -77,8 +77,8 @@ export interface PeerOptions extends SecurityOptions {
    */
   readonly network?: string;
   /**
-   * Whether to speak the text protocol of the classic programs too, on the same port. It is never encrypted. Default:
-   * true without a secret or certificate, otherwise false.
+   * Whether to speak the text protocol of the classic programs too, on the same port. It has no secret, so whoever
+   * reaches the port can then read all retained messages. Default: true only with `insecure` and no `secret` or `tls`.
    */
   readonly classic?: boolean;
   /** Earlier messages to get: all that other peers still retain (default), or none. Overrides `config`. */

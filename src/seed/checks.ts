@@ -1,5 +1,5 @@
 /**
- * A seed's liveness tests. They use the classic dialect, which peers of both dialects answer.
+ * A seed's liveness tests. They use the classic dialect, which classic peers and bridges answer.
  *
  * A death report may be wrong, so it removes no peer, but makes the seed test that peer at once. A refused connection
  * proves the death. A timeout counts only if it repeats.

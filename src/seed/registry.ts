@@ -39,6 +39,8 @@ interface Registered extends RegisteredView, Place {
   /** Position in the list of native peers, or in that of classic peers. */
   index: number;
   isDialable: boolean;
+  /** Whether the peer refuses the classic dialect. Classic peers and the seed's tests would take it for dead. */
+  isNativeOnly: boolean;
 }
 
 /**
@@ -60,7 +62,7 @@ export class Registry {
   readonly #classics: Registered[] = [];
   /** The two ends of the chain: `after` is the lease that ends first, `before` the one that ends last. */
   readonly #ends = {} as Place;
-  /** Length of all addresses, each with one comma. */
+  /** Length of the addresses on the classic list, each with one comma. */
   #listBytes = 0;
 
   /** @param leaseMs - how long a registration lasts without renewal */
@@ -75,6 +77,11 @@ export class Registry {
 
   has(address: Address): boolean {
     return this.#all.has(address);
+  }
+
+  /** Whether a peer that answers the classic dialect is registered at this address. */
+  speaksClassic(address: Address): boolean {
+    return this.#all.get(address)?.isNativeOnly === false;
   }
 
   /** Whether the peer at this address is only known by classic messages. */
@@ -97,9 +104,9 @@ export class Registry {
     return [...this.#all.keys()];
   }
 
-  /** The peers at an IP, in order of arrival. Those behind NAT are left out, because they would fail any test. */
-  *dialableAt(ip: string): Iterable<Address> {
-    for (const { address, isDialable } of this.#byIp.get(ip) ?? []) if (isDialable) yield address;
+  /** The peers at an IP, in order of arrival. Those that would fail any test, as behind NAT, are left out. */
+  *testableAt(ip: string): Iterable<Address> {
+    for (const one of this.#byIp.get(ip) ?? []) if (one.isDialable && !one.isNativeOnly) yield one.address;
   }
 
   /** Snapshots of the registrations, in order of arrival. */
@@ -120,11 +127,19 @@ export class Registry {
     // A native peer may register in both dialects. But after a whole lease with only classic registrations, another
     // peer must have this address.
     if (known.nativeUntil < now) this.#setId(known, undefined);
+    // A peer that refuses the classic dialect never registers in it, so a classic peer has taken over its port.
+    this.#setNativeOnly(known, false);
     return renewed;
   }
 
   /** Registers a native peer, or renews its lease. An id has one address, and an address one id: the latest. */
-  registerNative(now: number, { id, address }: Contact, epoch: number, isDialable = true): Outcome {
+  registerNative(
+    now: number,
+    { id, address }: Contact,
+    epoch: number,
+    isDialable = true,
+    isNativeOnly = false,
+  ): Outcome {
     const before = this.#byId.get(id);
     // Only one process can listen at an address, so epochs are compared only if the address differs.
     const hasMoved = before !== undefined && before.address !== address;
@@ -136,6 +151,7 @@ export class Registry {
     this.#setId(registered, id);
     registered.epoch = epoch;
     registered.isDialable = isDialable;
+    this.#setNativeOnly(registered, isNativeOnly);
     registered.nativeUntil = now + this.#leaseMs;
     if (hasMoved) return { type: "moved", from: before.address };
     return known === undefined ? added : renewed;
@@ -167,7 +183,7 @@ export class Registry {
     if (sameIp.size === 0) this.#byIp.delete(ip);
     unchain(registered);
     this.#unlist(registered);
-    this.#listBytes -= address.length + 1;
+    if (!registered.isNativeOnly) this.#listBytes -= address.length + 1;
     return true;
   }
 
@@ -191,13 +207,13 @@ export class Registry {
   }
 
   /**
-   * The answer to `asker`: all registered peers in order of arrival, the asker last. If that is longer than
-   * `maxListBytes`, a new random sample that fits.
+   * The answer to `asker`: all peers that speak the classic dialect, in order of arrival, the asker last. If that is
+   * longer than `maxListBytes`, a new random sample that fits.
    */
   listFor(asker: Address, maxListBytes: number, random: Random): Address[] {
-    const ownBytes = this.#all.has(asker) ? 0 : asker.length + 1;
+    const ownBytes = this.speaksClassic(asker) ? 0 : asker.length + 1;
     if (this.#listBytes + ownBytes - 1 <= maxListBytes) {
-      return [...this.addresses().filter((address) => address !== asker), asker];
+      return [...this.addresses().filter((address) => address !== asker && this.speaksClassic(address)), asker];
     }
     const list: Address[] = [];
     let room = maxListBytes - asker.length;
@@ -205,7 +221,7 @@ export class Registry {
     while (natives + classics < this.size) {
       const isNative = random.below(this.size - natives - classics) < this.#natives.length - natives;
       const { address } = isNative ? draw(this.#natives, natives++, random) : draw(this.#classics, classics++, random);
-      if (address === asker) continue;
+      if (address === asker || !this.speaksClassic(address)) continue;
       room -= address.length + 1;
       if (room < 0) break;
       list.push(address);
@@ -262,6 +278,7 @@ export class Registry {
       renewedAt: now,
       nativeUntil: 0,
       isDialable: true,
+      isNativeOnly: false,
       index: this.#classics.length,
       before: this.#ends,
       after: this.#ends,
@@ -273,6 +290,12 @@ export class Registry {
     this.#chain(registered);
     this.#listBytes += address.length + 1;
     return registered;
+  }
+
+  #setNativeOnly(registered: Registered, isNativeOnly: boolean): void {
+    if (registered.isNativeOnly === isNativeOnly) return;
+    registered.isNativeOnly = isNativeOnly;
+    this.#listBytes += (isNativeOnly ? -1 : 1) * (registered.address.length + 1);
   }
 
   #setId(registered: Registered, id: PeerId | undefined): void {

@@ -124,8 +124,10 @@ export class Removals {
       return isComplete;
     }
     const peer =
-      meanings.find((one) => this.#registry.has(one)) ?? meanings.find((one) => this.#removed.has(one)) ?? report.dead;
-    const known = this.#registry.has(peer);
+      meanings.find((one) => this.#registry.speaksClassic(one)) ??
+      meanings.find((one) => this.#removed.has(one)) ??
+      report.dead;
+    const known = this.#registry.speaksClassic(peer);
     if (known && !test(peer)) return false;
     if (known && isLoopbackAddress(peer) && peer !== report.dead) this.#reportedAs.set(peer, report.dead);
     this.#effects.notify({
@@ -142,7 +144,7 @@ export class Removals {
   #testAllAt(addresses: readonly Address[], test: (peer: Address) => boolean): { tested: number; isComplete: boolean } {
     let tested = 0;
     for (const address of addresses) {
-      for (const peer of this.#registry.dialableAt(splitAddress(address).ip)) {
+      for (const peer of this.#registry.testableAt(splitAddress(address).ip)) {
         if (!test(peer)) return { tested, isComplete: false };
         tested++;
       }
@@ -153,7 +155,7 @@ export class Removals {
   #checkNextLease(now: number): void {
     this.#nextLeaseCheckAt = now + leaseCheckIntervalMs;
     const { address } = this.#registry.nextToEnd()!;
-    if (!this.#canTest) {
+    if (!this.#canTest || !this.#registry.speaksClassic(address)) {
       this.#nextLeaseCheckAt = now;
       this.#found(now, { peer: address, evidence: "silent", reporters: 0, roundTripMs: 0 });
       return;

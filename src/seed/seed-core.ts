@@ -4,7 +4,7 @@
  *   so a restarted seed knows them again. Original peers do not: the seed tests them at the end of each lease, and they
  *   stay as long as they answer. A death report alone removes no peer, see `removals.ts`.
  * - **Native peers** say hello, and register by their id. They get a random sample of the others instead of a list.
- *   They are on the classic list as well, because they answer both dialects on their port.
+ *   Bridges are on the classic list as well, because they answer both dialects on their port.
  */
 
 import { fromOutside, listFromOutside } from "../classic/loopback.js";
@@ -15,7 +15,7 @@ import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects
 import { type HelloSelf, helloOf } from "../core/links/hello.js";
 import { type Address, isWildcard, splitAddress, withIp } from "../core/model/address.js";
 import type { Contact, PeerId } from "../core/model/identity.js";
-import { type Hello, type Message, seedCapability, undialableBit } from "../core/model/message.js";
+import { type Hello, type Message, nativeOnlyBit, seedCapability, undialableBit } from "../core/model/message.js";
 import { emptyProfile } from "../core/model/record.js";
 import type { CredentialsEvent } from "../core/peer-events.js";
 import type { Random } from "../core/random.js";
@@ -105,6 +105,7 @@ interface Visitor extends Reporter {
   peer: Contact | undefined;
   epoch: number;
   isDialable?: boolean;
+  isNativeOnly?: boolean;
   /** Whether the peer has registered or left. */
   isDone: boolean;
 }
@@ -129,8 +130,8 @@ export class SeedCore implements Core<Message | ClassicMessage> {
   readonly #displaced = new Map<PeerId, Address>();
 
   /**
-   * @param canTest - whether the seed can test peers. Tests need the classic dialect, which is off where links are
-   *   encrypted. Then a registration ends with its lease, which all peers of Hearsay renew
+   * @param canTest - whether the seed can test peers. Tests need the classic dialect, which is off where a secret
+   *   is given. Then a registration ends with its lease, which all peers of Hearsay renew
    */
   constructor(
     self: HelloSelf,
@@ -231,6 +232,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
       visitor.peer = { id: self.id, address };
       visitor.epoch = epoch;
       visitor.isDialable = (capabilities & undialableBit) === 0;
+      visitor.isNativeOnly = (capabilities & nativeOnlyBit) !== 0;
     }
   }
 
@@ -254,7 +256,7 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     }
     const most = this.#registry.isRenewalDue(now, peer.id, epoch) ? renewalMax : contactsMax;
     const holder = this.#registry.idAt(peer.address);
-    const outcome = this.#registry.registerNative(now, peer, epoch, visitor.isDialable);
+    const outcome = this.#registry.registerNative(now, peer, epoch, visitor.isDialable, visitor.isNativeOnly);
     if (outcome.type === "stale") {
       lruSet(this.#displaced, peer.id, peer.address, displacedMax);
       this.#refuse(visitor, "register", "stale");

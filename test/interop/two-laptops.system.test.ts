@@ -1,4 +1,10 @@
-/** The first laptop runs the seed and keeps the sample `config.txt`. The second names the first one's IP. */
+/**
+ * The first laptop runs the seed. Its peer reaches it on loopback, and still listens on all interfaces, as an original
+ * program may. The second laptop names the first one's IP.
+ */
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type Running, until, Workshop } from "../cli/running.js";
 import { Machine, switchIp } from "../net/namespaces/machines.js";
@@ -6,7 +12,7 @@ import { skipsNat } from "../net/nat.js";
 
 const [firstIp, secondIp] = ["10.78.0.1", "10.78.0.2"];
 
-async function laptops(...firstPeerOptions: string[]) {
+async function laptops(firstHost = "0.0.0.0") {
   const lan = Machine.switch();
   const [first, second] = [lan.plug(firstIp, switchIp), lan.plug(secondIp, switchIp)];
   const workshop = new Workshop();
@@ -18,7 +24,7 @@ async function laptops(...firstPeerOptions: string[]) {
   const peer = ["peer", "--dialect", "classic", "--every", "300ms", "--messages", "1000", "--liveness", "2s"];
   const seed = await start(first, "5001\n", "listening", "seed");
   // Both follow the README, so they have the same port.
-  const local = await start(first, "6001\n", "Joined", ...peer, "--seed", "127.0.0.1:5001", ...firstPeerOptions);
+  const local = await start(first, "6001\n", "Joined", ...peer, "--seed", "127.0.0.1:5001", "--host", firstHost);
   const remote = await start(second, "6001\n", "listening", ...peer, "--seed", `${firstIp}:5001`);
   return { seed, local, remote };
 }
@@ -40,10 +46,44 @@ test.skipIf(skipsNat())("gossip flows both ways, nobody is reported, and a real 
 });
 
 test.skipIf(skipsNat())("a peer that the second laptop can't reach is explained on both", async () => {
-  const { seed, remote } = await laptops("--host", "127.0.0.1");
+  const { seed, remote } = await laptops("127.0.0.1");
   await prints(remote, `warning: ${firstIp}:6001 has reached this peer, but has never answered it`);
   await prints(seed, `warning: 127.0.0.1:6001 answers here, but another machine gets no answer at ${firstIp}:6001`);
   for (const { stderr } of [seed, remote]) expect(stderr()).toMatch(/not only on loopback, and that its firewall/);
+});
+
+/** A seed and a peer on the first laptop, started as in the README with this list, and a peer on the second. */
+async function withList(list: string) {
+  const lan = Machine.switch();
+  const [first, second] = [lan.plug(firstIp, switchIp), lan.plug(secondIp, switchIp)];
+  const workshop = new Workshop();
+  writeFileSync(join(workshop.folder, "config.txt"), list);
+  const peer = ["peer", "--dialect", "classic", "--every", "300ms", "--messages", "1000"];
+  const seed = workshop.run(["seed"], "5001\n", {}, first.prefix);
+  await prints(seed, "listening");
+  const local = workshop.run(peer, "6001\n", {}, first.prefix);
+  await prints(local, "Joined");
+  const remote = workshop.run([...peer, "--seed", `${firstIp}:5001`], "6002\n", {}, second.prefix);
+  return {
+    seed,
+    local,
+    remote,
+    ports: String(execFileSync(first.prefix[0]!, [...first.prefix.slice(1), "ss", "-Hltn"])),
+  };
+}
+
+test.skipIf(skipsNat())("programs whose list names only loopback keep other machines out, and say so", async () => {
+  const { seed, local, remote, ports } = await withList("127.0.0.1:5001\n");
+  await prints(remote, `${firstIp}:5001 refuses connections`);
+  expect(ports.match(/\S+:[56]001/g)?.sort()).toEqual(["127.0.0.1:5001", "127.0.0.1:6001"]);
+  for (const { stderr } of [seed, local])
+    expect(stderr()).toMatch(/^Only this machine can reach it, because its seed list/);
+});
+
+test.skipIf(skipsNat())("programs whose list names their machine's IP gossip with other machines", async () => {
+  const { local, remote } = await withList(`${firstIp}:5001\n`);
+  await prints(local, `${secondIp}:6002:GOSSIP5\n`);
+  await prints(remote, `${firstIp}:6001:GOSSIP9\n`);
 });
 
 test.skipIf(skipsNat())("a machine with two IPs is still one machine, whose peers may listen on loopback", async () => {

@@ -48,7 +48,7 @@ const knock = helloOf(1, { address, network: environment.network }, { type: "reg
 
 describe("a seed on a real port", () => {
   test("registers both native and classic peers, and lists all of them to each", async () => {
-    const seed = await startSeed();
+    const seed = await startSeed({ insecure: true });
     const peers = [await registering(1, [seed.address]), await registering(2, [seed.address])];
     await until(() => seed.seed.size === 2, "both are registered");
     const list = await askOnce(seed.port, `${loopback}:7001`);
@@ -67,7 +67,7 @@ describe("a seed on a real port", () => {
 
   test("accepts renewals, probes peers that don't renew, and notices those that leave", async () => {
     const config = { leaseMs: 3_000, recheckMs: 50 };
-    const seed = await startSeed({ config });
+    const seed = await startSeed({ config, insecure: true });
     const [stays, leaves, dies] = [
       await registering(1, [seed.address]),
       await registering(2, [seed.address]),
@@ -94,7 +94,7 @@ describe("a seed on a real port", () => {
   });
 
   test("parses a peer's input byte by byte, and replies with its own preamble and frames", async () => {
-    const seed = await startSeed();
+    const seed = await startSeed({ insecure: true });
     const wire = await openWire(seed.port);
     await wire.sayInPieces(
       [...bytesOf(...knock)].map((byte) => Uint8Array.of(byte)),

@@ -61,5 +61,5 @@ test("peers behind NAT are not among those to test at their IP, because they cou
   const registry = new Registry(25_000);
   registry.registerNative(0, { id: idOf(1), address: parseAddress("10.3.0.1:7001")! }, 1, false);
   registry.registerNative(0, { id: idOf(2), address: parseAddress("10.3.0.1:7002")! }, 1, true);
-  expect([...registry.dialableAt("10.3.0.1")]).toEqual(["10.3.0.1:7002"]);
+  expect([...registry.testableAt("10.3.0.1")]).toEqual(["10.3.0.1:7002"]);
 });

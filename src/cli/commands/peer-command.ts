@@ -114,6 +114,7 @@ const onlyNative = [
   "secretFile",
   "tlsCert",
   "redis",
+  "classic",
   "history",
   "subscribe",
   "tag",
@@ -143,12 +144,13 @@ otherwise as "[topic] ip:port: text". Its log goes to stderr. Observers appear
 there only when they join. "Linked" and "Unlinked" lines are routine, and don't
 imply a join or a failure. A chat line that can't be delivered causes a warning.
 
-A classic peer needs seeds, and reads config.txt unless --seed is given. It
-listens on all interfaces by default, and warns that anyone can connect, and
-that it ignores a secret in the environment; --insecure suppresses both
-warnings. Its --advertise takes no port. It prints "Peer is listening on port
-6001" on stdout when it is ready, and then its log. It treats a wrong port, and
-options that npm keeps for itself, as a seed does: see hearsay seed --help.
+A classic peer needs seeds, and reads config.txt unless --seed is given. If they
+are all on loopback, it listens there too. Otherwise it listens on all
+interfaces, and warns that anyone can connect. It also warns that it ignores a
+secret in the environment; --insecure suppresses both warnings. Its --advertise
+takes no port. It prints "Peer is listening on port 6001" on stdout when it is
+ready, and then its log. It treats a wrong port, and options that npm keeps for
+itself, as a seed does: see hearsay seed --help.
 
 With --chat, a classic peer sends the line hello as ts:ip:port:GOSSIP hello,
 which the original peers forward. Lines wait until it has joined. It rejects a

@@ -23,12 +23,15 @@ export function seedCommand(): Command {
     )
     .argument(
       "[port]",
-      "answers the prompt for the port: without a secret, anyone can connect; logs to ./seedlog.txt (default: see --port)",
+      "answers the prompt for the port, so the seed behaves like the original program, and logs to ./seedlog.txt (default: see --port)",
     )
     .option("--port <number>", "port to listen on; 0 picks a free port (default: prompts on standard input)", portValue)
     .addOption(interfaceOption())
     .addOption(networkOption())
-    .option("--config <file>", "list of seeds; the seed warns if it is not in it (default: config.txt, if it exists)")
+    .option(
+      "--config <file>",
+      "list of seeds; the seed warns if it is not in it, and a typed port stays on loopback if all of them do (default: config.txt, if it exists)",
+    )
     .addOption(logLevelOption())
     .option(
       "--log-dir <folder>",
@@ -47,10 +50,11 @@ log. It tests a peer that is reported dead, and removes it if it is silent.
 Classic peers have no network name, so --network applies only to native ones.
 
 A seed whose port is typed, at the prompt or as the argument, behaves like the
-original program. It listens on all interfaces, warns that anyone can connect
-unless it has a secret, and logs to seedlog.txt. Seeds in one directory share
-that file, so each line ends with a label such as [seed 5001]. The argument
-overrides the port of HEARSAY_LISTEN, and can't be combined with --port.
+original program. Unless it is given a secret, it admits everyone: on loopback
+if its list of seeds names only loopback, and otherwise on all interfaces, with
+a warning. It logs to seedlog.txt. Seeds in one directory share that file, so
+each line ends with a label such as [seed 5001]. The argument overrides the port
+of HEARSAY_LISTEN, and can't be combined with --port.
 
 In a terminal, the seed asks again if the port is mistyped, taken or not
 permitted. Otherwise, as in "echo 5001 | hearsay seed", it exits.

@@ -3,6 +3,7 @@
 import { isLoopback, splitAddress } from "../../core/model/address.js";
 import { onSharedNetwork } from "../../net/addresses/shared-network.js";
 import { isEncrypted } from "../../net/security/options.js";
+import { areInsecure } from "../../storage/data-directory/entries.js";
 import { directoryError, layoutOf, networkOfDirectory } from "../../storage/data-directory/layout.js";
 import { ProcessList } from "../../storage/data-directory/processes.js";
 import { type ContactOptions, mustBeDataDirectory } from "./contacts.js";
@@ -11,10 +12,11 @@ import { secretOf } from "./security.js";
 
 /** The options with which a command can reach the running processes of a directory. */
 export type DirectoryContacts = Required<Pick<ContactOptions, "peer">> &
-  Pick<NativeOptions, "network" | "secretFile" | "host">;
+  Pick<NativeOptions, "network" | "secretFile" | "insecure" | "host">;
 
 /**
- * Reads the addresses and the network of a directory's running processes, and adds its generated secret if they use it.
+ * Reads the addresses and the network of a directory's running processes, and adds its generated secret if they use it,
+ * or `insecure` if they have none.
  *
  * @throws Failure if there is no such directory; HearsayError `storage` if it can't be read
  */
@@ -30,7 +32,8 @@ export async function directoryContacts(path: string, options: NativeOptions): P
     const peer = running.map(({ address }) => onSharedNetwork(address, () => running));
     const usesGenerated = !hasSecret && running.some(({ hasGeneratedSecret }) => hasGeneratedSecret);
     const isOnLoopback = peer.every((address) => isLoopback(splitAddress(address).ip));
-    return { peer, network, ...(usesGenerated && { secretFile: secret, ...(isOnLoopback && { host: "127.0.0.1" }) }) };
+    const access = usesGenerated ? { secretFile: secret } : !hasSecret && areInsecure(running) && { insecure: true };
+    return { peer, network, ...(access && { ...access, ...(isOnLoopback && { host: "127.0.0.1" }) }) };
   } catch (error) {
     throw directoryError(path, error);
   }

@@ -44,8 +44,12 @@ export function contactOptions(command: Command, dataDirText?: string): Command 
     .addOption(interfaceOption())
     .option(
       "--advertise <address>",
-      "IP or hostname at which others reach this peer, with a port if it differs from --port (default: the IP of --host; otherwise detected, or loopback without encryption)",
+      "IP or hostname at which others reach this peer, with a port if it differs from --port (default: the IP of --host; otherwise detected, or loopback if no secret is given)",
       advertiseValue,
+    )
+    .option(
+      "--classic",
+      "also exchange messages with classic peers, which have no secret (default: only with --insecure and no secret)",
     );
   for (const option of secretOptions(command).options.slice(ownCount)) option.helpGroup(networkGroup);
   return command;
@@ -56,7 +60,7 @@ export function secretOptions(command: Command): Command {
   return command
     .option(
       "--secret-file <file>",
-      "file with the network's secret (default: the variable HEARSAY_SECRET_FILE, or the secret in HEARSAY_SECRET)",
+      "file with the network's secret (default: the variable HEARSAY_SECRET_FILE, or the secret in HEARSAY_SECRET; otherwise a generated one, for this machine only)",
     )
     .option(
       "--tls-cert <file>",
@@ -69,7 +73,7 @@ export function secretOptions(command: Command): Command {
     )
     .option(
       "--insecure",
-      "allow links without encryption. Without a secret, links to other machines need this option. With a secret, it also admits peers without a secret",
+      "allow links without encryption, so that anyone can join. With a secret, it also admits peers without one",
     );
 }
 

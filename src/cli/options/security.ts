@@ -2,9 +2,10 @@
 import { type Address, isLoopback } from "../../core/model/address.js";
 import { checkExposure, isConfined } from "../../net/security/exposure.js";
 import { createIdentity } from "../../net/security/keys.js";
-import { securityOf, tlsVariables } from "../../net/security/options.js";
+import { tlsVariables } from "../../net/security/options.js";
 import type { Security } from "../../net/security/security.js";
 import type { SecurityOptions, TlsOptions } from "../../net/security/security-options.js";
+import { nativeSecurity } from "../../runtime/native-security.js";
 import { given } from "../../runtime/option-checks.js";
 import { usageFailure } from "../failure.js";
 import type { Output } from "../terminal/output.js";
@@ -40,28 +41,40 @@ export function secretOf({ secretFile, tlsCert, tlsKey, tlsCa, insecure }: Secre
 export function clientSecurityOf(options: SecretOptions, contacts: readonly Address[]): Promise<Security | undefined> {
   const security = secretOf(options);
   checkExposure(security, { contacts });
-  return securityOf(security, createIdentity());
+  return nativeSecurity(security, createIdentity());
 }
 
-/** Prints the secrets' fingerprints. Without a secret or `--host`, says that only this machine can reach the port. */
+/** Says who can connect: everyone with these secrets, or, if none is given, only this user. */
 export function printSecurity(
   output: Output,
-  options: SecretOptions,
-  host: string | undefined,
+  options: SecretOptions & { readonly dataDir?: string | undefined },
   secrets: readonly string[],
 ): void {
   if (secrets.length > 0) output.note(`Links are encrypted; fingerprints: ${secrets.join(", ")}`);
-  if (host !== undefined || secrets.length > 0 || !isConfined(secretOf(options))) return;
+  if (options.dataDir !== undefined || !isConfined(secretOf(options))) return;
   output.note(
-    "Only this machine can reach it. To let other machines in, start all seeds and peers with the same --secret-file, or with --insecure",
+    "Only this machine can reach it, and its secret was generated for this user. To let others in, start all seeds and peers with the same --secret-file",
   );
 }
 
 /**
- * Warns that anyone can join. Only programs started like the original classic ones are open to other machines by
- * default.
+ * Says who can connect to a classic program, which has no secret, unless the user has chosen that.
+ *
+ * @param host - where it listens; undefined for all interfaces
  */
-export function warnOfOpenPort(output: Output, port: number, host: string | undefined): void {
-  if (host !== undefined && isLoopback(host)) return;
-  output.warning(`everybody who can reach port ${port} can join, read and publish; --host 127.0.0.1 keeps others out`);
+export function printClassicReach(
+  output: Output,
+  port: number,
+  host: string | undefined,
+  chosen: { readonly host?: string | undefined; readonly insecure?: boolean },
+): void {
+  const isOpen = host === undefined || !isLoopback(host);
+  if (isOpen && chosen.insecure !== true)
+    output.warning(
+      `everybody who can reach port ${port} can join, read and publish; --host 127.0.0.1 keeps others out`,
+    );
+  if (!isOpen && chosen.host === undefined)
+    output.note(
+      "Only this machine can reach it, because its seed list names only loopback. To let other machines in, list the seeds by their IPs",
+    );
 }

@@ -4,16 +4,17 @@
  * peers again after two thirds of a lease. A seed that fails is replaced by another one, and asked again later.
  *
  * A classic seed does not understand a hello: it closes the link or stays silent, and each hello costs it a thread. So
- * the classic side of the peer takes over, and the pauses between hellos grow to ten minutes.
+ * the classic side of the peer takes over, and the pauses between hellos grow to ten minutes. The same holds for the TLS
+ * handshake, which comes before the hello.
  */
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { HelloSelf } from "../links/hello.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import { type Address, isWildcard } from "../model/address.js";
 import type { Contact, PeerId } from "../model/identity.js";
-import { type Hello, type Message, type Registered, seedCapability } from "../model/message.js";
+import { type Hello, type Message, nativeOnlyBit, type Registered, seedCapability } from "../model/message.js";
+import type { PeerSelf } from "../peer-events.js";
 import { jittered, sample } from "../random.js";
 import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
@@ -84,6 +85,8 @@ interface SeedRequest extends Exchange {
   readonly dialedAt: number;
   /** This peer's address when the request began. It may change before the reply. */
   readonly ownAddress: Address;
+  /** Whether the seed has accepted the connection, and then ignored the TLS handshake. */
+  ignoresTls?: boolean;
 }
 
 /**
@@ -104,8 +107,13 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
   #askAllAt = 0;
   #askAllCount = 0;
 
-  constructor(self: HelloSelf, io: ComponentContext<RegistrationEvent>) {
-    super("register-with-seeds", timeoutMs, self, io);
+  readonly #isBridge: boolean;
+  readonly #usesTls: boolean;
+
+  constructor(self: PeerSelf, io: ComponentContext<RegistrationEvent>) {
+    super("register-with-seeds", timeoutMs, { ...self, capabilities: self.isNativeOnly ? nativeOnlyBit : 0 }, io);
+    this.#isBridge = !self.isNativeOnly;
+    this.#usesTls = self.signatures?.isSigning === true;
   }
 
   /** How many seeds a peer registers with: more than half of them. */
@@ -302,15 +310,25 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     this.#failed(now, request.seed, failure);
   }
 
+  override fail(now: number, request: SeedRequest, reason: DownReason): void {
+    // Ask before the link is closed, which ends its connection.
+    const hasAccepted = reason === "timeout" ? this.isConnected(request) : reason === "closed" || reason === "reset";
+    request.ignoresTls = this.#usesTls && request.state === "dialing" && hasAccepted;
+    super.fail(now, request, reason);
+  }
+
   /** No answer came. A classic seed accepts the connection, and then closes it or stays silent. */
-  protected failed(now: number, { state, seed, isGoodbye }: SeedRequest, reason: DownReason): void {
+  protected failed(now: number, { state, seed, isGoodbye, ignoresTls }: SeedRequest, reason: DownReason): void {
     const saysNothing = reason === "local" || reason === "unreachable" || reason === "untrusted";
     if (isGoodbye) return;
-    if (state !== "greeting" || seed.isNative || saysNothing) this.#failed(now, seed, failures[reason]);
-    else {
+    const mayBeClassic = (state === "greeting" || ignoresTls) && !seed.isNative && !saysNothing;
+    if (mayBeClassic && this.#isBridge) {
       seed.askAt = now + this.#pauseAfter(seed, "classic", classicRetryMinMs, classicRetryMaxMs);
       this.io.emit(now, { type: "classic-seed", seed: seed.address });
       this.#askDue(now);
+    } else {
+      const advice = mayBeClassic && ignoresTls ? " (for an original seed, set classic: true or --classic)" : "";
+      this.#failed(now, seed, failures[reason] + advice);
     }
   }
 

@@ -741,6 +741,8 @@ export const straightCapability = 16;
 export const relayCapability = 64;
 /** The bit in the hello of a peer that can't be dialed. Seeds name other peers first. */
 export const undialableBit = 128;
+/** The bit in the hello to a seed of a peer that refuses the classic dialect. The seed hides it from classic peers. */
+export const nativeOnlyBit = 32_768;
 /**
  * The capability bit of a peer that understands {@link TopicNews} and {@link Forward}, and compares the set `topics`.
  */

@@ -32,9 +32,10 @@ export class JoinRoutes {
   }
 
   onRegistered(now: number, event: EventOf<"registered">): void {
-    const { effects, joinStatus, suspicion, healthChecker, overlay, directory, classic } = this.#components;
+    const { effects, joinStatus, suspicion, healthChecker, overlay, directory, classic, self } = this.#components;
     const { seed, contacts } = event;
-    effects.notify({ type: "registered", seed, contacts: contacts.length });
+    const ignored = self.isNativeOnly && event.classic.length > 0 && { ignoredClassicPeers: event.classic.length };
+    effects.notify({ type: "registered", seed, contacts: contacts.length, ...ignored });
     joinStatus.onRegistered(contacts);
     suspicion.connectivity.onSeedAnswered(now);
     healthChecker.onSeedAnswered(now);
@@ -42,7 +43,7 @@ export class JoinRoutes {
     directory.onSeedContacts(now, contacts);
     // A slow seed may have been mistaken for a classic one before it answered.
     classic.becameNative(now, seed);
-    classic.know(now, event.classic);
+    if (!self.isNativeOnly) classic.know(now, event.classic);
     overlay.checkAlone(now);
   }
 

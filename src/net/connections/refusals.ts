@@ -35,10 +35,10 @@ const causes = {
   "bad-certificate": "its certificate is not accepted",
   "handshake-failed": "the TLS handshake failed",
   "too-many-handshakes": "too many handshakes from its IP have failed: more are refused for a second",
-  "not-encrypted": "it has no secret, and this program has one",
+  "not-encrypted": "it has no secret, and this program has one: give both the same HEARSAY_SECRET",
   encrypted: "it has a secret, and this program has none",
-  /** The address was not dialed, because a program without a secret stays on its own machine. */
-  "other-machine": "it may be another machine, and this program has no secret",
+  /** The address was not dialed, because a program with a generated secret stays on its own machine. */
+  "other-machine": "it may be another machine, and this program was given no secret",
   impostor: "it does not prove that it is the peer that it claims to be",
   "retired-release": `it runs Hearsay 0.2 or 0.3, whose protocol this release no longer speaks: ${upgradePath}`,
 };

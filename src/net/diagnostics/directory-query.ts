@@ -162,7 +162,7 @@ function distrusted(
   { address, security }: DirectoryQuery,
   cause: { readonly why?: string; readonly error?: Error } = {},
 ): HearsayError {
-  return new HearsayError("wrong-secret", `${address} ${distrustText(security !== undefined, cause)}`);
+  return new HearsayError("wrong-secret", `${address} ${distrustText(security, cause)}`);
 }
 
 function failureText(address: Address, { code, message }: NodeJS.ErrnoException): string {

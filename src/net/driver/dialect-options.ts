@@ -27,7 +27,7 @@ export interface DialectOptions extends DriverOptions {
   readonly security?: Security | undefined;
   /** With `security`: whether to accept peers without a secret too. */
   readonly acceptsPlain?: boolean | undefined;
-  /** Whether to dial this machine only, because links are not encrypted. */
+  /** Whether to dial this machine only, because no other can have the generated secret. */
   readonly isConfined?: boolean | undefined;
   /** Largest payload in bytes. A link that brings a larger one is closed. Default: 1 MiB. */
   readonly maxPayloadBytes?: number | undefined;

@@ -75,7 +75,7 @@ export class SocketDialer {
     const to = { host: ip, port, ...localAddressFor(ip, this.#context.options.localIp) };
     const report = (relayed: Socket | Error) => this.#context.faults.run(() => done(relayed));
     if (this.#isForbidden(ip))
-      process.nextTick(report, new Error("without a secret, this peer connects only to this machine"));
+      process.nextTick(report, new Error("this peer was given no secret, so it connects only to this machine"));
     else
       isolated(() =>
         this.#context.relays.visit(
@@ -222,7 +222,7 @@ export class SocketDialer {
     });
   }
 
-  /** Without a secret or `insecure`, only this machine may be dialed. */
+  /** Unless a secret or `insecure` is given, only this machine may be dialed. */
   #isForbidden(ip: string): boolean {
     return this.#context.options.isConfined === true && !isLoopback(ip) && !isLocalIp(ip);
   }

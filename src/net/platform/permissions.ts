@@ -63,13 +63,25 @@ export function mayReadHostName(): boolean {
   return deno === undefined || deno.querySync({ name: "sys", kind: "hostname" }).state === "granted";
 }
 
+/** Whether this process may ask for its user's ID. Never prompts. */
+export function mayReadUser(): boolean {
+  return deno === undefined || deno.querySync({ name: "sys", kind: "uid" }).state === "granted";
+}
+
+/** Whether the runtime lets this process read a path. Never prompts. */
+export function mayReadPath(path: string): boolean {
+  return mayAccess("read", path);
+}
+
 /** Whether the runtime lets this process read and write a path. Never prompts. */
 export function mayUsePath(path: string): boolean {
-  return (["read", "write"] as const).every((name) =>
-    deno === undefined
-      ? process.permission?.has(`fs.${name}`, path) !== false
-      : deno.querySync({ name, path }).state === "granted",
-  );
+  return mayAccess("read", path) && mayAccess("write", path);
+}
+
+function mayAccess(name: "read" | "write", path: string): boolean {
+  return deno === undefined
+    ? process.permission?.has(`fs.${name}`, path) !== false
+    : deno.querySync({ name, path }).state === "granted";
 }
 
 /** Rejects if Deno does not let this process listen there. Without a host, `listen` itself throws. */

@@ -1,6 +1,6 @@
 /**
- * Safe by default: without a secret, anyone who reaches a peer or seed can join, read and publish. So a program without
- * a secret connects only within its own machine, unless `insecure` allows links without encryption.
+ * A program that is given no secret uses one that was generated on its machine, and that no other machine has. So it
+ * connects only within that machine, unless `insecure` allows links without encryption.
  */
 import { HearsayError } from "../../api/errors.js";
 import { type Address, isLoopback, splitAddress } from "../../core/model/address.js";
@@ -33,7 +33,7 @@ export function isConfined(options: SecurityOptions): boolean {
 export function checkExposure(options: SecurityOptions, exposure: Exposure): void {
   const cause = isConfined(options) ? causeOf(exposure) : undefined;
   if (cause === undefined) return;
-  throw new ExposedError(`${cause}; without a secret, links are not encrypted or authenticated`);
+  throw new ExposedError(`${cause}, but no secret is set, and a generated one serves only this machine`);
 }
 
 /**

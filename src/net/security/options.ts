@@ -21,7 +21,7 @@ import type { SecurityOptions, TlsOptions } from "./security-options.js";
 const validityWaitMaxMs = 5_000;
 
 /**
- * Whether links are encrypted: there is a secret or `tls`, in the options or the environment.
+ * Whether a secret or `tls` is given, in the options or the environment.
  *
  * @throws HearsayError `bad-option` if `secret` is given but undefined, or if environment variables are contradictory
  */
@@ -30,7 +30,7 @@ export function isEncrypted(options: SecurityOptions): boolean {
   if ("secret" in options && options.secret === undefined) {
     throw new HearsayError(
       "bad-option",
-      "secret is undefined. Is an environment variable missing? To run without a secret, leave the option out",
+      "secret is undefined. Is an environment variable missing? To use a generated secret on one machine, leave the option out",
     );
   }
   return withVariables(options).secret !== undefined;

@@ -23,8 +23,9 @@ export interface SecurityOptions {
    * The network's secret. Links are encrypted, and only peers with the secret get in. Use a value from
    * `hearsay secret`, or any string of at least 16 characters. To change the secret, give several: the first is this
    * peer's own, and all are accepted. Or name a file with one secret on each line, which is read again when it changes.
-   * Default: `HEARSAY_SECRET` or the file in `HEARSAY_SECRET_FILE`, else none. If both are set, the file must contain
-   * that secret. An explicit `undefined` fails at startup, so that an unset variable can't silently disable encryption.
+   * Default: `HEARSAY_SECRET` or the file in `HEARSAY_SECRET_FILE`. If both are set, the file must contain that secret.
+   * With neither, a secret that is generated for the data directory or for this user, and serves only this machine. An
+   * explicit `undefined` fails at startup, so that an unset variable can't go unnoticed.
    */
   readonly secret?: string | readonly string[] | { readonly file: string };
   /**
@@ -33,9 +34,9 @@ export interface SecurityOptions {
    */
   readonly tls?: TlsOptions;
   /**
-   * Allows links without encryption. Without a secret or `tls`, other machines may then join, read and publish. With
-   * one of them, peers that have none are accepted too, so that a network can change to encrypted links. Default:
-   * false.
+   * Allows links without encryption. Without `secret` or `tls`, no secret is generated, and anyone can join, read and
+   * publish. With one of them, peers that have none are accepted too, so that a network can change to encrypted links.
+   * Default: false.
    */
   readonly insecure?: boolean;
 }

@@ -69,20 +69,26 @@ export interface Credentials {
   readonly allowPartialTrustChain?: boolean;
 }
 
+/** What to do about two programs of which only one has a secret, as during an upgrade. */
+export const oneSecretAdvice =
+  "give both the same HEARSAY_SECRET. For a rolling restart, see docs/operate/security.md#add-a-secret-without-downtime";
+
 /**
- * Explains why authentication failed. The result is appended to the dialed address.
+ * Explains why authentication failed, and what to do. The result is appended to the dialed address.
  *
- * @param isEncrypted - whether this program has a secret or certificate
+ * @param security - undefined if this program has no secret or certificate
  */
 export function distrustText(
-  isEncrypted: boolean,
+  security: Security | undefined,
   { why, error }: { readonly why?: string; readonly error?: Error },
 ): string {
-  if (!isEncrypted) return "has a secret or certificate, and this program has none: set HEARSAY_SECRET";
+  if (security === undefined) return `has a secret or certificate, and this program has none: ${oneSecretAdvice}`;
   if (why === "bad-certificate" && error !== undefined) return `is not trusted: ${error.message}`;
   if (why === "handshake-failed")
-    return "has no secret or certificate, and this program has one; or it is not a Hearsay peer or seed";
-  return "has another secret or certificate authority than this program";
+    return `has no secret or certificate, and this program has one; or it is not a Hearsay peer or seed. If it is one, ${oneSecretAdvice}`;
+  const origin = security.generatedFor && `, whose secret was generated for ${security.generatedFor}`;
+  const remedy = security.expiresAt === undefined ? ": give both the same HEARSAY_SECRET" : "";
+  return `has another secret or certificate authority than this program${origin ?? ""}${remedy}`;
 }
 
 /** Receives the events of inbound handshakes. */
@@ -105,6 +111,8 @@ export function hasExpired(expiresAt: number | undefined): boolean {
  * Specification: docs/internals/protocol/security.md, "TLS".
  */
 export class Security {
+  /** Who shares the secret, if the program was given none, such as `this user`. */
+  readonly generatedFor: string | undefined;
   #trust: Trust;
   /** Shared by all dials, because creating it takes longer than a handshake. */
   #context: SecureContext;
@@ -118,7 +126,8 @@ export class Security {
   /** Called when this side has stopped listening and dialing. */
   onClose: (() => void) | undefined;
 
-  constructor(trust: Trust) {
+  constructor(trust: Trust, generatedFor?: string) {
+    this.generatedFor = generatedFor;
     this.#trust = trust;
     this.#context = dialContextOf(trust);
   }

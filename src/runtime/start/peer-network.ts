@@ -49,6 +49,7 @@ export class PeerNetwork {
   readonly #services: PeerServices;
   readonly #watching: WatchOptions;
   #coreCreatedAt = 0;
+  #hasWarnedOfClassicPeers = false;
 
   private constructor(setup: PeerSetup, services: PeerServices, watching: WatchOptions) {
     const { options, settings, security } = setup;
@@ -56,7 +57,7 @@ export class PeerNetwork {
     this.#services = services;
     this.#watching = watching;
     this.brokenInvariant = bugWarning((message) => services.warn(message));
-    this.joining = new Joining([...settings.seeds, ...settings.peers], security !== undefined);
+    this.joining = new Joining([...settings.seeds, ...settings.peers], security);
     limitLookups(settings.peers);
     this.discovery = typeof options.peers === "function" ? this.#discoveryOf(options.peers) : undefined;
   }
@@ -64,7 +65,7 @@ export class PeerNetwork {
   /** Starts to listen, and contacts nobody. @throws {@link ListenError} */
   static async start(setup: PeerSetup, services: PeerServices, watching: WatchOptions): Promise<PeerNetwork> {
     const { options, settings, open, security, guessedIp } = setup;
-    const { insecure = false, classic = security === undefined } = options;
+    const { insecure = false } = options;
     const network = new PeerNetwork(setup, services, watching);
     const driver = await Driver.start<PeerCore, PeerEvent>(
       {
@@ -73,7 +74,7 @@ export class PeerNetwork {
         guessedIp,
         reroute: open && ((address) => routeTo(address, open)),
         host: settings.host,
-        dialects: classic ? ["native", "classic"] : ["native"],
+        dialects: isBridge(setup) ? ["native", "classic"] : ["native"],
         security,
         acceptsPlain: insecure,
         isConfined: isConfined(options),
@@ -123,6 +124,8 @@ export class PeerNetwork {
       event: (event) => {
         this.joining.heard(event);
         if (event.type === "unlink") this.discovery?.onUnlinked();
+        if (event.type === "registered" && event.ignoredClassicPeers !== undefined)
+          this.#warnOfClassicPeers(event.seed);
         if (event.type === "turned-away") this.refusals.add(event.reason);
         const isDuplicate = event.type === "duplicate-identity" || event.type === "duplicate-address";
         if (isDuplicate && !services.events.has(event.type)) services.warn(event.message);
@@ -143,6 +146,14 @@ export class PeerNetwork {
     };
   }
 
+  #warnOfClassicPeers(seed: string): void {
+    if (this.#setup.options.classic !== undefined || this.#hasWarnedOfClassicPeers) return;
+    this.#hasWarnedOfClassicPeers = true;
+    this.#services.warn(
+      `the seed ${seed} lists classic peers, which this peer ignores, because anyone can be one. To exchange all messages with them, set classic: true (--classic)`,
+    );
+  }
+
   #createCore(effects: Effects<AnyMessage, PeerEvent>, port: number): PeerCore {
     const { options, settings, identity, security, epoch, guessedIp } = this.#setup;
     const { sink } = this.#services;
@@ -158,6 +169,7 @@ export class PeerNetwork {
       secrets: security?.secrets ?? [],
       signatures: security === undefined ? unsigned : signaturesOf(identity, options.insecure ?? false),
       testsAddress: true,
+      isNativeOnly: !isBridge(this.#setup),
     };
     return new PeerCore(self, settings.config, classicSide, systemRandom(options.randomSeed), {
       ...effects,
@@ -176,6 +188,11 @@ export class PeerNetwork {
       evicted: sink.evicted.bind(sink),
     });
   }
+}
+
+/** Classic peers prove nothing, so a bridge admits everyone. A peer without a secret does so anyway. */
+function isBridge({ options, security }: PeerSetup): boolean {
+  return options.classic ?? security === undefined;
 }
 
 function refusalEvent(refused: Refusal): PeerEvent {

@@ -5,13 +5,13 @@ import { isEverywhere, likelyIp } from "../../net/addresses/socket-address.js";
 import { now } from "../../net/platform/clock.js";
 import { warnOfFakeTimers } from "../../net/platform/fake-timers.js";
 import { createIdentity, type Identity } from "../../net/security/keys.js";
-import { securityOf } from "../../net/security/options.js";
 import type { Security } from "../../net/security/security.js";
 import { nextEpoch } from "../../storage/epoch.js";
 import { loadIdentity } from "../../storage/identity-file.js";
 import type { OpenDirectory } from "../directory-options.js";
 import { openDirectory } from "../directory-options.js";
 import { loadQueues } from "../load-queues.js";
+import { nativeSecurity } from "../native-security.js";
 import type { PeerSettings } from "../peer-options.js";
 import { type PeerStartOptions, settingsOf } from "../peer-options.js";
 
@@ -40,7 +40,7 @@ export async function setupOf(given: PeerStartOptions, isResident: boolean): Pro
   const { host, seeds, peers, network, signal } = settings;
   warnOfFakeTimers();
   const identity = await identityOf(options.identity);
-  const security = await securityOf(options, identity);
+  const security = await nativeSecurity(options, identity);
   const witnesses = { id: identity.id, network, addresses: [...seeds, ...peers], signal, security };
   const epoch = options.identity === undefined ? now() : await nextEpoch(options.identity, witnesses);
   const guessedIp = options.advertise === undefined && isEverywhere(host) ? likelyIp() : undefined;

@@ -77,3 +77,8 @@ export function writeEntry(folder: string, { name, ...entry }: ProcessEntry): vo
     removeIfPossible(draft);
   }
 }
+
+/** Whether processes run, and none of them has a secret or certificate. */
+export function areInsecure(running: readonly ProcessEntry[]): boolean {
+  return running.length > 0 && running.every(({ credentials }) => credentials.length === 0);
+}

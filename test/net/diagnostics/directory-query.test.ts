@@ -7,6 +7,7 @@ import { createPeer } from "../../../src/runtime/create-peer.js";
 import { Seed } from "../../../src/runtime/create-seed.js";
 import { environment } from "../../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../../src/wire/native.js";
+import { plain } from "../../support/api/loopback.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 import { idOf } from "../../support/numbered.js";
 import { patienceMs } from "../../support/patience.js";
@@ -93,9 +94,8 @@ async function listener(onConnection: (socket: Socket) => void): Promise<Address
 
 describe("asking for the member list", () => {
   test("a queried peer returns its whole member list, and does not gain a neighbor", async () => {
-    const listen = { host: "127.0.0.1" };
-    const elder = closedAtEnd(await createPeer({ listen, tags: { role: "elder" } }));
-    const other = closedAtEnd(await createPeer({ listen, peers: [elder.address], tags: { role: "other" } }));
+    const elder = closedAtEnd(await createPeer({ ...plain, tags: { role: "elder" } }));
+    const other = closedAtEnd(await createPeer({ ...plain, peers: [elder.address], tags: { role: "other" } }));
     await elder.ready({ signal: AbortSignal.timeout(patienceMs) });
     const { entries, asked, isSeed } = await ask(elder.address);
     expect({ asked, isSeed }).toEqual({ asked: elder.id, isSeed: false });
@@ -111,9 +111,9 @@ describe("asking for the member list", () => {
   });
 
   test("a queried seed returns its registrations, and identifies itself as a seed", async () => {
-    const seed = closedAtEnd(await Seed.start({ port: 0, host: "127.0.0.1" }));
+    const seed = closedAtEnd(await Seed.start({ port: 0, host: "127.0.0.1", insecure: true }));
     const seeds = [`127.0.0.1:${seed.port}`];
-    const peer = closedAtEnd(await createPeer({ listen: { host: "127.0.0.1" }, seeds, tags: { role: "worker" } }));
+    const peer = closedAtEnd(await createPeer({ ...plain, seeds, tags: { role: "worker" } }));
     const { entries, isSeed } = await ask(seeds[0]!);
     expect(isSeed).toBe(true);
     expect(entries).toMatchObject([

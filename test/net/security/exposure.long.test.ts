@@ -5,6 +5,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { createPeer, createSeed, type PeerOptions } from "../../../src/index.js";
 import { likelyIp } from "../../../src/net/addresses/socket-address.js";
 import { createSecret } from "../../../src/net/security/secret.js";
+import { userSecret } from "../../../src/storage/user-secret.js";
 import { tempFolder } from "../../support/cleanup.js";
 import { patienceMs } from "../../support/patience.js";
 import { TestAuthority } from "./test-authority.js";
@@ -19,7 +20,7 @@ const refusal = (cause: string) => ({
   code: "bad-option",
   message: expect.stringMatching(
     new RegExp(
-      `^${cause}; without a secret, .*same secret \\("npx --no hearsay secret" prints one\\), or set insecure: true to `,
+      `^${cause}, but no secret is set, .*same secret \\("npx --no hearsay secret" prints one\\), or set insecure: true to `,
     ),
   ),
 });
@@ -76,10 +77,11 @@ test("without credentials, peers and seeds are reachable only from their own mac
 });
 
 test("without credentials, peers do not dial other machines, even if a seed lists some", async () => {
+  const { secret } = await userSecret();
   await using seed = await createSeed();
   const seeds = [seed.address];
   // This address is reserved for documentation (RFC 5737), so no host has it.
-  await using _other = await createPeer({ seeds, insecure: true, advertise: "203.0.113.1" });
+  await using _other = await createPeer({ seeds, secret, listen: { host: "127.0.0.1" }, advertise: "203.0.113.1" });
   await using peer = await createPeer({ seeds, joinTimeoutMs: 0 });
   const refused = await new Promise((resolve) => peer.on("turned-away", resolve));
   expect(refused).toMatchObject({ remote: expect.stringMatching(/^203\.0\.113\.1:/), reason: "other-machine" });

@@ -8,7 +8,7 @@ test("map values survive the rollout of a network's first secret, whichever step
   const peers: Peer[] = [];
   onTestFinished(async () => void (await Promise.all(peers.map((peer) => peer.close()))));
   const written: string[] = [];
-  for (const step of [{}, { secret, insecure: true }, { secret }]) {
+  for (const step of [{ insecure: true }, { secret, insecure: true }, { secret }]) {
     for (const place of [0, 1]) {
       await peers[place]?.close();
       const others = peers.filter((_peer, other) => other !== place).map(({ address }) => address);

@@ -197,8 +197,8 @@ test("a changed secret file applies, a bad or exposed one warns once, and a fail
 
 test("a network changes from plain to encrypted, one peer at a time", async () => {
   const secret = createSecret();
-  const one = await startTestPeer({});
-  const plain = [one, await startTestPeer({ peers: [one.address] })];
+  const one = await startTestPeer({ insecure: true });
+  const plain = [one, await startTestPeer({ insecure: true, peers: [one.address] })];
   const seeds = plain.map(({ address }) => address);
   const first = await startTestPeer({ peers: seeds, secret, insecure: true });
   expect(first.neighbors()).not.toEqual([]);

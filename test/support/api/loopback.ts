@@ -2,6 +2,9 @@
 import { createPeer, type Peer, type PeerOptions } from "../../../src/index.js";
 import { closedAtEnd } from "../cleanup.js";
 
+/** The options of a peer without a secret, for tests that speak to it in raw frames, or read its traffic. */
+export const plain = { insecure: true, listen: { host: "127.0.0.1" } } as const;
+
 export async function startTestPeer(options: PeerOptions): Promise<Peer> {
   return closedAtEnd(await createPeer(options));
 }

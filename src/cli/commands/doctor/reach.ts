@@ -135,7 +135,8 @@ function dialFault(where: string, code: string): Fault {
     return {
       cause: "port-closed",
       text: `${where} refuses connections: nothing listens on this port`,
-      remedy: "start the seed or peer there, or correct the port. Without a secret, it listens on loopback only",
+      remedy:
+        "start the seed or peer there, or correct the port. If it is given no secret, it listens on loopback only",
     };
   }
   if (code === "ETIMEDOUT") {
@@ -163,7 +164,8 @@ function trustFault(where: string, probed: Probed, { security }: Service): Fault
     };
   }
   const hasSecret = security.expiresAt === undefined;
-  const own = hasSecret ? `the secret ${security.secrets.join(", ")}` : "a certificate";
+  const origin = security.generatedFor === undefined ? "" : `, which was generated for ${security.generatedFor}`;
+  const own = hasSecret ? `the secret ${security.secrets.join(", ")}${origin}` : "a certificate";
   if (probed.type === "plain") {
     return {
       cause: "secret-only-here",

@@ -9,9 +9,9 @@ import { resolveName } from "../../../net/diagnostics/address-probe.js";
 import { ExposedError } from "../../../net/errors.js";
 import { checkExposure, isConfined } from "../../../net/security/exposure.js";
 import { createIdentity } from "../../../net/security/keys.js";
-import { securityOf } from "../../../net/security/options.js";
 import type { Security } from "../../../net/security/security.js";
 import { environment, listenPlace, reachableAddress } from "../../../runtime/environment.js";
+import { nativeSecurity } from "../../../runtime/native-security.js";
 import { loadIdentity } from "../../../storage/identity-file.js";
 import { failureOf } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -39,7 +39,7 @@ export interface Settings extends Contacts {
 export interface Service extends Settings {
   /** The credentials to dial with: the service's secret or certificate, combined with a new identity. */
   readonly security: Security | undefined;
-  /** Whether the service must not dial other machines, because it has no secret. */
+  /** Whether the service must not dial other machines, because it is given no secret. */
   readonly isConfined: boolean;
   /** The id in the service's identity file, if that file exists. */
   readonly id: PeerId | undefined;
@@ -140,17 +140,17 @@ async function checkSecurity(
         contacts: [...settings.seeds, ...settings.peers],
       });
     }
-    const security = await securityOf(given, createIdentity(), "client", (text) => {
+    const security = await nativeSecurity(given, createIdentity(), "client", (text) => {
       const remedy = "use the same value on all peers, preferably without quotation marks";
       findings.warning("security", { cause: "quoted-secret", text, remedy });
     });
-    reportSecurity(security, isConfined(given), findings);
+    reportSecurity(security, findings);
     return { security, isConfined: isConfined(given) };
   } catch (error) {
     if (error instanceof ExposedError) {
       const remedy =
         "give the service the network's secret, in HEARSAY_SECRET or HEARSAY_SECRET_FILE, or with --secret-file";
-      findings.problem("security", { cause: "no-secret", text: `the service has no secret: ${error.danger}`, remedy });
+      findings.problem("security", { cause: "no-secret", text: error.danger, remedy });
     } else {
       const remedy = "correct the secret or the files. The service does not start with them";
       findings.problem("security", { cause: "bad-credentials", text: failureOf(error).message, remedy });
@@ -159,13 +159,11 @@ async function checkSecurity(
   }
 }
 
-function reportSecurity(security: Security | undefined, isOneMachine: boolean, findings: Findings): void {
+function reportSecurity(security: Security | undefined, findings: Findings): void {
   const expiresAt = security?.expiresAt;
-  if (security === undefined) {
-    findings.ok(
-      "security",
-      isOneMachine ? "no secret: the service stays on this machine" : "no secret: links are not encrypted",
-    );
+  if (security === undefined) findings.ok("security", "no secret: links are not encrypted");
+  else if (security.generatedFor !== undefined) {
+    findings.ok("security", `the service stays on this machine, with a secret generated for ${security.generatedFor}`);
   } else if (expiresAt === undefined) findings.ok("security", `fingerprints: ${security.secrets.join(", ")}`);
   else if (expiresAt - Date.now() > expiringMs) {
     findings.ok("security", `the certificate is valid until ${new Date(expiresAt).toISOString()}`);

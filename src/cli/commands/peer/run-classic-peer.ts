@@ -9,7 +9,7 @@ import { environment, listenPlace } from "../../../runtime/environment.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
-import { warnOfOpenPort } from "../../options/security.js";
+import { printClassicReach } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
 import type { Output } from "../../terminal/output.js";
 import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.js";
@@ -69,8 +69,8 @@ export async function runClassicPeer(argument: string | undefined, options: Peer
     // A user who has set one of these variables expects encryption.
     const unused = ["HEARSAY_SECRET", "HEARSAY_SECRET_FILE", "HEARSAY_TLS_CERT"].find((name) => process.env[name]);
     if (unused !== undefined) output.warning(`the classic dialect is plain text: ${unused} is not used`);
-    warnOfOpenPort(output, peer.port, place.host);
   }
+  printClassicReach(output, peer.port, peer.host, { ...options, host: place.host });
   if (options.chat) void joining.promise.then(() => chat(input, peer, output));
   else input.close();
   await shutdown.requested;

@@ -44,7 +44,7 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
   const isFirst = contacts.seeds.length + contacts.peers.length === 0 && contacts.dataDir === undefined;
   if (isFirst)
     output.note(`No seed or peer is given, so this is the first peer. Others join it with --peer ${peer.address}`);
-  printSecurity(output, options, listen.host, started.watch.secrets);
+  printSecurity(output, { ...options, dataDir: contacts.dataDir }, started.watch.secrets);
   const printing = [...topicsOf(options)].map((topic) =>
     print(peer, peer.subscribe(topic, { overflow: "drop-oldest" }), output),
   );

@@ -56,7 +56,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   const journal = journalOf(peer, printedLog(output, eventFields, "stderr"));
   output.note(`Replica is listening on port ${watch.port}, others reach it at ${peer.address}`);
   output.event("listening", { port: watch.port, address: peer.address, id: peer.id, network: peer.network });
-  printSecurity(output, options, listen.host, watch.secrets);
+  printSecurity(output, { ...options, dataDir: contacts.dataDir }, watch.secrets);
 
   let isOpen = false;
   const endpoint = await openEndpoint(place, output, async () => {

@@ -1,17 +1,19 @@
 /** `hearsay seed`: runs a seed until it is stopped. */
 
+import { classicSeedHost } from "../../../classic/listen-host.js";
 import { type Address, splitAddress } from "../../../core/model/address.js";
 import { isConfined } from "../../../net/security/exposure.js";
 import { Seed, sharedLogName } from "../../../runtime/create-seed.js";
-import { listenPlace } from "../../../runtime/environment.js";
+import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
 import type { SeedEvent } from "../../../seed/seed-core.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
+import { userSecret } from "../../../storage/user-secret.js";
 import { exitFine } from "../../exit-codes.js";
 import { impliedConfig } from "../../options/contacts.js";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
 import { portArgument } from "../../options/port-argument.js";
-import { printSecurity, type SecretOptions, secretOf, warnOfOpenPort } from "../../options/security.js";
+import { printClassicReach, printSecurity, type SecretOptions, secretOf } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
 import type { OutputOptions } from "../../terminal/output.js";
 import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.js";
@@ -22,15 +24,17 @@ import { StandardInput } from "../../terminal/standard-input.js";
 export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOptions {
   /** Default: typed, as an argument or on standard input. */
   readonly port?: number;
-  /** Default: all interfaces, or loopback if the port is given without a secret and without `insecure`. */
+  /** Default: all interfaces with a secret or `insecure`. Otherwise loopback, or for a typed port, what the list needs. */
   readonly host?: string;
   /** Default: `hearsay`. */
   readonly network?: string;
-  /** List of seeds. It is only checked: the seed warns if it is not in the list. Default: `config.txt`. */
+  /** List of seeds. The seed warns if it is not in the list. Default: `config.txt`. */
   readonly config?: string;
   /** See {@link logFolder}. */
   readonly logDir?: string;
 }
+
+const bothDialects = ["native", "classic"] as const;
 
 /** Runs a seed until it is stopped. Resolves with the exit code. */
 export async function runSeed(word: string | undefined, options: SeedCommandOptions): Promise<number> {
@@ -41,19 +45,23 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
   const place = listenPlace(options);
   const setPort = argument === undefined ? place.port : undefined;
   const isPortTyped = setPort === undefined;
-  // With a typed port and without a secret, the seed starts like the original program, and accepts anyone.
+  // With a typed port and without a secret, the seed starts like the original program, and accepts anyone. It also
+  // has the user's secret, because native peers that are given none talk to no seed without it.
   const isOriginals = isPortTyped && isConfined(secretOf(options));
+  const likeOriginal = isOriginals && { insecure: true, secret: (await userSecret()).secret, dialects: bothDialects };
+  const listed = list?.seeds ?? environment.seeds;
+  const hostOf = (port: number) => place.host ?? (isOriginals && listed ? classicSeedHost(listed, port) : undefined);
   const log = printedLog(output, seedFields, "stdout");
   let forwardEvent: (event: SeedEvent) => void = () => {};
   const start = (port: number) =>
     Seed.start({
       port,
-      host: place.host,
+      host: hostOf(port),
       ...given({ network: options.network }),
       logDir: logFolder(options, isPortTyped),
       logName: isPortTyped ? sharedLogName : undefined,
       ...secretOf(options),
-      ...(isOriginals ? { insecure: true } : {}),
+      ...likeOriginal,
       ...log,
       onEvent(event, level) {
         log.onEvent(event, level);
@@ -66,8 +74,8 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
   if (seed === undefined) return exitFine;
   output.log(`Seed is listening on port ${seed.port}`);
   output.event("listening", { port: seed.port });
-  if (isOriginals) warnOfOpenPort(output, seed.port, place.host);
-  else printSecurity(output, options, place.host, seed.secrets);
+  if (isOriginals) printClassicReach(output, seed.port, hostOf(seed.port), place);
+  else printSecurity(output, options, seed.secrets);
   if (list !== undefined && !names(list.seeds, seed.port)) {
     output.warning(
       `${list.path} names no seed with port ${seed.port}: peers that read this file will not find this seed`,

@@ -1,0 +1,33 @@
+/** Chooses how a native peer, seed or command proves that it belongs to its network. */
+
+import { isConfined } from "../net/security/exposure.js";
+import { pollPeriodically } from "../net/security/file-polling.js";
+import type { Identity } from "../net/security/keys.js";
+import { securityOf } from "../net/security/options.js";
+import { checkRuntime } from "../net/security/runtime-support.js";
+import { authorityOf } from "../net/security/secret.js";
+import { trustSecrets } from "../net/security/secret-trust.js";
+import { Security } from "../net/security/security.js";
+import { userSecret } from "../storage/user-secret.js";
+
+/** Like {@link securityOf}, but a program without credentials gets the user's secret. Only `insecure` gives none. */
+export const nativeSecurity: typeof securityOf = async (options, identity, ...more) =>
+  isConfined(options) ? userSecurity(identity) : securityOf(options, identity, ...more);
+
+async function userSecurity(identity: Identity): Promise<Security> {
+  checkRuntime("secret");
+  const trustOf = async (...secrets: string[]) => trustSecrets(identity, await Promise.all(secrets.map(authorityOf)));
+  const { secret, obstacle } = await userSecret();
+  if (obstacle !== undefined) return new Security(await trustOf(secret), `this process alone, because ${obstacle}`);
+  const security = new Security(await trustOf(secret), "this user");
+  let current = secret;
+  // Systems delete old files in /tmp, and a later process would then generate another secret. So the file is written
+  // back. If such a process was faster, its secret wins, and the former one stays accepted to keep existing links.
+  security.onClose = pollPeriodically(async () => {
+    const stored = await userSecret(current);
+    if (stored.obstacle !== undefined || stored.secret === current) return;
+    security.replace(await trustOf(stored.secret, current));
+    current = stored.secret;
+  });
+  return security;
+}

@@ -1,0 +1,65 @@
+/**
+ * The secret of peers, seeds and commands that are given none. Loopback alone would admit every user of the machine.
+ *
+ * The file is found by the user's ID, because `HOME` and `TMPDIR` differ between a shell, `sudo` and a service of the
+ * same user, and a service often has no home.
+ *
+ * Specification: docs/internals/protocol/formats.md, "The user's secret".
+ */
+import { lstatSync, mkdirSync } from "node:fs";
+import { userInfo } from "node:os";
+import { join } from "node:path";
+import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import { mayReadPath, mayReadUser, mayUsePath } from "../net/platform/permissions.js";
+import { authorityOf, createSecret } from "../net/security/secret.js";
+import { readSecrets } from "../net/security/secret-texts.js";
+import { createOnce } from "./data-directory/layout.js";
+
+/** A secret that Hearsay has generated. */
+export interface GeneratedSecret {
+  readonly secret: string;
+  /** Why it is not the user's file, so that only this process knows it. */
+  readonly obstacle?: string;
+}
+
+/** Worker threads inherit the value under this key, and all copies of the library in a thread share it. */
+const processKey = "hearsay.secret";
+
+/**
+ * The secret of this user, which is created at the first call. If its file can't be used, the secret of this process.
+ *
+ * @param inUse - is written back if the file has been deleted, as by a cleaner of /tmp
+ */
+export async function userSecret(inUse?: string, folderOf: () => string = userFolder): Promise<GeneratedSecret> {
+  try {
+    return { secret: await storedSecret(folderOf(), inUse ?? createSecret()) };
+  } catch (error) {
+    if (getEnvironmentData(processKey) === undefined) setEnvironmentData(processKey, createSecret());
+    return { secret: getEnvironmentData(processKey) as string, obstacle: (error as Error).message };
+  }
+}
+
+function userFolder(): string {
+  if (!mayReadUser()) throw new Error("this process may not ask who its user is");
+  return process.platform === "win32" ? join(userInfo().homedir, ".hearsay") : `/tmp/hearsay-${process.geteuid!()}`;
+}
+
+async function storedSecret(folder: string, proposal: string): Promise<string> {
+  if (!mayReadPath(folder)) throw new Error(`this process may not read ${folder}`);
+  const file = join(folder, "secret");
+  const mayWrite = mayUsePath(folder);
+  if (mayWrite) mkdirSync(folder, { recursive: true, mode: 0o700 });
+  mustBePrivate(folder);
+  if (mayWrite) await createOnce(file, `${proposal}\n`);
+  const [secret] = await readSecrets(file);
+  await authorityOf(secret!).catch(() => Promise.reject(new Error(`${file} is damaged, and can be deleted`)));
+  return secret!;
+}
+
+/** Anyone can create a folder in /tmp, and so could plant a secret that they know. Windows keeps homes private. */
+function mustBePrivate(folder: string): void {
+  if (process.platform === "win32") return;
+  const found = lstatSync(folder);
+  if (found.isDirectory() && found.uid === process.geteuid!() && (found.mode & 0o077) === 0) return;
+  throw new Error(`${folder} is not a private folder of this user`);
+}
