@@ -1,5 +1,6 @@
-/** What a peer's data directory offers to its queues. The simulator has a virtual one. */
+/** What a peer's data directory offers to its queues and maps. The simulator has a virtual one. */
 import { HearsayError } from "./errors.js";
+import type { MapFolder, MapFolderUser } from "./maps/map-folder.js";
 import type { Bytes } from "./messages/payload.js";
 
 /** Says which process holds the files of a directory. */
@@ -69,6 +70,8 @@ export interface DataDirectory {
   /** Whether an operator has said that the directory is going away. Never throws. */
   readRetiring(): boolean;
   writeRetiring(isRetiring: boolean): Promise<void>;
+  /** The stored `latest` maps, which need no lock. Touches no file yet. */
+  openMaps(user: MapFolderUser): MapFolder;
   readLock(): DirectoryLock;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;

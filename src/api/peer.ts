@@ -152,6 +152,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(services, traits) });
     services.start(runner, traits.id, traits.maxPayloadBytes, traits.dataDirectory, traits.stableName);
     if (traits.hasContacts) services.sender.stranded.expectNetwork();
+    if (traits.dataDirectory !== undefined)
+      services.maps.storeIn(traits.dataDirectory, traits, (event) =>
+        services.emitLoss(event, event.code !== "file-recovered"),
+      );
   }
 
   /**
@@ -625,8 +629,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * A map that all peers share, with one value for each key. The last write wins. To read values from before this
-   * peer's start, first await {@link Latest.ready}.
+   * A map that all peers share, with one value for each key. The last write wins. With a data directory, the map is
+   * stored there. To read values from before this peer's start, first await {@link Latest.ready}.
    *
    * @param name - 1 to 255 bytes of UTF-8, without `*` at the end. The same name is the same map at all peers
    * @throws HearsayError `bad-topic`; `bad-option` if this peer keeps the map in another file, or another map in this

@@ -9,7 +9,13 @@ import { journalOf } from "../observe/peer-journal.js";
 import type { StartedPeer } from "../runtime/start/start-peer.js";
 import { exitAlone, exitInterrupted } from "./exit-codes.js";
 import { Failure } from "./failure.js";
-import { type ContactOptions, type Contacts, contactsText, type VisitorContacts } from "./options/contacts.js";
+import {
+  type ContactOptions,
+  type Contacts,
+  contactsText,
+  hasAddresses,
+  type VisitorContacts,
+} from "./options/contacts.js";
 import { type NativeOptions, startNative } from "./options/native-start.js";
 import { readVisitorContacts } from "./options/visitor-contacts.js";
 import { type Output, type OutputOptions, withProgress } from "./terminal/output.js";
@@ -28,15 +34,18 @@ const warningsMax = 3;
  * Joins, does the work, and leaves. Resolves with the exit code of the work.
  *
  * @param unfinished - the error's text if the user ends the command first
+ * @param isStored - whether a data directory has what the work needs, even while none of its processes runs
  */
 export async function withObserver(
   options: ObserverOptions,
   unfinished: string,
   work: (peer: Peer, output: Output) => Promise<number>,
+  isStored = false,
 ): Promise<number> {
   const terminal = takeTerminal(options);
   const contacts = await readVisitorContacts(options, { ...terminal, waitMs: options.timeout });
-  return observe(contacts, { ...terminal, options, unfinished }, work);
+  const needsNeighbor = !isStored || hasAddresses(contacts);
+  return observe(contacts, { ...terminal, options, unfinished, needsNeighbor }, work);
 }
 
 /** What {@link observe} needs of its command. */
@@ -56,8 +65,8 @@ export async function observe<Result>(
   work: (peer: Peer, output: Output) => Promise<Result>,
 ): Promise<Result> {
   const observer = await Observer.start(contacts, options);
-  // While the application is stopped, the command reads the queue files itself, so it must warn about a damaged file:
-  // its output may lack jobs. It also rewrites an empty file, which the application could then no longer report.
+  // While the application is stopped, the command reads the stored files itself, so it must warn about a damaged file:
+  // its output may lack jobs or values. It also rewrites an empty file, which the application could then no longer report.
   observer.peer.on("storage", (event) => {
     if (event.code === "file-damaged" || event.code === "file-empty" || event.code === "file-set-aside")
       output.warning(storageText(event));

@@ -20,7 +20,7 @@ import type { PeersFunction } from "./peer-discovery.js";
 export interface PeerOptions extends SecurityOptions {
   /**
    * A directory on a local disk, created if needed. All processes that name it find each other, and share the queues
-   * that it stores. Without seeds, peers and a secret, it is the whole configuration. Default: none.
+   * and `latest` maps that it stores. Without seeds, peers and a secret, it is the whole configuration. Default: none.
    */
   readonly dataDir?: string | undefined;
   /**

@@ -197,7 +197,7 @@ export class SnapshotFile implements Snapshot {
 
   async #append(file: FileHandle, before: Written, keys: Iterable<string>): Promise<Written> {
     const body = { ...before.body, hash: before.body.hash.copy() };
-    const head = await this.#writePages(file, body, pagesOf(this.#entriesOf(keys)));
+    const head = await writePages(file, this.#map.name, body, pagesOf(this.#entriesOf(keys)));
     // Sync the body first, or after a power loss the header could refer to bytes that never reached the disk.
     await file.datasync().catch(explainSyncFailure);
     await writeAll(file, head, 0);
@@ -206,25 +206,13 @@ export class SnapshotFile implements Snapshot {
   }
 
   async #replace(): Promise<Written> {
-    const body = newBody(randomBytes(writerBytes));
-    let head!: Buffer;
+    let written!: Pick<Written, "head" | "body">;
     const fill = async (file: FileHandle): Promise<void> => {
-      head = await this.#writePages(file, body, pagesOf(this.#map.all()));
-      if (body.bytes === 0) head = await this.#writePages(file, body, [[]]);
-      await writeAll(file, head, 0);
+      written = await fillSnapshot(file, this.#map.name, this.#map.all());
     };
     await writeWhole(this.place, fill, (draft) => rename(draft, this.place));
-    return { head, body, bodyMaxBytes: body.bytes + Math.max(body.bytes, growthMinBytes) };
-  }
-
-  /** Writes pages after the body. @returns the header that includes them */
-  async #writePages(file: FileHandle, body: Body, pages: Iterable<Entry[]>): Promise<Buffer> {
-    const bodyAt = headOf(this.#map.name, body, 0).length;
-    for (const page of pages) {
-      const position = bodyAt + body.bytes;
-      await writeAll(file, frameOf(body, page), position);
-    }
-    return headOf(this.#map.name, body, Math.floor(Date.now()));
+    const { bytes } = written.body;
+    return { ...written, bodyMaxBytes: bytes + Math.max(bytes, growthMinBytes) };
   }
 
   *#entriesOf(keys: Iterable<string>): Iterable<Entry> {
@@ -237,4 +225,27 @@ export class SnapshotFile implements Snapshot {
   #failure(action: "read" | "write", cause: Error): HearsayError {
     return new HearsayError("storage", `cannot ${action} ${this.#path}: ${fileTrouble(cause)}`, { cause });
   }
+}
+
+/** Writes a whole map file into an empty one. @throws the errors of Node.js as a rejection */
+export async function fillSnapshot(
+  file: FileHandle,
+  map: string,
+  entries: Iterable<Entry>,
+): Promise<{ head: Buffer; body: Body }> {
+  const body = newBody(randomBytes(writerBytes));
+  let head = await writePages(file, map, body, pagesOf(entries));
+  if (body.bytes === 0) head = await writePages(file, map, body, [[]]);
+  await writeAll(file, head, 0);
+  return { head, body };
+}
+
+/** Writes pages after the body. @returns the header that includes them */
+async function writePages(file: FileHandle, map: string, body: Body, pages: Iterable<Entry[]>): Promise<Buffer> {
+  const bodyAt = headOf(map, body, 0).length;
+  for (const page of pages) {
+    const position = bodyAt + body.bytes;
+    await writeAll(file, frameOf(body, page), position);
+  }
+  return headOf(map, body, Math.floor(Date.now()));
 }

@@ -5,6 +5,7 @@
  * release 0.2 skips. The head says how many bytes count, so a crash while more are appended damages nothing.
  */
 import { createHash, type Hash } from "node:crypto";
+import { nameOf } from "../core/maps/entry.js";
 import type { Entry } from "../core/model/message.js";
 import { nextTurn } from "../net/platform/next-turn.js";
 import { isProven } from "../net/security/signatures.js";
@@ -24,6 +25,9 @@ export const writerBytes = at.name - at.writer;
 /** Limits for the bytes read and the signatures verified in one turn of the event loop. */
 const sliceBytes = 65_536;
 const sliceChecks = 16;
+
+/** The name in the header of a file that has entries of any map. No map has an empty name. */
+export const allMaps = "";
 
 /** The frames that follow the header. */
 export interface Body {
@@ -98,7 +102,10 @@ export async function readSnapshot(bytes: Buffer, map: string): Promise<Reading>
 const damaged: Reading = { type: "damaged" };
 
 function ofOtherMap(name: string): Reading {
-  return { type: "foreign", why: `it holds the map ${JSON.stringify(name)}` };
+  return {
+    type: "foreign",
+    why: name === allMaps ? "it belongs to a data directory" : `it holds the map ${JSON.stringify(name)}`,
+  };
 }
 
 /** Version 1 has no checksum. In a network with a secret, its signatures show damage. */
@@ -130,7 +137,7 @@ async function entriesIn(body: Buffer, hash?: Hash): Promise<Map<string, Entry> 
     if (refusal !== undefined) return undefined;
     for (const message of messages) {
       if (message.type !== "entries") return undefined;
-      for (const entry of message.entries) entries.set(entry.key, entry);
+      for (const entry of message.entries) entries.set(nameOf(entry), entry);
       isWhole = message.isAll;
     }
   }

@@ -1,12 +1,14 @@
-/** Connects the shared maps of an application with its core and its files. */
+/** Connects the shared maps of an application with its core, its files and its data directory. */
 
 import type { StoredEntry } from "../../core/maps/entry.js";
 import { type FlushOutcome, flushTimeoutMs } from "../../core/maps/flushes.js";
 import type { EntryRequest } from "../../core/maps/replica.js";
 import type { MapsWatcher } from "../../core/maps/replicated-maps.js";
 import { keysMax, valuesMaxBytes } from "../../core/maps/store.js";
+import type { Neighbor } from "../../core/model/identity.js";
 import { type Entry, valueMaxBytes } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
+import type { DataDirectory } from "../data-directory.js";
 import { closedError, HearsayError } from "../errors.js";
 import type { CodedStorageEvent } from "../events/storage-event.js";
 import { PayloadCopies } from "../messages/payload.js";
@@ -14,6 +16,7 @@ import type { PeerRequests, SavedMap, Snapshot } from "../runner.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { checkTopic, isBroad, isInternal, isWantedTopic } from "../topics/topic.js";
 import type { Changes } from "./changes.js";
+import { DirectoryMaps, type DirectoryTraits } from "./directory-maps.js";
 import { OpenMaps } from "./open-maps.js";
 import { type SharedValue, sharedValueOf } from "./values.js";
 import { Latest, type MapSource, Presence } from "./views.js";
@@ -27,8 +30,8 @@ type Kind = Entry["kind"];
 /** Options of `peer.latest`. */
 export interface LatestOptions {
   /**
-   * Path of a file that keeps the map while no peer runs. Each map of each peer needs its own. It is read at the start.
-   * Changes are saved within a second, and by `flush` and `close`. Default: none.
+   * Path of a file that keeps the map while no peer runs, which a data directory does too. Each map of each peer needs
+   * its own. It is read at the start. Changes are saved within a second, and by `flush` and `close`. Default: none.
    *
    * If the file can't be used, the event `storage` says why, and the map keeps working in memory:
    *
@@ -56,6 +59,11 @@ const refusals = {
  * may never stop arriving.
  */
 const replicationMaxMs = 10_000;
+/**
+ * How long a flush waits for the other processes of a lone data directory, once the writes are on its disk. They may
+ * all be stalled, and read the directory when they continue.
+ */
+const storedWaitMs = 1_000;
 const noBytes = new Uint8Array(0);
 
 /**
@@ -78,6 +86,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   readonly #report: (event: CodedStorageEvent) => void;
   /** The core's maps, for direct reads only. Writes must go through `PeerRunner.call`. */
   #state!: PeerRequests["maps"];
+  #directory: DirectoryMaps | undefined;
   #refusesWrites = false;
 
   constructor(schedule: Schedule, report: (event: CodedStorageEvent) => void) {
@@ -93,6 +102,16 @@ export class SharedMaps implements MapSource, MapsWatcher {
   start(): void {
     this.#state = this.#schedule.runner.call((core) => core.maps);
     this.#state.watch(this);
+  }
+
+  /** Keeps all `latest` maps in a data directory. Call it right after {@link start}. */
+  storeIn(directory: DataDirectory, traits: DirectoryTraits, emit: (event: CodedStorageEvent) => void): void {
+    this.#directory = new DirectoryMaps(directory, traits, this.#schedule, emit);
+  }
+
+  /** Resolves when the maps of the data directory have been read, or their failure has been reported. */
+  async load(): Promise<void> {
+    await this.#directory?.load().catch(() => {});
   }
 
   latest(name: string, { file }: LatestOptions): Latest {
@@ -138,6 +157,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
     const value = payload === undefined ? undefined : payload === "" ? noBytes : this.#copies.copy(payload).slice();
     const limit = this.#schedule.runner.call((core, now) => core.setEntry(now, { kind, map, key, value, isDefault }));
     if (limit !== undefined) throw new HearsayError("busy", refusals[limit]);
+    if (kind === "latest") this.#directory?.written(map, key);
   }
 
   changes(kind: Kind, name: string): Changes<SharedValue> {
@@ -147,10 +167,14 @@ export class SharedMaps implements MapSource, MapsWatcher {
   }
 
   ready(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
-    return this.#wait(signal, ({ resolve }) => {
+    return this.#wait(signal, ({ resolve, reject }) => {
+      const loaded = kind === "latest" ? this.#directory?.load() : undefined;
+      loaded?.catch(reject);
       const check = (): void => {
         const isHere = isBroad(name) ? this.#state.isKnown : this.#state.isReady(kind, name);
-        if (isHere && (kind === "presence" || this.#persisted.get(name)?.isRead !== false)) resolve();
+        if (!isHere || (kind === "latest" && this.#persisted.get(name)?.isRead === false)) return;
+        if (loaded === undefined) resolve();
+        else loaded.then(resolve, reject);
       };
       check();
       this.#readyChecks.add(check);
@@ -161,20 +185,20 @@ export class SharedMaps implements MapSource, MapsWatcher {
   flush(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
     return this.#wait(signal, ({ resolve, reject }) => {
       const { runner } = this.#schedule;
-      const saved = kind === "latest" ? this.#persisted.get(name)?.snapshot.flush() : undefined;
+      const [file, directory] = kind === "latest" ? [this.#persisted.get(name)?.snapshot, this.#directory] : [];
+      const saved = Promise.all([file?.flush(), directory?.flush()]);
       const sent = new Promise<FlushOutcome>((end) =>
         runner.call(({ maps }, now) => maps.flushes.begin(now, this.#schedule.resuming(end))),
       );
-      Promise.all([sent, saved]).then(([outcome]) => {
-        if (outcome !== "timeout") resolve();
-        else
-          reject(
-            new HearsayError(
-              "timeout",
-              `no other peer has confirmed the writes within ${flushTimeoutMs} ms, or the last one has ended`,
-            ),
-          );
-      }, reject);
+      const finish = async (): Promise<void> => {
+        await saved;
+        if (directory?.isLone) return this.#awaitBriefly(sent);
+        const outcome = await sent;
+        if (outcome === "timeout") throw unconfirmedError();
+        const isInMemory = kind === "latest" && file === undefined && directory === undefined;
+        if (outcome === "alone" && isInMemory && this.#hasOwnWrites(name)) throw aloneError(name);
+      };
+      finish().then(resolve, reject);
       return [];
     });
   }
@@ -197,9 +221,15 @@ export class SharedMaps implements MapSource, MapsWatcher {
     for (const check of this.#readyChecks) check();
   }
 
-  /** Schedules a new or changed entry to be saved, if its map has a file. */
-  changed({ kind, map, key }: Entry): void {
-    if (kind === "latest") this.#persisted.get(map)?.snapshot.changed(key);
+  /** Schedules a new or changed entry to be saved, if there is a data directory or its map has a file. */
+  changed(entry: Entry): void {
+    if (entry.kind === "latest") this.#persisted.get(entry.map)?.snapshot.changed(entry.key);
+    this.#directory?.changed(entry);
+  }
+
+  /** See {@link MapsWatcher.delaysAck}. */
+  delaysAck(writer: Neighbor, ack: () => void): boolean {
+    return this.#directory?.delaysAck(writer, ack) ?? false;
   }
 
   /**
@@ -218,7 +248,9 @@ export class SharedMaps implements MapSource, MapsWatcher {
     else runner.call(({ maps }, now) => maps.flushes.begin(now, end));
     // A process that closes slowly is often killed, so the files are saved both before and after the wait for other
     // peers. Only errors of the second save are reported.
-    const firstSaves = Promise.allSettled(Array.from(this.#persisted.values(), ({ snapshot }) => snapshot.flush()));
+    const directory = this.#directory;
+    const files = Array.from(this.#persisted.values(), ({ snapshot }) => snapshot);
+    const firstSaves = Promise.allSettled([...files, directory].map((store) => store?.flush()));
     const replicatesUntil = this.#schedule.now + replicationMaxMs;
     const isFeeding = (): boolean => runner.call(({ maps }, now) => now < replicatesUntil && maps.isFeeding(now));
     const isCutOff = runner.call((core) => core.neighbors().length === 0);
@@ -227,18 +259,22 @@ export class SharedMaps implements MapSource, MapsWatcher {
     const failures = new Map<string, Error>();
     for (const [map, { snapshot }] of this.#persisted)
       await snapshot.flush().catch((error) => failures.set(map, error));
+    const failure: Error | undefined = await directory?.flush().catch((error) => error);
+    await directory?.close();
     const isUnsent = outcome === "timeout" || (outcome === undefined && (isLate || isCutOff));
-    if (!isUnsent && failures.size === 0) return;
+    if (!isUnsent && failures.size === 0 && failure === undefined) return;
     for (const [map, keys] of this.#unconfirmedKeys()) {
       const persisted = this.#persisted.get(map);
-      const lost = persisted === undefined ? keys : keys.filter((key) => persisted.snapshot.isUnsaved(key));
-      if (lost.length === 0 || (persisted === undefined && !isUnsent)) continue;
-      const why = failures.get(map)?.message ?? "no other peer has confirmed them";
+      const lost = keys.filter(
+        (key) => persisted?.snapshot.isUnsaved(key) !== false && directory?.isUnsaved(map, key) !== false,
+      );
+      if (lost.length === 0 || (persisted === undefined && directory === undefined && !isUnsent)) continue;
+      const why = (failures.get(map) ?? failure)?.message ?? "no other peer has confirmed them";
       const message = `the last writes to ${lost.length} of the keys of the map ${JSON.stringify(map)} are lost: ${why}`;
       this.#report({
         type: "storage",
         code: "writes-lost",
-        path: persisted?.file ?? "",
+        path: persisted?.file ?? directory?.path ?? "",
         message,
         lost: { map, keys: lost },
       });
@@ -253,11 +289,28 @@ export class SharedMaps implements MapSource, MapsWatcher {
   /** Stops writing files and ends all change iterators, after the core has stopped. */
   end(): void {
     for (const { snapshot } of this.#persisted.values()) snapshot.stop();
+    void this.#directory?.close();
     for (const maps of Object.values(this.#open)) maps.end();
   }
 
   #wait(...how: Parameters<Schedule["wait"]>): Promise<void> {
     return this.#schedule.pacing.paceUnordered(this.#schedule.wait(...how));
+  }
+
+  async #awaitBriefly(sent: Promise<unknown>): Promise<void> {
+    if (this.#schedule.isEnded) return;
+    await new Promise<void>((resolve) => {
+      const cancel = this.#schedule.after(storedWaitMs, resolve);
+      void sent.then(cancel).then(resolve);
+    });
+  }
+
+  /** Whether a `latest` map has an entry that this process has written. */
+  #hasOwnWrites(name: string): boolean {
+    const { contact, epoch } = this.#schedule.runner.call((core) => core.self);
+    for (const { entry } of this.#state.replica.store.of("latest", name))
+      if (entry.origin === contact.id && entry.epoch === epoch) return true;
+    return false;
   }
 
   /**
@@ -310,6 +363,20 @@ export class SharedMaps implements MapSource, MapsWatcher {
       report: (code, message) => this.#report({ type: "storage", code, path, message }),
     };
   }
+}
+
+function unconfirmedError(): HearsayError {
+  return new HearsayError(
+    "timeout",
+    `no other peer has confirmed the writes within ${flushTimeoutMs} ms, or the last one has ended`,
+  );
+}
+
+function aloneError(map: string): HearsayError {
+  return new HearsayError(
+    "alone",
+    `the writes to the map ${JSON.stringify(map)} would end with this process, because it has no other peer and stores the map nowhere: set HEARSAY_DATA_DIR or the option dataDir, or give the map a file. If the map may be lost, catch this error or don't flush`,
+  );
 }
 
 /** The application's object for an entry's visible value, cached on the entry. */

@@ -43,10 +43,9 @@ abstract class SharedMap<Value extends SharedValue> {
   }
 
   /**
-   * Resolves when all values from before this peer's start have arrived. Without other peers, there is nothing to wait
-   * for.
+   * Resolves when all values from before this peer's start have arrived, from the other peers and from the disk.
    *
-   * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
+   * @throws HearsayError as a rejection: `storage` if the maps in the data directory can't be read; `aborted`; `closed` if the peer is closed first
    */
   ready(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     warnOfUnknown(`${this.#kind}.ready`, options, { signal: true }, this.maps.warn);
@@ -54,12 +53,14 @@ abstract class SharedMap<Value extends SharedValue> {
   }
 
   /**
-   * Resolves when this peer's earlier writes are at another peer, if there is one, and on disk, if the map has a file.
-   * An observer does not count as another peer.
+   * Resolves when this peer's earlier writes are at another peer, if there is one, and on disk, if a `latest` map has a
+   * data directory or a file. An observer does not count as another peer. With a data directory and no seeds or peers,
+   * the disk is enough, and stalled processes are awaited for only a second.
    *
-   * @throws HearsayError as a rejection: `timeout` if no other peer has acknowledged anything for 5 s, or the last one
-   *   has ended without acknowledging the writes; `storage` if the file can't be written; `aborted`; `closed`. The peer
-   *   still tries to deliver the writes
+   * @throws HearsayError as a rejection: `alone` if the writes to a `latest` map have neither another peer nor a disk to
+   *   go to; `timeout` if no other peer has acknowledged anything for 5 s, or the last one has ended without
+   *   acknowledging the writes; `storage` if the disk can't be written; `aborted`; `closed`. The peer still tries to
+   *   deliver and to save the writes
    */
   flush(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     warnOfUnknown(`${this.#kind}.flush`, options, { signal: true }, this.maps.warn);
@@ -107,7 +108,7 @@ export class Latest extends SharedMap<SharedValue> {
   }
 
   /**
-   * Writes a value for all peers. {@link flush} waits until it is replicated, and saved if the map has a file.
+   * Writes a value for all peers. {@link flush} waits until it is replicated and stored.
    *
    * @param key - 1 to 255 bytes of UTF-8
    * @param payload - bytes, which are copied, or text. For other values, use `json`. At most 16 KiB

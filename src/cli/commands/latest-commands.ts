@@ -2,6 +2,7 @@
 
 import { Command } from "commander";
 import type { Latest } from "../../api/maps/shared-maps.js";
+import type { Peer } from "../../api/peer.js";
 import { textOf } from "../../observe/format.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";
@@ -35,7 +36,7 @@ export function setCommand(): Command {
     new Command("set")
       .summary("set or delete a value in a shared map")
       .description(
-        "Joins the network, changes a value of a shared map for all peers, and leaves when another peer has the change. If several peers change the same key, the last " +
+        "Joins the network, changes a value of a shared map for all peers, and leaves when another peer or the data directory has the change. If several peers change the same key, the last " +
           "change wins.",
       ),
   )
@@ -90,7 +91,7 @@ async function withMap(
   work: (values: Latest, output: Output) => void | Promise<void>,
 ): Promise<number> {
   const { withObserver } = await import("../observer.js");
-  return withObserver(options, "stopped before the work was done", async (peer, output) => {
+  const visit = async (peer: Peer, output: Output): Promise<number> => {
     const values = peer.latest(map);
     const signal = AbortSignal.timeout(options.timeout);
     await withProgress(output, "waiting for the current values", values.ready({ signal })).catch((error: unknown) => {
@@ -98,11 +99,13 @@ async function withMap(
     });
     await work(values, output);
     return exitFine;
-  });
+  };
+  return withObserver(options, "stopped before the work was done", visit, true);
 }
 
 const latestHelp = `
 Examples:
   hearsay set config color green --seed 127.0.0.1:5001
   hearsay get config color --seed 127.0.0.1:5001
+  hearsay set config color red --data-dir /var/lib/shop    # also while the application is stopped
   hearsay get config --json    # all values; reads the seeds from config.txt`;

@@ -263,8 +263,9 @@ export class Keepalive {
     this.#probe(now, watched);
   }
 
-  receive(now: number, neighbor: Neighbor, message: Probe | Ack | Heartbeat): void {
-    if (message.type === "probe") this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
+  /** @param isAckDelayed - whether another component answers the probe */
+  receive(now: number, neighbor: Neighbor, message: Probe | Ack | Heartbeat, isAckDelayed = false): void {
+    if (message.type === "probe" && !isAckDelayed) this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
     const watched = this.#all.get(neighbor);
     if (watched !== undefined) {
       if (message.type === "probe") this.#onProbe(now, watched, message);

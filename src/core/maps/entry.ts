@@ -62,6 +62,18 @@ export function haveSameValue({ value: one }: Entry, { value: other }: Entry): b
   return one.length === other.length && one.every((byte, index) => byte === other[index]);
 }
 
+/**
+ * Whether an entry wins over another of the same key.
+ *
+ * @param isOtherSigned - true also for a write of this peer that it has yet to sign
+ */
+export function isLater(entry: Entry, other: Entry, isOtherSigned: boolean = other.proof !== undefined): boolean {
+  if (entry.time !== other.time) return entry.time > other.time;
+  const isSigned = entry.proof !== undefined;
+  if (isSigned !== isOtherSigned) return isSigned;
+  return entry.origin === other.origin ? entry.epoch > other.epoch : entry.origin > other.origin;
+}
+
 /** Whether a `presence` entry counts: its peer is alive or suspect, and has not restarted. */
 export function isPresent({ epoch }: Pick<Entry, "epoch">, origin: PeerState | undefined): origin is PeerState {
   return origin?.epoch === epoch && (origin.status === "alive" || origin.status === "suspect");

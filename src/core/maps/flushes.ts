@@ -6,7 +6,7 @@ import { longAgo } from "../timing/timers.js";
 import type { StoredEntry } from "./entry.js";
 import type { ReplicationStream } from "./replication-stream.js";
 
-/** How a flush ends. `alone`: there was no other peer. `timeout`: there was one, but none has confirmed the writes. */
+/** How a flush ends. `alone`: there is no other peer. `timeout`: there was one, but none has confirmed the writes. */
 export type FlushOutcome = "confirmed" | "alone" | "timeout";
 
 /** A flush fails when no neighbor has confirmed anything for this long. */
@@ -64,8 +64,9 @@ export class Flushes {
   /** Calls `end` once all writes so far are confirmed or the flush has failed, possibly before this method returns. */
   begin(now: number, end: Flush["end"]): void {
     const hasKeeper = this.#sources.hasKeeper();
-    if (this.#unconfirmed.size === 0) end("confirmed");
-    else if (hasKeeper === false) end("alone");
+    // A confirmation counts for nothing once the peer that gave it has ended.
+    if (hasKeeper === false) end("alone");
+    else if (this.#unconfirmed.size === 0) end("confirmed");
     else {
       const positions = new Map(Array.from(this.#sources.streams(), (stream) => [stream, stream.writtenPosition]));
       this.#open.add({ positions, end, since: now, hadKeeper: hasKeeper === true });

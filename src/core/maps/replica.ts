@@ -10,7 +10,7 @@ import type { Entry } from "../model/message.js";
 import { canBeOutdone, type PeerState } from "../model/record.js";
 import type { Signatures } from "../model/signatures.js";
 import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
-import { haveSameValue, type ProofState, rosterMap, type StoredEntry } from "./entry.js";
+import { haveSameValue, isLater, type ProofState, rosterMap, type StoredEntry } from "./entry.js";
 import { type OwnerSources, Owners } from "./owners.js";
 import { RosterDraft } from "./roster.js";
 import { EntryStore, type StoreLimit } from "./store.js";
@@ -91,14 +91,15 @@ export class MapReplica {
     return limit;
   }
 
-  /** Adds an entry from this peer's file, regardless of its age and of the store's limits. */
+  /** Adds an entry from this peer's file or data directory, regardless of its age and of the store's limits. */
   restore(now: number, saved: Entry): void {
     const stored = this.store.get(saved);
     if (stored !== undefined) {
       const known = stored.entry;
-      if (known.time === saved.time && haveSameValue(known, saved)) this.store.markRestored(stored);
+      const isSame = known.time === saved.time && haveSameValue(known, saved);
+      if (isSame) this.store.markRestored(stored);
       else if (areRivalDefaults(known, saved)) this.#writeOwn(now, saved, defaultTime + 1, stored, "kept");
-      if (stored.entry.time >= saved.time) return;
+      if (isSame || !this.#isNewer(saved, stored)) return;
     }
     const needsProof = this.#sources.signatures.isSigning === true && saved.proof === undefined;
     const restored = needsProof
@@ -282,10 +283,7 @@ export class MapReplica {
     if (entry.kind === "presence" && entry.epoch !== known.epoch) {
       return this.owners.isKnown(entry) || (!this.owners.isKnown(known) && entry.epoch > known.epoch);
     }
-    if (entry.time !== known.time) return entry.time > known.time;
-    const isSigned = entry.proof !== undefined;
-    if (isSigned !== (known.proof !== undefined || proof === "unsigned")) return isSigned;
-    return entry.origin === known.origin ? entry.epoch > known.epoch : entry.origin > known.origin;
+    return isLater(entry, known, known.proof !== undefined || proof === "unsigned");
   }
 }
 

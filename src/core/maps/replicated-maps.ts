@@ -41,6 +41,11 @@ export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "
 export interface MapsWatcher extends Pick<ReplicaSources, "showing"> {
   /** {@link ReplicatedMaps.isReady} may have become true for some map. */
   progressed(): void;
+  /**
+   * A neighbor waits for the ack that confirms its writes, and may then end. @returns true if the writes are stored
+   * first, and `ack` is called in a later input
+   */
+  delaysAck(writer: Neighbor, ack: () => void): boolean;
 }
 
 /** The shortest time between two sends of changes. Changes are collected meanwhile. */
@@ -223,6 +228,11 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.flushes.onAck(now, this.#streams.get(neighbor)!, nonce);
   }
 
+  /** A probe of a neighbor's replication stream has come. @returns whether the maps send its ack later */
+  delaysAck(neighbor: Neighbor, nonce: number): boolean {
+    return this.#streams.get(neighbor)!.delaysAck(nonce, (ack) => this.#watcher?.delaysAck(neighbor, ack) === true);
+  }
+
   receive(now: number, neighbor: Neighbor, message: Entries | Copy | CopyOffer | CopyRequest): void {
     const stream = this.#streams.get(neighbor)!;
     if (message.type === "copy-offer") this.#bootstrap.onOffer(now, neighbor, message);
@@ -308,6 +318,7 @@ export class ReplicatedMaps implements ReplicatedSet {
 
   #onEntry(now: number, stream: ReplicationStream, arrival: Arrival): void {
     const { entry } = arrival;
+    if (entry.kind === "latest" && entry.origin === stream.neighbor.contact.id) stream.onWrite();
     // A neighbor infers deletions from our lists of live keys, so it needs no new tombstone.
     const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
     if (isOwn && this.replica.owners.isOver(entry)) return;

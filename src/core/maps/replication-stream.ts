@@ -63,6 +63,10 @@ export class ReplicationStream {
   readonly confirmedAt: number = longAgo;
   /** Number of entries so far in the copy that the neighbor sends. */
   #receivedCount = 0;
+  /** Whether the neighbor has sent its own writes to a `latest` map since its last probe. */
+  #hasWrites = false;
+  /** The nonces of the neighbor's probes whose acks wait until its writes are stored. */
+  readonly #delayedAcks: number[] = [];
   readonly #sources: StreamSources;
   readonly #slotBit: number;
   readonly #waiting = new Queue<StoredEntry>();
@@ -162,6 +166,28 @@ export class ReplicationStream {
     this.#writable.confirmedAt = now;
     if (wasFull) this.send(now);
     return writes;
+  }
+
+  /** The neighbor has sent one of its own writes to a `latest` map. */
+  onWrite(): void {
+    this.#hasWrites = true;
+  }
+
+  /**
+   * A probe of the neighbor's stream has come. Acks keep their order, so one that is delayed holds up the later ones.
+   *
+   * @param delays - returns true if it calls `ack` in a later input
+   * @returns whether the ack is delayed
+   */
+  delaysAck(nonce: number, delays: (ack: () => void) => boolean): boolean {
+    const delayed = this.#delayedAcks;
+    const ack = (): void => {
+      for (const one of delayed.splice(0, delayed.indexOf(nonce) + 1)) this.#sendFrame({ type: "ack", nonce: one });
+    };
+    const isDelayed = (this.#hasWrites || delayed.length > 0) && delays(ack);
+    this.#hasWrites = false;
+    if (isDelayed) delayed.push(nonce);
+    return isDelayed;
   }
 
   /** Counts the entries of a page of the neighbor's copy. */

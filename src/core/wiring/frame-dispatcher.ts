@@ -75,9 +75,10 @@ export class FrameDispatcher {
     const { link } = neighbor;
     // Most messages of an idle neighbor are of these types.
     if (message.type === "heartbeat" || message.type === "probe" || message.type === "ack") {
-      if (message.type === "ack" && message.nonce >= streamNonceMin)
-        this.#components.maps.onAck(now, neighbor, message.nonce);
-      else this.#components.keepalive.receive(now, neighbor, message);
+      const { maps, keepalive } = this.#components;
+      if (message.type === "heartbeat" || message.nonce < streamNonceMin) keepalive.receive(now, neighbor, message);
+      else if (message.type === "ack") maps.onAck(now, neighbor, message.nonce);
+      else keepalive.receive(now, neighbor, message, maps.delaysAck(neighbor, message.nonce));
       return;
     }
     const components = this.#components;

@@ -31,6 +31,8 @@ export async function joinNetwork(parts: JoiningPeer): Promise<void> {
   const begunAt = performance.now();
   const resumeUnclaimed = services.unclaimed.pause();
   try {
+    // With the stored maps read first, no default is ever shown in place of a stored value, and no neighbor is offered less.
+    if (directoryPeers !== undefined) await services.maps.load();
     if (directoryPeers !== undefined) await directoryPeers.directory.listen();
     const contacts = directoryPeers && { contacts: directoryPeers.enter(placeholder !== undefined) };
     const outcome = joining.wait(joinTimeoutMs, signal);

@@ -8,12 +8,14 @@ import {
   type ProcessListener,
   processName,
 } from "../../api/data-directory.js";
+import type { MapFolder, MapFolderUser } from "../../api/maps/map-folder.js";
 import { withService } from "../../api/service.js";
 import type { Contact } from "../../core/model/identity.js";
 import type { PeerCore } from "../../core/peer-core.js";
 import type { QueueFolder } from "../../queue/file/queue-folder.js";
 import type { VirtualProcess } from "../process.js";
 import { virtualFolder } from "./virtual-folder.js";
+import { virtualMaps } from "./virtual-maps.js";
 import { VirtualPipe } from "./virtual-pipe.js";
 import type { ListedProcess, SocketClient, VirtualVolume, VolumeUser } from "./virtual-volume.js";
 
@@ -96,6 +98,10 @@ export class VirtualDirectory implements DataDirectory {
     await this.#user.systemCall(this.#volume.syncMs);
     if (isRetiring && this.#volume.isFull) throw new Error("no space left on device");
     this.#volume.isRetiring = isRetiring;
+  }
+
+  openMaps(user: MapFolderUser): MapFolder {
+    return virtualMaps(this.#volume, this.#user, user);
   }
 
   readLock(): DirectoryLock {

@@ -1,6 +1,7 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
 import type { DirectoryLock, DirectoryProfile } from "../../api/data-directory.js";
 import type { Contact } from "../../core/model/identity.js";
+import type { Entry } from "../../core/model/message.js";
 import type { VirtualPipe } from "./virtual-pipe.js";
 
 /** What the processes of a data directory have done on its disk. */
@@ -52,7 +53,7 @@ export interface Inode {
   readonly chunks: Uint8Array[];
 }
 
-/** One directory, with its lock, its process list, its sockets and the files of its queues. */
+/** One directory, with its lock, its process list, its sockets, its maps and the files of its queues. */
 export class VirtualVolume {
   readonly path: string;
   /** How long it takes to sync or to read a file. */
@@ -69,6 +70,9 @@ export class VirtualVolume {
   readonly files = new Map<string, Inode>();
   /** The handle that created each queue's lock file. A lock file stays behind when its process is killed. */
   readonly fileLocks = new Map<string, object>();
+  /** The newest stored entry of each key of the `latest` maps, and how often they were written. */
+  readonly maps = new Map<string, Entry>();
+  mapsVersion = 0;
   /** See `QueueFolder.obliterated`. */
   obliterated: readonly string[] = [];
   #lock: DirectoryLock = { generation: "1", holder: undefined };
@@ -91,7 +95,7 @@ export class VirtualVolume {
 
   /** Like `rm -r`. Open connections and open files stay, but can no longer be found. */
   delete(): void {
-    for (const part of [this.processes, this.sockets, this.files, this.fileLocks]) part.clear();
+    for (const part of [this.processes, this.sockets, this.files, this.fileLocks, this.maps]) part.clear();
     this.obliterated = [];
     this.copies = undefined;
     this.profile = undefined;

@@ -10,11 +10,13 @@ import type {
 } from "../../api/data-directory.js";
 import { HearsayError } from "../../api/errors.js";
 import type { StorageReport } from "../../api/events/storage-event.js";
+import type { MapFolder, MapFolderUser } from "../../api/maps/map-folder.js";
 import { fileTrouble } from "../file-trouble.js";
 import type { ProcessEntry } from "./entries.js";
 import { createOnce, directoryError, layoutOf, prepareDirectory } from "./layout.js";
 import { Listing } from "./listing.js";
 import { isHolderName, passLock, readLock } from "./lock.js";
+import { MapFiles } from "./map-files.js";
 import { Newcomers } from "./newcomers.js";
 import type { ProcessList } from "./processes.js";
 import type { ProfileKeeper } from "./profile.js";
@@ -130,6 +132,10 @@ export class DiskDirectory implements DataDirectory {
 
   writeRetiring(isRetiring: boolean): Promise<void> {
     return writeRetiring(this.path, isRetiring);
+  }
+
+  openMaps(user: MapFolderUser): MapFolder {
+    return new MapFiles(this.path, user);
   }
 
   readLock(): DirectoryLock {

@@ -44,11 +44,31 @@ describe("flush", () => {
     expect(writer.peer.latest("prices").get("tea")?.text()).toBe("1");
   });
 
-  test("resolves when the search finds no other peer", async () => {
+  test("rejects when the search finds no other peer, and names the step", async () => {
     const world = new ApiWorld();
     const map = world.start(0, [1]).peer.latest("prices");
     map.set("tea", "1");
-    await expect(world.until(map.flush())).resolves.toBeUndefined();
+    const message = expect.stringContaining("HEARSAY_DATA_DIR");
+    await expect(world.until(map.flush())).rejects.toMatchObject({ code: "alone", message });
+  });
+
+  test("rejects once the only peer that has confirmed the write has left", async () => {
+    const { world, other, map } = await pair();
+    map.set("tea", "1");
+    await world.until(map.flush());
+    await other.peer.close();
+    await world.run(1_000);
+    await expect(world.until(map.flush())).rejects.toMatchObject({ code: "alone" });
+  });
+
+  test("of the only peer resolves for presence, a map with a file, and a map that it has not written", async () => {
+    const world = new ApiWorld();
+    const { peer } = await world.join();
+    const maps = [peer.presence("room"), peer.latest("saved", { file: "saved" }), peer.latest("empty")] as const;
+    maps[0].track("ann");
+    maps[1].set("tea", "1");
+    peer.latest("prices").set("tea", "1");
+    for (const map of maps) await expect(world.until(map.flush())).resolves.toBeUndefined();
   });
 
   test("rejects while the only other peer is frozen, and the write arrives later", async () => {

@@ -19,7 +19,7 @@ test("map values survive the rollout of a network's first secret, whichever step
       for (const peer of peers) {
         written.push(`key ${written.length}`);
         peer.latest("settings").set(written.at(-1)!, "");
-        await peer.latest("settings").flush();
+        if (peers.length > 1) await peer.latest("settings").flush();
       }
     }
   }
