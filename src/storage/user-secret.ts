@@ -6,7 +6,8 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The user's secret".
  */
-import { lstatSync, mkdirSync } from "node:fs";
+import { lstatSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
@@ -48,7 +49,7 @@ async function storedSecret(folder: string, proposal: string): Promise<string> {
   if (!mayReadPath(folder)) throw new Error(`this process may not read ${folder}`);
   const file = join(folder, "secret");
   const mayWrite = mayUsePath(folder);
-  if (mayWrite) mkdirSync(folder, { recursive: true, mode: 0o700 });
+  if (mayWrite) await mkdir(folder, 0o700).catch((error) => error.code === "EEXIST" || Promise.reject(error));
   mustBePrivate(folder);
   if (mayWrite) await createOnce(file, `${proposal}\n`);
   const [secret] = await readSecrets(file);

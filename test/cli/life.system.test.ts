@@ -39,7 +39,7 @@ describe("seeds and classic peers as processes", () => {
     const seed = await workshop.listening(["seed", "--port", "0"]);
     seed.child.kill("SIGTERM");
     expect(await seed.exit()).toBe(0);
-    expect(seed.stderr()).toMatch(/^Only this machine can reach it\. .*--secret-file.*--insecure\n$/);
+    expect(seed.stderr()).toMatch(/^Only this machine can reach it\. .*--secret-file\n$/);
     expect(() => workshop.read(`seedlog_${seed.port}.txt`)).toThrow("ENOENT");
   });
 

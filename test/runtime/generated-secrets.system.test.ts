@@ -52,7 +52,7 @@ describe("a data directory that names a seed on loopback", () => {
     const dataDir = tempFolder();
     const seed = closedAtEnd(await createSeed());
     const old = await startTestPeer({ dataDir, seeds: [seed.address] });
-    await (await openQueue(old, "mail")).add("reset-code");
+    await (await openQueue(old, "mail", { copies: 1 })).add("reset-code");
     const next = await startTestPeer({ dataDir });
     await old.drain();
     expect(await (await openQueue(next, "mail")).counts()).toMatchObject({ waiting: 1 });
@@ -64,7 +64,7 @@ describe("a data directory that names a seed on loopback", () => {
     const dataDir = tempFolder();
     const seed = closedAtEnd(await createSeed());
     const peer = await startTestPeer({ dataDir, seeds: [seed.address] });
-    await (await openQueue(peer, "mail")).add("reset-code");
+    await (await openQueue(peer, "mail", { copies: 1 })).add("reset-code");
     const run = async (...words: string[]) =>
       (await new Workshop().run([...words, "--data-dir", dataDir]).result()).stdout;
     expect(await run("peers")).toContain(peer.address);

@@ -44,17 +44,19 @@ export function clientSecurityOf(options: SecretOptions, contacts: readonly Addr
   return nativeSecurity(security, createIdentity());
 }
 
-/** Says who can connect: everyone with these secrets, or, if none is given, only this user. */
+/** Prints the fingerprints of the secrets. If they were generated for this user, it says who can connect instead. */
 export function printSecurity(
   output: Output,
-  options: SecretOptions & { readonly dataDir?: string | undefined },
+  options: SecretOptions & { readonly dataDir?: string | undefined; readonly host?: string | undefined },
   secrets: readonly string[],
 ): void {
-  if (secrets.length > 0) output.note(`Links are encrypted; fingerprints: ${secrets.join(", ")}`);
-  if (options.dataDir !== undefined || !isConfined(secretOf(options))) return;
-  output.note(
-    "Only this machine can reach it, and its secret was generated for this user. To let others in, start all seeds and peers with the same --secret-file",
-  );
+  if (options.dataDir !== undefined || !isConfined(secretOf(options))) {
+    if (secrets.length > 0) output.note(`Links are encrypted; fingerprints: ${secrets.join(", ")}`);
+  } else if (options.host === undefined) {
+    output.note(
+      "Only this machine can reach it. To let other machines or users in, start all seeds and peers with the same --secret-file",
+    );
+  }
 }
 
 /**
