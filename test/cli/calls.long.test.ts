@@ -36,11 +36,14 @@ test("hearsay dispatch prints the result, and obeys --attempts and --job-timeout
   let attempts = 0;
   peer.work("double", (job) => job.text().repeat(2));
   peer.work("broken", () => Promise.reject(new Error(`attempt ${++attempts}`)));
-  const [done, failed, late] = await Promise.all([
+  peer.work("count", () => 7 as never);
+  const [done, failed, late, dropped] = await Promise.all([
     run(["dispatch", "double", "ab"]),
     run(["dispatch", "broken", "--attempts", "2"]),
     run(["dispatch", "unknown", "--job-timeout", "100ms"]),
+    run(["dispatch", "count"]),
   ]);
+  expect(dropped).toMatchObject({ code: 1, stdout: "", stderr: expect.stringContaining("the job is done") });
   expect(done).toMatchObject({ code: 0, stdout: "abab\n" });
   expect([failed.code, attempts, late.code]).toEqual([1, 2, 8]);
 });

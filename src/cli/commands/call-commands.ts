@@ -4,7 +4,7 @@ import { HearsayError } from "../../api/errors.js";
 import type { Answer } from "../../api/outbound/unicast.js";
 import type { Peer } from "../../api/peer.js";
 import { action } from "../action.js";
-import { exitAlone, exitFine } from "../exit-codes.js";
+import { exitAlone, exitFailed, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import type { ObserverOptions } from "../observer.js";
 import { callTimeoutOption, contactOptions, day, joinDefaultMs, portOption, secondsOption } from "../options/flags.js";
@@ -95,6 +95,8 @@ async function call(
     } catch (error) {
       if (!(error instanceof HearsayError) || error.code === "closed") throw error;
       output.jsonLine({ error: error.code, message: error.message, detail: error.detail });
+      // The worker's result is at fault, and not the command line.
+      if (error.code === "bad-payload") throw new Failure(error.message, exitFailed, error);
       throw error.code === "no-responder" ? new Failure(error.message, exitAlone, error) : error;
     }
   });
@@ -110,7 +112,8 @@ Examples:
 
 const dispatchHelp = `
 Without a worker, the command warns and keeps waiting. The exit code is 1 if the
-handler failed or its peer is gone. For durable jobs, see hearsay queue --help.
+handler failed, its result can't be sent, or its peer is gone. For durable jobs,
+see hearsay queue --help.
 
 Examples:
   hearsay dispatch resize photo-17.jpg --seed 127.0.0.1:5001

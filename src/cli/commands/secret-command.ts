@@ -1,9 +1,9 @@
 /** `hearsay secret`: creates a secret. */
-import { fchmodSync, fstatSync } from "node:fs";
 import { Command } from "commander";
 import { action } from "../action.js";
 import { exitFine } from "../exit-codes.js";
 import { Output, type OutputOptions } from "../terminal/output.js";
+import { makeOutputPrivate } from "../terminal/private-output.js";
 
 /** Defines `hearsay secret`, whose stdout has only the secret, so that it can be redirected to a file. */
 export function secretCommand(): Command {
@@ -29,21 +29,6 @@ async function runSecret(options: OutputOptions): Promise<number> {
     `Its fingerprint is ${fingerprint}. Logs and hearsay peers show the first digits of the fingerprint. Keep the secret in a file that only you can read, and give this file with --secret-file`,
   );
   return exitFine;
-}
-
-/**
- * A shell creates the file of `> secret.txt` readable for everyone. A file that has content keeps its mode, because its
- * owner may have chosen it.
- */
-function makeOutputPrivate(output: Output): void {
-  const file = fstatSync(process.stdout.fd);
-  if (!file.isFile() || file.size > 0) return;
-  try {
-    // A file that others can't read has not got the usual mode, and its group may be the service's.
-    if ((file.mode & 0o004) !== 0) fchmodSync(process.stdout.fd, file.mode & 0o700);
-  } catch (error) {
-    output.warning(`other users can read the file, whose mode can't be changed: ${(error as Error).message}`);
-  }
 }
 
 const secretHelp = `
