@@ -63,7 +63,8 @@ async function sampleOf(peer: Peer, { id, address }: PeerState, timeoutMs: numbe
   }
 }
 
-const oldestCompatibleMinor = 4;
+/** The oldest release that is tested in one network with this one. */
+const oldestCompatible = { major: 1, minor: 2 };
 
 function checkVersions(samples: readonly Sample[], findings: Findings): void {
   const others = new Set(samples.map((sample) => sample.version).filter((theirs) => theirs !== version));
@@ -86,14 +87,11 @@ function checkVersions(samples: readonly Sample[], findings: Findings): void {
   }
 }
 
-/** Whether a release is known to share a network with this one: every release since 0.4, up to the next one. */
+/** Whether a release can share a network with this one. Each major version allows a rolling restart to the next. */
 function isCompatible(theirs: string): boolean {
-  const [[major, minor], [ownMajor, ownMinor]] = [theirs, version].map((text) => text.split(".").map(Number)) as [
-    number[],
-    number[],
-  ];
-  if (major !== 0) return ownMajor !== 0 && major! <= ownMajor! + 1;
-  return minor! >= oldestCompatibleMinor && (ownMajor !== 0 || minor! <= ownMinor! + 1);
+  const [major, minor] = theirs.split(".").map(Number) as [number, number];
+  if (major === oldestCompatible.major) return minor >= oldestCompatible.minor;
+  return major > oldestCompatible.major && major <= Number.parseInt(version, 10) + 1;
 }
 
 function checkClocks(samples: readonly Sample[], findings: Findings): void {
