@@ -1,4 +1,4 @@
-// A process of the restart benchmark. It uses only calls that release 0.7 has too.
+// A process of the restart benchmark. It uses only calls that the last release has too.
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,5 +1,5 @@
 /**
- * The adapters in real processes with a secret: with other versions of their libraries, and together with each release.
+ * The adapters in real processes with a secret: with other versions of their libraries, and together with the last release.
  */
 import { fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -8,7 +8,7 @@ import { join, resolve } from "node:path";
 import { build } from "rolldown";
 import { describe, expect, test } from "vitest";
 import { isPackage } from "../../tools/build/packages.js";
-import { buildRelease, compatibleReleases, hasRelease } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { hasNoOthers, others } from "../environments/runtimes.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { runToEnd } from "../support/exit-codes.js";
@@ -112,12 +112,9 @@ describe("other versions of the libraries", () => {
   });
 });
 
-for (const release of compatibleReleases) {
-  const { version } = release;
-  test.runIf(isCi || hasRelease(release))(`the adapters work with those of release ${version}, both ways`, async () => {
-    const unpacked = tempFolder();
-    await buildRelease(release, unpacked);
-    const old = await bundle(program, folderOf("release"), join(unpacked, "src"));
-    await expectTogether([old, await bundle(program, folderOf("current"))]);
-  });
-}
+test.runIf(isCi || hasRelease(lastRelease))("the adapters work with those of the last release, both ways", async () => {
+  const unpacked = tempFolder();
+  await buildRelease(lastRelease, unpacked);
+  const old = await bundle(program, folderOf("release"), join(unpacked, "src"));
+  await expectTogether([old, await bundle(program, folderOf("current"))]);
+});

@@ -10,7 +10,7 @@ import { createSecret } from "../../src/net/security/secret.js";
 import { renewHeartbeat } from "../../src/storage/data-directory/heartbeat.js";
 import { isOwnFolder } from "../../src/storage/data-directory/layout.js";
 import { ProcessList } from "../../src/storage/data-directory/processes.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until, Workshop } from "./running.js";
 
@@ -67,10 +67,10 @@ test.runIf(process.platform !== "win32")("the script waits for a subscriber that
   await expectMessage(subscriber);
 });
 
-const canRunRelease = process.platform !== "win32" && (process.env.CI === "true" || hasRelease(releases["0.8"]));
+const canRunRelease = process.platform !== "win32" && (process.env.CI === "true" || hasRelease(lastRelease));
 
-test.runIf(canRunRelease)("the placeholder delays the join of a script of release 0.8", async () => {
-  const old: typeof today = await import(pathToFileURL(await buildRelease(releases["0.8"], tempFolder())).href);
+test.runIf(canRunRelease)("the placeholder delays the join of a script of the last release", async () => {
+  const old: typeof today = await import(pathToFileURL(await buildRelease(lastRelease, tempFolder())).href);
   const dataDir = tempFolder();
   const subscriber = await startSubscriber(dataDir);
   subscriber.child.kill("SIGSTOP");

@@ -1,6 +1,6 @@
 /** The steps of docs/operate/queues.md, in real processes under load. */
-import { beforeAll, describe, expect, test } from "vitest";
-import { buildRelease, hasRelease, releases, releasesSince } from "../../tools/build/release.js";
+import { describe, expect, test } from "vitest";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { tempFolder } from "../support/cleanup.js";
 import { Fleet } from "./fleet.js";
 
@@ -82,83 +82,26 @@ test("each of two named services starts without the other, whichever has stopped
   await fleet.expectNoLoss("a");
 });
 
-describe.runIf(process.env.CI || hasRelease(releases["0.7"]))("without a recovery, release 0.7", () => {
-  let release: string;
-  beforeAll(async () => {
-    release = await buildRelease(releases["0.7"], tempFolder());
-  });
-
-  /** It is refused, so all machines change their release at once, and today's client can't read its status. */
-  async function restart(fleet: Fleet, to: string | undefined): Promise<void> {
-    await fleet.end("abc");
-    await fleet.start("abc", { release: to });
-    await (to === undefined ? fleet.settles(3) : fleet.works());
-  }
-
-  test("is upgraded on three machines, rolled back, and upgraded again", async () => {
+describe.runIf(process.env.CI || hasRelease(lastRelease))(`release ${lastRelease.version}`, () => {
+  test("keeps three voters through an upgrade and a rollback, and a mixed majority continues", async () => {
+    const release = await buildRelease(lastRelease, tempFolder());
     const fleet = await Fleet.create();
     await fleet.start("abc", { release });
-    await fleet.works();
-    for (const to of [undefined, release, undefined]) await restart(fleet, to);
+    await fleet.settles(3);
+    const steps = [
+      ["abc", undefined],
+      ["abc", release],
+      ["b", undefined],
+    ] as const;
+    for (const [machines, to] of steps) {
+      for (const machine of machines) {
+        await fleet.end(machine);
+        await fleet.start(machine, { release: to });
+        await fleet.settles(3);
+      }
+    }
     await fleet.end("a", "kill");
     await fleet.works();
     await fleet.expectNoLoss("b");
   });
-
-  test.each(["never", "once"])("is upgraded after it has shrunk to one machine that %s had voters", async (when) => {
-    const fleet = await Fleet.create();
-    await fleet.start("abc", when === "never" ? { release } : {});
-    await (when === "never" ? fleet.works() : fleet.settles(3));
-    if (when === "once") await restart(fleet, release);
-    await fleet.end("a");
-    await fleet.works();
-    await fleet.end("bc", "kill");
-    await fleet.start("c", { release, isAlone: true });
-    await fleet.works();
-    await fleet.end("c");
-    await fleet.start("c", { isAlone: true });
-    await fleet.works();
-    await fleet.expectNoLoss("c");
-    expect(await fleet.command("c", "add", "new")).toHaveLength(1);
-  });
 });
-
-test.runIf(process.env.CI || hasRelease(releases["0.8"]))(
-  "three machines of release 0.8 keep their jobs if all are stopped for the upgrade",
-  async () => {
-    const release = await buildRelease(releases["0.8"], tempFolder());
-    const fleet = await Fleet.create();
-    await fleet.start("abc", { release });
-    await fleet.works();
-    await fleet.end("abc");
-    await fleet.start("abc");
-    await fleet.settles(3);
-    await fleet.expectNoLoss("b");
-  },
-);
-
-for (const earlier of releasesSince("0.9")) {
-  describe.runIf(process.env.CI || hasRelease(earlier))(`release ${earlier.version}`, () => {
-    test("keeps three voters through an upgrade and a rollback, and a mixed majority continues", async () => {
-      const release = await buildRelease(earlier, tempFolder());
-      const fleet = await Fleet.create();
-      await fleet.start("abc", { release });
-      await fleet.settles(3);
-      const steps = [
-        ["abc", undefined],
-        ["abc", release],
-        ["b", undefined],
-      ] as const;
-      for (const [machines, to] of steps) {
-        for (const machine of machines) {
-          await fleet.end(machine);
-          await fleet.start(machine, { release: to });
-          await fleet.settles(3);
-        }
-      }
-      await fleet.end("a", "kill");
-      await fleet.works();
-      await fleet.expectNoLoss("b");
-    });
-  });
-}

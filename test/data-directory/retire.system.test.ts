@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { reinstateDirectory, retireDirectory } from "../../src/queue/index.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { Workshop } from "../cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { Fleet } from "./fleet.js";
@@ -27,18 +27,16 @@ test("three machines retire at once, and are then killed without the loss of a j
   expect(await fleet.command("a", "retire", "--undo")).toMatchObject([{ isRetiring: false, wasRetiring: true }]);
 });
 
-test.runIf(process.env.CI || hasRelease(releases["0.9"]))(
-  "a leader of release 0.9 moves a retiring seat, and a process of 0.9 can't retire, but opens a retired directory",
+test.runIf(process.env.CI || hasRelease(lastRelease))(
+  `a leader of release ${lastRelease.version} moves a retiring seat, and that release opens the retired directory`,
   async () => {
-    const release = await buildRelease(releases["0.9"], tempFolder());
+    const release = await buildRelease(lastRelease, tempFolder());
     const fleet = await Fleet.create();
     await fleet.start("a", { release });
     await fleet.start("bc");
     await fleet.settles(3);
     await fleet.start("d");
     await fleet.settles(3);
-    const refusal = { error: "failed", message: expect.stringContaining("runs a release before 1.0") };
-    expect(await fleet.commandThatExits(1, "a", "retire")).toMatchObject([refusal]);
     expect(await fleet.command("b", "retire")).toMatchObject([{ isRetiring: true }]);
     await fleet.end("b");
     await fleet.start("b", { release });

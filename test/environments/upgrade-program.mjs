@@ -1,4 +1,4 @@
-// A peer or seed for upgrade-scenarios.ts. It runs on the build that its first argument names, so it uses only what release 0.4 has.
+// A peer or seed for upgrade-scenarios.ts. It runs on the build that its first argument names, so it uses only what the last release has.
 // Each line of its standard input is a command, such as `["set", "key", "value"]`, and gets one line in return. It
 // closes when the input ends.
 import { createInterface } from "node:readline";

@@ -1,4 +1,4 @@
-/** Runs earlier releases together with the build in `lib/`, each in its own process. */
+/** Runs the last release together with the build in `lib/`, each in its own process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join, resolve } from "node:path";
@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
-import { buildRelease, type Release } from "../../tools/build/release.js";
+import { buildRelease, lastRelease } from "../../tools/build/release.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { inTime, patienceMs } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
@@ -160,7 +160,7 @@ class Network {
     readonly folder: string,
     readonly peerPorts: readonly number[],
     readonly seedPorts: readonly number[],
-    readonly secret: string | undefined,
+    readonly secret: string,
   ) {}
 
   /** Starts a seed in a slot, replacing the one that runs there. */
@@ -285,20 +285,17 @@ class Network {
 }
 
 const current: Version = { name: "new", library: resolve("lib/index.js") };
-const built = async (release: Release): Promise<Version> => ({
+const built = async (): Promise<Version> => ({
   name: "old",
-  library: await buildRelease(release, tempFolder()),
+  library: await buildRelease(lastRelease, tempFolder()),
 });
 
-/** Replaces each process of a release with today's, and then goes back. All features are used after each step. */
-export async function upgradeAndRollBack(
-  release: Release,
-  { hasSecretAndSeeds }: { hasSecretAndSeeds: boolean },
-): Promise<void> {
-  const released = await built(release);
-  const [secret, seeds] = hasSecretAndSeeds ? [createSecret(), [0, 1]] : [undefined, []];
+/** Replaces each process of the last release with today's, and then goes back. All features are used after each step. */
+export async function upgradeAndRollBack({ hasSeeds }: { hasSeeds: boolean }): Promise<void> {
+  const released = await built();
+  const seeds = hasSeeds ? [0, 1] : [];
   const ports = await freePorts(places.length + seeds.length);
-  const network = new Network(tempFolder(), ports.splice(0, places.length), ports, secret);
+  const network = new Network(tempFolder(), ports.splice(0, places.length), ports, createSecret());
   for (const place of seeds) await network.startSeed(place, released);
   for (const place of places) await network.startPeer(place, released);
   await network.work();
@@ -313,9 +310,9 @@ export async function upgradeAndRollBack(
   for (const version of [current, released]) await network.openAlone(0, version);
 }
 
-/** A map that is larger than a link's queue goes from a peer of a release to one of today, and back. */
-export async function handOverLargeMap(release: Release): Promise<void> {
-  const released = await built(release);
+/** A map that is larger than a link's queue goes from a peer of the last release to one of today, and back. */
+export async function handOverLargeMap(): Promise<void> {
+  const released = await built();
   const ports = await freePorts(3);
   const secret = createSecret();
   const start = async (place: number, { name, library }: Version) => {

@@ -1,20 +1,20 @@
-/** Shards and elections whose processes run release 1.1 and the working tree. */
+/** Shards and elections whose processes run the last release and the working tree. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { hasRelease, releases } from "../../tools/build/release.js";
+import { hasRelease, lastRelease } from "../../tools/build/release.js";
 import { bundleRelease } from "../../tools/checker/machines/release-library.js";
 import { addPeerOf, type ShardRelease } from "../../tools/checker/shards/releases.js";
 import { type AddCandidate, runsAfterHealedClaim } from "../api/membership/healed-claim.js";
 import { Runs } from "../api/membership/runs.js";
 import { loadsOf, Rooms } from "./rooms.js";
 
-describe.runIf(hasRelease(releases["1.1"]))("beside hosts of release 1.1", () => {
+describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.version}`, () => {
   let release: ShardRelease;
   beforeAll(async () => {
     const folder = mkdtempSync(join(tmpdir(), "hearsay-release-"));
-    release = await import(await bundleRelease("1.1", folder));
+    release = await import(await bundleRelease(folder));
     return () => rmSync(folder, { recursive: true });
   }, 120_000);
 
@@ -33,16 +33,13 @@ describe.runIf(hasRelease(releases["1.1"]))("beside hosts of release 1.1", () =>
     }
   });
 
-  // The shards' checker attributes this overlap to release 1.1.
   test.each([
-    ["1.1", "1.1", 2],
-    ["1.1", "today", 2],
-    ["today", "1.1", 1],
-    ["today", "today", 1],
-  ])("a claim of %s from within a partition, beside candidates of %s, leads to %i runs", async (own, others, most) => {
+    ["released", "today"],
+    ["today", "released"],
+  ])("a claim of %s from within a partition, beside candidates of %s, leads to one run", async (own, others) => {
     const add: AddCandidate = (network, role) =>
-      (role === "cut-off" ? own : others) === "1.1" ? addPeerOf(release, network) : network.addPeer();
-    expect(await runsAfterHealedClaim(1, "changes sides", add)).toBe(most);
+      (role === "cut-off" ? own : others) === "released" ? addPeerOf(release, network) : network.addPeer();
+    expect(await runsAfterHealedClaim(1, "changes sides", add)).toBe(1);
   });
 
   test("a host that resumes yields to them", async () => {
@@ -77,7 +74,7 @@ describe.runIf(hasRelease(releases["1.1"]))("beside hosts of release 1.1", () =>
     expect([old.running.size, await rooms.countAll(old.shards)]).toEqual([4, [2]]);
   });
 
-  test("a drain offers its states only to a host that can keep them, while one of 1.1 is stalled", async () => {
+  test("a drain keeps its states while one of them is stalled", async () => {
     const rooms = await Rooms.start({ count: 12 });
     const [stalled] = await rooms.hosts(2, { release, maxPauseMs: 30_000 });
     const [leaving] = await rooms.hosts(2);

@@ -2,7 +2,7 @@
  * Builds the library of a release from Git's history, for tests and benchmarks that run it together with this version.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
@@ -13,7 +13,7 @@ export interface Release {
   readonly commit: string;
 }
 
-/** The releases whose programs and files this version must work with. The commit of 0.3 calls itself 0.2.0. */
+/** The releases whose files this version must open, in `test/released/`. The commit of 0.3 calls itself 0.2.0. */
 export const releases = {
   "0.2": { version: "0.2", commit: "3c00bd75a825ce371e2ecb4af17f4c558d3fcffb" },
   "0.3": { version: "0.3", commit: "d916d63848e3e8e527a187f93e099a5bf24404a5" },
@@ -28,21 +28,13 @@ export const releases = {
   "1.2": { version: "1.2", commit: "891f7276a121692812242cfaca1c699edea3c041" },
 } as const satisfies Record<string, Release>;
 
-/** The releases whose peers are refused. */
-export const retiredReleases: readonly Release[] = [releases["0.2"], releases["0.3"]];
-
-/** The releases whose peers can share a network with today's. */
-export const compatibleReleases: readonly Release[] = Object.values(releases).filter(
-  (release) => !retiredReleases.includes(release),
-);
-
 /** A release, and all later ones. */
 export function releasesSince(version: keyof typeof releases): Release[] {
   const all: Release[] = Object.values(releases);
   return all.slice(all.indexOf(releases[version]));
 }
 
-/** The newest of the {@link releases}. */
+/** The newest of the {@link releases}. It is the only one that this version is compared with, or shares a network with. */
 export const lastRelease: Release = releases["1.2"];
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
@@ -55,7 +47,7 @@ export function hasRelease({ commit }: Release): boolean {
 /**
  * Unpacks and bundles a release in a folder. Takes about a second.
  *
- * @returns the path of the module that `import "hearsay"` loads in that release. If it has queues, `queue.js` is next to it
+ * @returns the path of the module that `import "hearsay"` loads in that release. `queue.js` is next to it
  * @throws Error if the history lacks the commit
  */
 export async function buildRelease(release: Release, folder: string): Promise<string> {
@@ -67,8 +59,7 @@ export async function buildRelease(release: Release, folder: string): Promise<st
   const paths = ["src", "package.json", "tsconfig.json"];
   const archive = execFileSync("git", ["archive", commit, ...paths], { cwd, maxBuffer: 2 ** 30 });
   execFileSync("tar", ["-x", "-C", folder], { input: archive });
-  const queue = "src/queue/index.ts";
-  const input = { index: "src/index.ts", ...(existsSync(join(folder, queue)) && { queue }) };
+  const input = { index: "src/index.ts", queue: "src/queue/index.ts" };
   // As in the package, the libraries that it uses are bundled. The folder has none of its own.
   const resolve = { modules: [join(cwd, "node_modules")] };
   await build({ cwd: folder, input, platform: "node", resolve, output: { dir: "lib" } });

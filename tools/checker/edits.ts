@@ -4,8 +4,6 @@
 export interface Edit {
   /** A path from the root of the repository. */
   readonly file: string;
-  /** The path in older commits, if the file has moved. */
-  readonly formerFile?: string;
   /** Must occur exactly once in the file. */
   readonly from: string;
   readonly to: string;
@@ -14,7 +12,7 @@ export interface Edit {
 /** Applies those of the edits that belong to this file. Throws if one of them no longer matches. */
 export function applyEdits(file: string, source: string, edits: readonly Edit[]): string {
   let code = source;
-  for (const { from, to } of edits.filter((edit) => edit.file === file || edit.formerFile === file)) {
+  for (const { from, to } of edits.filter((edit) => edit.file === file)) {
     const parts = code.split(from);
     if (parts.length !== 2) throw new Error(`${file} must contain this exactly once: ${from}`);
     code = parts.join(to);

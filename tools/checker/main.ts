@@ -24,7 +24,7 @@ async function runPlans(): Promise<boolean> {
   const script = join(folder, "thread.mjs");
   const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
   const release = options.release ?? options.upgradeFrom;
-  const url = release && (await bundleRelease(release, folder).catch((error: Error) => refuse(error.message)));
+  const url = release && (await bundleRelease(folder).catch((error: Error) => refuse(error.message)));
   const library = url ? { url, release, isUpgraded: options.upgradeFrom !== undefined } : undefined;
   const pool = new SimulatorPool(script, options.threads);
   const isFine = await runChecks(options, pool, limits, library);

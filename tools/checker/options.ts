@@ -4,17 +4,13 @@ import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
-import { releasesSince } from "../build/release.js";
+import { lastRelease } from "../build/release.js";
 import type { Plan } from "./common/plan.js";
-import { isAtLeast } from "./common/release.js";
 import { isMachinePlan } from "./machines/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { type SubjectName, subjectNames } from "./programs/subjects/index.js";
 import { isShardPlan } from "./shards/plan.js";
 import { type Comparison, isComparison, simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
-
-/** The releases that have data directories. */
-const machineReleases = releasesSince("0.7").map(({ version }) => version);
 
 /** The flags, by their names. */
 export interface Options {
@@ -68,7 +64,7 @@ export function parseOptions(): Options {
         "--upgrade-from <version>",
         "for machines: start with this release, and return to it; for peers and shards: mix it with the working tree",
       )
-        .choices(releasesSince("0.9").map(({ version }) => version))
+        .choices([lastRelease.version])
         .conflicts("release"),
     )
     .addOption(new Option("--subject <names...>", "for programs: only these subjects").choices(subjectNames))
@@ -110,8 +106,8 @@ function checkWorkload(options: Options): void {
   if (!isComparison(workload)) {
     if (verbose) refuse("--verbose needs the workload stories or programs");
     if (compare !== undefined) refuse("--compare needs the workload stories or programs");
-    if (release !== undefined && !machineReleases.includes(release))
-      refuse(`--release must be one of ${machineReleases.join(", ")}, except for stories and programs`);
+    if (release !== undefined && release !== lastRelease.version)
+      refuse(`--release must be ${lastRelease.version}, except for stories and programs`);
     return;
   }
   if (plan ?? trace ?? shrink ?? upgradeFrom)
@@ -142,11 +138,9 @@ export function* plansOf(options: Options): Iterable<Plan> {
   for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
     const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
     const mixesReleases = isShardPlan(plan) || (workload === "peers" && plan.queue === undefined);
-    const isMixable = mixesReleases && upgradeFrom !== undefined && isAtLeast("1.1", upgradeFrom);
+    const isMixable = mixesReleases && upgradeFrom !== undefined;
     if ((release ?? upgradeFrom) && !isMachinePlan(plan) && !isMixable)
-      refuse(
-        "--release and --upgrade-from need the workload machines. For peers and shards, --upgrade-from takes 1.1 or later",
-      );
+      refuse("--release needs the workload machines, and --upgrade-from needs machines, peers or shards");
     if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
   }
 }

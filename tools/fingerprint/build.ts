@@ -12,8 +12,8 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 /** Where exports are looked for. Up to release 0.6, the checker's plans with a queue were in `src`. */
 const sourceFolders = ["src", "tools/checker"];
 
-/** The name of an export. If several files export that name, the name of the right file comes with it. An optional one is left out of a commit that lacks it. */
-export type Export = string | { readonly name: string; readonly file: string; readonly isOptional?: boolean };
+/** The name of an export. If several files export that name, the name of the right file comes with it. */
+export type Export = string | { readonly name: string; readonly file: string };
 
 /** Returns the bundled code of the working tree, including uncommitted changes. */
 export function bundleWorkingTree(
@@ -44,8 +44,8 @@ export async function bundleCommit(
 
 async function bundleSources(folder: string, exports: readonly Export[], edits: readonly Edit[]): Promise<string> {
   // An edit of a file that has moved would never be applied, and the build would run without it.
-  for (const { file, formerFile = file } of edits) {
-    if (![file, formerFile].some((path) => existsSync(join(folder, path))))
+  for (const { file } of edits) {
+    if (!existsSync(join(folder, file)))
       throw new Error(`${file} cannot be edited, because these sources have no such file`);
   }
   const patch: Plugin = {
@@ -86,7 +86,6 @@ function entryOf(folder: string, exports: readonly Export[]): string {
     const found = files.filter(
       ({ path, source }) => (file === undefined || file === basename(path)) && declaration.test(source),
     );
-    if (found.length === 0 && typeof wanted !== "string" && wanted.isOptional) return "";
     if (found.length !== 1)
       throw new Error(`exactly one file in ${sourceFolders.join(" or ")} must export ${name}, but ${found.length} do`);
     return `export { ${name} } from ${JSON.stringify(found[0]!.path)};`;

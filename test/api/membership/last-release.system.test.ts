@@ -2,18 +2,20 @@
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { createPeer } from "../../../src/index.js";
+import { createSecret } from "../../../src/net/security/secret.js";
 import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 
+const access = { listen: { host: "127.0.0.1" }, secret: createSecret() };
 const keys = Array.from({ length: 100 }, (_, index) => `key ${index} 🍵`);
 
 test.runIf(hasRelease(lastRelease))(
   `a peer of ${lastRelease.version} agrees on owners, and is not disturbed by an election or a drain`,
   async () => {
     const released = await import(pathToFileURL(await buildRelease(lastRelease, tempFolder())).href);
-    const old = closedAtEnd(await released.createPeer());
-    const one = closedAtEnd(await createPeer({ peers: [old.address] }));
-    const other = closedAtEnd(await createPeer({ peers: [old.address] }));
+    const old = closedAtEnd(await released.createPeer(access));
+    const one = closedAtEnd(await createPeer({ ...access, peers: [old.address] }));
+    const other = closedAtEnd(await createPeer({ ...access, peers: [old.address] }));
     const peers = [old, one, other];
     for (const peer of peers) peer.answer("who", () => peer.id);
     for (const peer of peers) await expect.poll(() => peer.findPeers({ answers: "who" })).toHaveLength(3);

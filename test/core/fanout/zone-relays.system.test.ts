@@ -1,8 +1,8 @@
-/** Zone relays on real sockets and with real signatures, beside peers of earlier releases. */
+/** Zone relays on real sockets and with real signatures, beside peers of the last release. */
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../../src/index.js";
-import { buildRelease, hasRelease, releases } from "../../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 import { upTo } from "./streams.js";
 
@@ -17,12 +17,11 @@ function read(peer: Peer) {
   return seen;
 }
 
-test.runIf(hasRelease(releases["0.9"])).each([releases["1.0"], releases["0.9"]])(
-  "a peer of $version gets and sends all messages in order, beside a zone whose relays come and go",
-  async (release) => {
-    const released = await import(pathToFileURL(await buildRelease(release, tempFolder())).href);
-    // The tag was not reserved then. It must not earn that peer any frame that it can't read.
-    const old: Peer = closedAtEnd(await released.createPeer({ ...common, tags: { "hearsay.zoneName": "b" } }));
+test.runIf(hasRelease(lastRelease))(
+  "a peer of the last release without a zone gets and sends all messages in order, beside a zone whose relays come and go",
+  async () => {
+    const released = await import(pathToFileURL(await buildRelease(lastRelease, tempFolder())).href);
+    const old: Peer = closedAtEnd(await released.createPeer(common));
     const peers: Peer[] = [];
     for (const zone of "abbbb") peers.push(closedAtEnd(await createPeer({ ...common, zone, peers: [old.address] })));
     const [publisher, ...zoned] = peers as [Peer, Peer, Peer, Peer, Peer];
@@ -57,10 +56,10 @@ test.runIf(hasRelease(releases["0.9"])).each([releases["1.0"], releases["0.9"]])
   },
 );
 
-test.runIf(hasRelease(releases["1.1"]))("peers of 1.1 and of this version relay each other's messages", async () => {
-  const released = await import(pathToFileURL(await buildRelease(releases["1.1"], tempFolder())).href);
+test.runIf(hasRelease(lastRelease))("peers of both releases relay each other's messages", async () => {
+  const released = await import(pathToFileURL(await buildRelease(lastRelease, tempFolder())).href);
   const peers: Peer[] = [];
-  // Zone b has only peers of 1.1, zone c has none, and the others have one of each.
+  // Zone b has only peers of the last release, zone c has none, and the others have one of each.
   for (const [zone, isOld] of [..."aabbccdd"].map((zone, place) => [zone, [0, 2, 3, 6].includes(place)] as const)) {
     const options = { ...common, zone, peers: peers.slice(0, 1).map(({ address }) => address) };
     peers.push(closedAtEnd(await (isOld ? released.createPeer : createPeer)(options)));

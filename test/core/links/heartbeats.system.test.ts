@@ -1,4 +1,4 @@
-/** Heartbeats on real sockets, beside a process of an earlier release, which neither sends nor reads them. */
+/** Heartbeats on real sockets, beside a process of the last release. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,18 +6,19 @@ import { pathToFileURL } from "node:url";
 import { expect, test, vi } from "vitest";
 import { Keepalive } from "../../../src/core/links/keepalive.js";
 import { createPeer, type Peer } from "../../../src/index.js";
-import { buildRelease, hasRelease, type Release, releases } from "../../../tools/build/release.js";
+import { createSecret } from "../../../src/net/security/secret.js";
+import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.js";
 import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../../support/cleanup.js";
 
-const listen = { host: "127.0.0.1" };
+const access = { listen: { host: "127.0.0.1" }, secret: createSecret() };
 /** Peers become calm after two seconds, and a round of turns lasts one. */
 const links = { probeIntervalMs: 200 };
 const roundMs = 1_000;
 
-/** Starts a released peer that takes only three neighbors, so that some peers have none of its kind. */
-async function startReleased(release: Release) {
-  const library = pathToFileURL(await buildRelease(release, tempFolder())).href;
-  const options = { listen, config: { links, overlay: { activeViewMax: 3 } } };
+/** Starts a released peer, in a process that can be frozen. */
+async function startReleased() {
+  const library = pathToFileURL(await buildRelease(lastRelease, tempFolder())).href;
+  const options = { ...access, config: { links } };
   const program = `
     const { createPeer } = await import(${JSON.stringify(library)});
     const peer = await createPeer(${JSON.stringify(options)});
@@ -33,26 +34,22 @@ async function startReleased(release: Release) {
   return { child, id, address, statuses };
 }
 
-test.runIf(hasRelease(releases["0.9"])).each([releases["1.0"], releases["0.9"]])(
-  "only peers without a neighbor of $version send heartbeats, and all of them notice its freeze and its return",
-  async (release) => {
-    const old = await startReleased(release);
+test.runIf(hasRelease(lastRelease))(
+  `a peer of ${lastRelease.version} sends heartbeats, and all others notice its freeze and its return`,
+  async () => {
+    const old = await startReleased();
     const peers: Peer[] = [];
     for (let i = 0; i < 7; i++)
-      peers.push(closedAtEnd(await createPeer({ listen, config: { links }, peers: [old.address] })));
+      peers.push(closedAtEnd(await createPeer({ ...access, config: { links }, peers: [old.address] })));
     const received = vi.spyOn(Keepalive.prototype, "receive");
     atEnd(() => received.mockRestore());
-    const isBesideOld = (peer: Peer): boolean => peer.neighbors().some(({ id }) => id === old.id);
-    /** For the senders of one round's heartbeats: whether they are neighbors of the released peer. */
-    const senders = async (): Promise<Set<boolean>> => {
+    const sendsHeartbeats = async (): Promise<boolean> => {
       received.mockClear();
       await sleep(roundMs);
-      const ids = received.mock.calls.flatMap(([, from, { type }]) => (type === "heartbeat" ? from.contact.id : []));
-      return new Set(peers.filter(({ id }) => ids.includes(id)).map(isBesideOld));
+      return received.mock.calls.some(([, from, { type }]) => type === "heartbeat" && from.contact.id === old.id);
     };
     const statusesOfOld = () => new Set(peers.map((peer) => peer.peers().find(({ id }) => id === old.id)?.status));
-    await expect.poll(senders).toEqual(new Set([false]));
-    expect(peers.some(isBesideOld)).toBe(true);
+    await expect.poll(sendsHeartbeats).toBe(true);
     await expect.poll(old.statuses).toEqual(Array(8).fill("alive"));
 
     old.child.kill("SIGSTOP");
@@ -60,6 +57,6 @@ test.runIf(hasRelease(releases["0.9"])).each([releases["1.0"], releases["0.9"]])
     old.child.kill("SIGCONT");
     await expect.poll(statusesOfOld).toEqual(new Set(["alive"]));
     await expect.poll(old.statuses).toEqual(Array(8).fill("alive"));
-    await expect.poll(senders).toEqual(new Set([false]));
+    await expect.poll(sendsHeartbeats).toBe(true);
   },
 );

@@ -1,13 +1,15 @@
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
+import { createSecret } from "../../../src/net/security/secret.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { linkedPeers } from "../../support/api/loopback.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 
 /** Starts one peer of the current code and one of a release, in the same network. */
 export async function start(library: string) {
-  const [peer] = await linkedPeers(1, { maxPauseMs: 60_000 });
-  const oldPeer = closedAtEnd(await (await import(library)).createPeer({ peers: [peer.address], maxPauseMs: 60_000 }));
+  const common = { listen: { host: "127.0.0.1" }, secret: createSecret(), maxPauseMs: 60_000 };
+  const [peer] = await linkedPeers(1, common);
+  const oldPeer = closedAtEnd(await (await import(library)).createPeer({ ...common, peers: [peer.address] }));
   const old = await import(join(dirname(library), "queue.js"));
   const warnings = [];
   peer.on("storage", (event) => warnings.push(event));

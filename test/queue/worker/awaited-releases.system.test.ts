@@ -1,7 +1,7 @@
-/** Drains with awaited jobs, while the worker or the queue's leader runs an earlier release. */
+/** Drains with awaited jobs, while the worker or the queue's leader runs the last release. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { deferred } from "../../../src/api/scheduling/waiting.js";
-import { buildRelease, hasRelease, releasesSince } from "../../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.js";
 import { tempFolder } from "../../support/cleanup.js";
 import { kept } from "../support/shop.js";
 import { start } from "../support/two-releases.js";
@@ -12,7 +12,7 @@ import { numbers } from "../support/world.js";
  *
  * @returns the jobs that have started, and the drain's error code
  */
-async function drainDuring(library: string, older: "leader" | "worker", ship, timeoutMs = 60_000) {
+async function drainDuring(library: string, older: "leader" | "worker", ship) {
   const { peer, oldPeer, open, openOld } = await start(library);
   const [openLeader, openWorker, app] = older === "leader" ? [openOld, open, peer] : [open, openOld, oldPeer];
   const stored = await openLeader({ store: true, copies: 1 });
@@ -29,7 +29,7 @@ async function drainDuring(library: string, older: "leader" | "worker", ship, ti
   });
   app.request("ship", "", { timeoutMs: 60_000 }).catch(() => {});
   await started.promise;
-  const error = await app.drain({ timeoutMs }).catch(({ code }) => code);
+  const error = await app.drain({ timeoutMs: 60_000 }).catch(({ code }) => code);
   return { starts, error };
 }
 
@@ -43,32 +43,22 @@ async function loop(queue): Promise<void> {
   for (const id of await Promise.all(numbers(5).map((text) => queue.add(text, kept)))) await queue.waitFor(id);
 }
 
-const inOrder = { starts: ["create", "charge", "send"], error: undefined };
-const onlyAwaited = { starts: ["send"], error: undefined };
+describe.runIf(process.env.CI || hasRelease(lastRelease))(`with a process of release ${lastRelease.version}`, () => {
+  let library: string;
+  beforeAll(async () => {
+    library = await buildRelease(lastRelease, tempFolder());
+  });
 
-for (const release of releasesSince("0.9")) {
-  const { version } = release;
-  describe.runIf(process.env.CI || hasRelease(release))(`with a process of release ${version}`, () => {
-    let library: string;
-    beforeAll(async () => {
-      library = await buildRelease(release, tempFolder());
-    });
+  const roles = ["leader", "worker"] as const;
 
-    // A leader of 1.1 chooses only among the names, and a worker of 1.1 sends nothing else.
-    const expected = version === "1.1" ? onlyAwaited : inOrder;
-    // A worker of 0.9 starts no job during its drain.
-    const roles = version === "0.9" ? (["leader"] as const) : (["leader", "worker"] as const);
-
-    test.each(roles)("a drain finishes a handler that awaits its last step, if the %s is older", async (older) => {
-      expect(await drainDuring(library, older, steps)).toEqual(expected);
-    });
-
-    test.each(roles)("a drain finishes a loop of waitFor, if the %s is older", async (older) => {
-      expect(await drainDuring(library, older, loop)).toEqual({ starts: numbers(5), error: undefined });
-    });
-
-    test.runIf(version === "0.9")("an older worker gets no job during its drain", async () => {
-      expect(await drainDuring(library, "worker", steps, 2_000)).toEqual({ starts: [], error: "timeout" });
+  test.each(roles)("a drain finishes a handler that awaits its last step, if the %s is older", async (older) => {
+    expect(await drainDuring(library, older, steps)).toEqual({
+      starts: ["create", "charge", "send"],
+      error: undefined,
     });
   });
-}
+
+  test.each(roles)("a drain finishes a loop of waitFor, if the %s is older", async (older) => {
+    expect(await drainDuring(library, older, loop)).toEqual({ starts: numbers(5), error: undefined });
+  });
+});

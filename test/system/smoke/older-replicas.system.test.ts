@@ -2,177 +2,127 @@ import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test } from "vitest";
-import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { AnswerError } from "../../../src/index.js";
-import { buildRelease, hasRelease, releasesSince } from "../../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.js";
 import { expectPlainCalls, start } from "../../queue/support/two-releases.js";
 import { tempFolder } from "../../support/cleanup.js";
 
-for (const release of releasesSince("0.9")) {
-  describe.runIf(process.env.CI || hasRelease(release))(`with a process of release ${release.version}`, () => {
-    let library: string;
-    beforeAll(async () => {
-      library = await buildRelease(release, tempFolder());
-    });
-
-    test("its build loads outside of this project, which the soak test needs", () => {
-      expect(() => execFileSync(process.execPath, [join(dirname(library), "queue.js")])).not.toThrow();
-    });
-
-    test.each(["leads", "calls"])("all calls work between the releases if the older one %s", async (role) => {
-      const { open, openOld } = await start(library);
-      const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
-      await openLeader({ store: true, copies: 1 });
-      const queue = await openCaller({});
-      await queue.configure({ keepCompleted: { count: 1 } });
-      const attempts = [];
-      const stop = queue.work((job) => (attempts.push(job.attempt) === 1 ? job.postpone(50) : "sent"));
-      const id = await queue.add("mail", { key: "k" });
-      await expect.poll(async () => (await queue.get("k")).result).toBe("sent");
-      expect([attempts, await queue.add("again", { key: "k" }), await queue.purge("completed")]).toEqual([
-        [1, 1],
-        id,
-        1,
-      ]);
-      stop();
-      await expectPlainCalls(queue);
-    });
-
-    const kept = { keepResultMs: 600_000 };
-
-    test.runIf(["0.9", "1.0"].includes(release.version))("an older leader starts no job for a listener", async () => {
-      const { peer, open, openOld } = await start(library);
-      const stored = await openOld({ store: true, copies: 1 });
-      const queue = await open({});
-      const runs = [];
-      queue.work((job) => void runs.push(job.text()));
-      await expect.poll(async () => (await stored.status()).workers).toBe(1);
-      peer.listen("order", async () => {
-        await expect.poll(async () => (await stored.status()).workers).toBe(0);
-        await queue.add("unawaited");
-        await queue.waitFor(await queue.add("awaited", kept)).catch(() => {});
-      });
-      await peer.publish("order", "");
-      await expect(peer.drain({ timeoutMs: 3_000 })).rejects.toThrow('the queue "mail" (awaited job');
-      expect([runs, (await stored.counts()).waiting]).toEqual([[], 2]);
-    });
-
-    test.runIf(release.version === "1.0")("under an older leader, a drain hands back unrelated jobs", async () => {
-      const { peer, open, openOld } = await start(library);
-      const stored = await openOld({ store: true, copies: 1 });
-      const queue = await open({});
-      const runs = [];
-      queue.work((job) => void runs.push(`${job.text()} ${job.attempt}`));
-      await expect.poll(async () => (await stored.status()).workers).toBe(1);
-      const started = deferred();
-      peer.answer("ship", async () => {
-        started.resolve();
-        await expect.poll(async () => (await stored.status()).workers).toBe(0);
-        await queue.waitFor(await queue.add("first", kept));
-        const unawaited = await stored.add("unawaited");
-        const second = queue.waitFor(await queue.add("second", kept));
-        await sleep(1_200);
-        await stored.remove(unawaited);
-        await second;
-      });
-      const answered = peer.request("ship", "", { timeoutMs: 60_000 });
-      await started.promise;
-      await Promise.all([peer.drain(), answered]);
-      expect(runs).toEqual(["first 1", "second 1"]);
-    });
-
-    const answer = (job) => (job.text() === "good" ? "sent" : Promise.reject(new AnswerError("no", "refused", [1])));
-
-    test.each(["leads", "calls"])("waitFor has results and errors if the older one %s", async (role) => {
-      const { open, openOld } = await start(library);
-      const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
-      const leader = await openLeader({ store: true, copies: 1 });
-      const queue = await openCaller({});
-      // The handler throws the AnswerError of today's release, so that release runs the jobs.
-      (role === "leads" ? queue : leader).work(answer);
-      const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", { ...kept, attempts: 1 })]);
-      expect(await queue.waitFor(good)).toBe("sent");
-      await expect(queue.waitFor(bad)).rejects.toMatchObject({ detail: { code: "no", data: [1] } });
-    });
-
-    test("waitFor works while it follows and runs the jobs", async () => {
-      const { open, openOld } = await start(library);
-      const queue = await open({ file: join(tempFolder(), "mail.queue") });
-      await queue.status();
-      const old = await openOld({ file: join(tempFolder(), "mail.queue") });
-      old.work((job) => sleep(20).then(() => answer(job)), { concurrency: 2 });
-      const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", kept)]);
-      expect(await queue.waitFor(good)).toBe("sent");
-      await expect(queue.waitFor(bad)).rejects.toThrow(/has failed: refused$/);
-    });
-
-    test("it opens a file with kept results, and leaves no stale detail after a retry", async () => {
-      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
-      const before = await (await start(library)).open(options);
-      before.work(answer);
-      const keys = ["good", "bad", "retried"];
-      for (const key of keys) await before.add(key, { ...kept, key, attempts: 1 });
-      await Promise.allSettled(keys.map((key) => before.waitFor(key)));
-      await before.close();
-      const { openOld, open } = await start(library);
-      const old = await openOld(options);
-      expect((await old.get("good")).result).toBe("sent");
-      old.work(() => Promise.reject(new Error("another error")));
-      await old.retry("retried");
-      await expect.poll(async () => (await old.get("retried")).error).toBe("another error");
-      await old.close();
-      const after = await open(options);
-      const outcomes = keys.map((key) => after.waitFor(key).catch(({ detail }) => detail));
-      expect(await Promise.all(outcomes)).toEqual(["sent", { code: "no", data: [1] }, undefined]);
-    });
-
-    test("it opens a file whose jobs have durations, and leaves no stale duration after a retry", async () => {
-      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
-      const refuse = () => Promise.reject(new Error("refused"));
-      const before = await (await start(library)).open(options);
-      before.work(refuse);
-      for (const key of ["kept", "retried"]) await before.add("mail", { key, attempts: 1 });
-      await expect.poll(() => before.count("failed")).toBe(2);
-      await before.close();
-      const { openOld, open } = await start(library);
-      const old = await openOld(options);
-      old.work(() => sleep(200).then(refuse));
-      expect(await old.retry("retried")).toBe(true);
-      await expect.poll(() => old.count("failed")).toBe(2);
-      const caller = await open({});
-      expect((await caller.get("kept")).durationMs).toBeGreaterThanOrEqual(0);
-      const { durationMs } = await caller.get("retried");
-      expect(durationMs).toBeGreaterThan(150);
-    });
-
-    test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
-      const { open, openOld, warnings } = await start(library);
-      const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
-      const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
-      const before = await openBefore(options);
-      await before.add("first", { key: "k", delayMs: 3_600_000 });
-      const newFile = join(tempFolder(), "mail.queue");
-      const after = await openAfter({ file: newFile, copies: 1 });
-      await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
-      expect((await (way === "an upgrade" ? after : before).status()).format).toBe(3);
-      await after.update("k", { payload: "changed" });
-      await after.configure({ concurrency: 1 });
-      await after.schedule("s", "", { everyMs: 3_600_000 });
-      const expectWhole = async (queue) =>
-        expect([
-          (await queue.get("k")).text(),
-          (await queue.get("k")).state,
-          await queue.settings(),
-          await queue.schedules(),
-        ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
-      await before.close();
-      await expectWhole(after);
-      await after.close();
-      const elsewhere = await start(library);
-      await expectWhole(
-        await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }),
-      );
-      expect([...warnings, ...elsewhere.warnings]).toEqual([]);
-    });
+describe.runIf(process.env.CI || hasRelease(lastRelease))(`with a process of release ${lastRelease.version}`, () => {
+  let library: string;
+  beforeAll(async () => {
+    library = await buildRelease(lastRelease, tempFolder());
   });
-}
+
+  test("its build loads outside of this project, which the soak test needs", () => {
+    expect(() => execFileSync(process.execPath, [join(dirname(library), "queue.js")])).not.toThrow();
+  });
+
+  test.each(["leads", "calls"])("all calls work between the releases if the older one %s", async (role) => {
+    const { open, openOld } = await start(library);
+    const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
+    await openLeader({ store: true, copies: 1 });
+    const queue = await openCaller({});
+    await queue.configure({ keepCompleted: { count: 1 } });
+    const attempts = [];
+    const stop = queue.work((job) => (attempts.push(job.attempt) === 1 ? job.postpone(50) : "sent"));
+    const id = await queue.add("mail", { key: "k" });
+    await expect.poll(async () => (await queue.get("k")).result).toBe("sent");
+    expect([attempts, await queue.add("again", { key: "k" }), await queue.purge("completed")]).toEqual([[1, 1], id, 1]);
+    stop();
+    await expectPlainCalls(queue);
+  });
+
+  const kept = { keepResultMs: 600_000 };
+
+  const answer = (job) => (job.text() === "good" ? "sent" : Promise.reject(new AnswerError("no", "refused", [1])));
+
+  test.each(["leads", "calls"])("waitFor has results and errors if the older one %s", async (role) => {
+    const { open, openOld } = await start(library);
+    const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
+    const leader = await openLeader({ store: true, copies: 1 });
+    const queue = await openCaller({});
+    // The handler throws the AnswerError of today's release, so that release runs the jobs.
+    (role === "leads" ? queue : leader).work(answer);
+    const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", { ...kept, attempts: 1 })]);
+    expect(await queue.waitFor(good)).toBe("sent");
+    await expect(queue.waitFor(bad)).rejects.toMatchObject({ detail: { code: "no", data: [1] } });
+  });
+
+  test("waitFor works while it follows and runs the jobs", async () => {
+    const { open, openOld } = await start(library);
+    const queue = await open({ file: join(tempFolder(), "mail.queue") });
+    await queue.status();
+    const old = await openOld({ file: join(tempFolder(), "mail.queue") });
+    old.work((job) => sleep(20).then(() => answer(job)), { concurrency: 2 });
+    const [good, bad] = await Promise.all([queue.add("good", kept), queue.add("bad", kept)]);
+    expect(await queue.waitFor(good)).toBe("sent");
+    await expect(queue.waitFor(bad)).rejects.toThrow(/has failed: refused$/);
+  });
+
+  test("it opens a file with kept results, and leaves no stale detail after a retry", async () => {
+    const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+    const before = await (await start(library)).open(options);
+    before.work(answer);
+    const keys = ["good", "bad", "retried"];
+    for (const key of keys) await before.add(key, { ...kept, key, attempts: 1 });
+    await Promise.allSettled(keys.map((key) => before.waitFor(key)));
+    await before.close();
+    const { openOld, open } = await start(library);
+    const old = await openOld(options);
+    expect((await old.get("good")).result).toBe("sent");
+    old.work(() => Promise.reject(new Error("another error")));
+    await old.retry("retried");
+    await expect.poll(async () => (await old.get("retried")).error).toBe("another error");
+    await old.close();
+    const after = await open(options);
+    const outcomes = keys.map((key) => after.waitFor(key).catch(({ detail }) => detail));
+    expect(await Promise.all(outcomes)).toEqual(["sent", { code: "no", data: [1] }, undefined]);
+  });
+
+  test("it opens a file whose jobs have durations, and leaves no stale duration after a retry", async () => {
+    const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+    const refuse = () => Promise.reject(new Error("refused"));
+    const before = await (await start(library)).open(options);
+    before.work(refuse);
+    for (const key of ["kept", "retried"]) await before.add("mail", { key, attempts: 1 });
+    await expect.poll(() => before.count("failed")).toBe(2);
+    await before.close();
+    const { openOld, open } = await start(library);
+    const old = await openOld(options);
+    old.work(() => sleep(200).then(refuse));
+    expect(await old.retry("retried")).toBe(true);
+    await expect.poll(() => old.count("failed")).toBe(2);
+    const caller = await open({});
+    expect((await caller.get("kept")).durationMs).toBeGreaterThanOrEqual(0);
+    const { durationMs } = await caller.get("retried");
+    expect(durationMs).toBeGreaterThan(150);
+  });
+
+  test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
+    const { open, openOld, warnings } = await start(library);
+    const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
+    const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
+    const before = await openBefore(options);
+    await before.add("first", { key: "k", delayMs: 3_600_000 });
+    const newFile = join(tempFolder(), "mail.queue");
+    const after = await openAfter({ file: newFile, copies: 1 });
+    await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
+    expect((await (way === "an upgrade" ? after : before).status()).format).toBe(3);
+    await after.update("k", { payload: "changed" });
+    await after.configure({ concurrency: 1 });
+    await after.schedule("s", "", { everyMs: 3_600_000 });
+    const expectWhole = async (queue) =>
+      expect([
+        (await queue.get("k")).text(),
+        (await queue.get("k")).state,
+        await queue.settings(),
+        await queue.schedules(),
+      ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
+    await before.close();
+    await expectWhole(after);
+    await after.close();
+    const elsewhere = await start(library);
+    await expectWhole(await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }));
+    expect([...warnings, ...elsewhere.warnings]).toEqual([]);
+  });
+});

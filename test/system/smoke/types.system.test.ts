@@ -2,7 +2,6 @@
 import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { buildRelease, hasRelease, releases } from "../../../tools/build/release.js";
 import { hasNoOthers, within } from "../../environments/runtimes.js";
 import { compilerErrors } from "../../support/compiler.js";
 
@@ -49,29 +48,17 @@ const mergedData = `
   mail.work((job) => (job.data ??= new Date()).getTime());
   for await (const job of mail.list("waiting")) job.data ??= job.text();`;
 
-test.for(["this release", "release 0.8"])(
-  "programs with their own job.data compile with %s",
-  async (which, { skip }) => {
-    const folder = packageFolder();
-    const isControl = which === "release 0.8";
-    if (isControl && !hasRelease(releases["0.8"])) skip();
-    if (isControl) await buildRelease(releases["0.8"], folder);
-    const paths = isControl ? { hearsay: ["./src/index.ts"], "hearsay/queue": ["./src/queue/index.ts"] } : {};
-    copyFileSync("test/types/programs/release-0.8-own-data.ts", join(folder, "own.ts"));
-    writeFileSync(join(folder, "merged.ts"), mergedData);
-    for (const file of ["own.ts", "merged.ts"]) {
-      // The sources of the release need the settings of this project.
-      const config = {
-        extends: resolve(isControl ? "tsconfig.json" : "test/types/programs/tsconfig.json"),
-        compilerOptions: { paths, noEmit: true },
-        include: [],
-        files: [file],
-      };
-      writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));
-      expect([file, await complaintsOf(folder)]).toEqual([file, ""]);
-    }
-  },
-);
+test("programs with their own job.data compile", async () => {
+  const folder = packageFolder();
+  copyFileSync("test/types/programs/release-0.8-own-data.ts", join(folder, "own.ts"));
+  writeFileSync(join(folder, "merged.ts"), mergedData);
+  for (const file of ["own.ts", "merged.ts"]) {
+    const base = resolve("test/types/programs/tsconfig.json");
+    const config = { extends: base, compilerOptions: { noEmit: true }, include: [], files: [file] };
+    writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));
+    expect([file, await complaintsOf(folder)]).toEqual([file, ""]);
+  }
+});
 
 test("the examples compile with the settings of the sources", async () => {
   expect(await complaintsOf("test/types/tsconfig.examples.json")).toBe("");

@@ -4,5 +4,5 @@ import { upgradeAndRollBack } from "../../environments/upgrade-scenarios.js";
 
 test.runIf(process.env.CI || hasRelease(lastRelease))(
   `a network of release ${lastRelease.version} with a secret and seeds is upgraded and rolled back`,
-  () => upgradeAndRollBack(lastRelease, { hasSecretAndSeeds: true }),
+  () => upgradeAndRollBack({ hasSeeds: true }),
 );

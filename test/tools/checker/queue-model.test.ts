@@ -281,22 +281,14 @@ describe("the single-server guarantee", () => {
     expect(firstEnd(four().restarts(20, 0, 3).restarts(22, 1, 3))).toBe(22);
   });
 
-  test("does not apply with a replica of release 0.6, which the coverage shows", () => {
-    const coverage = (release) => {
-      const story = new ModelStory([file, file, { ...file, release }]);
-      story.adds(20, "a");
-      return { ...coverageOf(story.gets(21).history), isValid: story.isValid };
-    };
-    expect(coverage(undefined)).toEqual({ confirmed: 2, checked: 2, isValid: false });
-    expect(coverage("0.6")).toEqual({ confirmed: 2, checked: 0, isValid: true });
-  });
-
-  test("applies to a caller of release 0.6 until it calls remove", () => {
-    const story = new ModelStory(undefined, 2, {}, { release: "0.6" });
+  test("counts the calls that it has checked", () => {
+    const story = new ModelStory([file, file, file]);
     story.adds(20, "a");
-    expect(story.periodsS).toEqual(always);
-    story.onKey(30, "remove", {}, missing);
-    expect(story.periodsS[0]).toEqual([0, 30]);
+    expect({ ...coverageOf(story.gets(21).history), isValid: story.isValid }).toEqual({
+      confirmed: 2,
+      checked: 2,
+      isValid: false,
+    });
   });
 
   test.each([

@@ -2,12 +2,10 @@
 import { expect, test } from "vitest";
 import { eventsOfChecker } from "./run-checker.js";
 
-test("blue-green strands a queue on release 0.9, and never with a retirement", async () => {
-  const words = ["--workload", "stories", "--compare", "0.9", "--random-seed", "820000", "--runs", "4"];
-  const { code, events, stderr } = await eventsOfChecker(...words, "--threads", "1", "--verbose");
-  expect([code, events.at(-1)], stderr).toMatchObject([0, { finished: { changed: 4 }, better: [820_000, 820_001] }]);
-  for (const { faults } of events.filter(({ event }) => event === "better"))
-    expect(faults.base).toContain("waits for a majority");
+test("blue-green with a retirement strands no queue", async () => {
+  const words = ["--workload", "stories", "--random-seed", "820000", "--runs", "4", "--threads", "1"];
+  const { code, events, stderr } = await eventsOfChecker(...words);
+  expect([code, events.at(-1)], stderr).toMatchObject([0, { finished: { changed: 4 } }]);
 });
 
 test.each([820_027, 820_055])("in story %i, a retirement waits for a machine that is slow to join", async (seed) => {

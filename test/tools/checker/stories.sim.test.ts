@@ -1,4 +1,4 @@
-/** `npm run checker -- --workload stories`, with real releases. `test/search/stories.sim.test.ts` has a longer run. */
+/** `npm run checker -- --workload stories`, with the last release and a planted bug. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { lastRelease } from "../../../tools/build/release.js";
@@ -7,15 +7,16 @@ import { eventsOfChecker, runChecker } from "./run-checker.js";
 
 const oneStory = (randomSeed: number) => ["--workload", "stories", "--runs", "1", "--random-seed", `${randomSeed}`];
 
-test("0.8 is worse than 0.7 with a factory's lazy queue, and the printed command replays that", async () => {
-  const { code, stdout, stderr } = await runChecker(...oneStory(41), "--release", "0.8", "--compare", "0.7");
-  expect(stdout, stderr).toMatch(/^story 41 is worse on 0\.8\n.*factories with folders.*lazily\n/);
-  expect(stdout).toMatch(/0\.7 finishes\n +0\.8 fails in chapter \d, check \w+ in \S+: missing jobs/);
-  expect(stdout).toContain("of 1 story, 0.7 finishes 1, and 0.8 finishes 0: 0 better, 1 worse, 0 excused");
+test("a drain that empties its file is worse than the last release, and the printed command replays that", async () => {
+  const { code, stdout, stderr } = await runChecker(...oneStory(8), "--plant", "emptied-on-drain");
+  expect(stdout, stderr).toMatch(/^story 8 is worse on the working tree\n/);
+  expect(stdout).toMatch(/ finishes\n +the working tree fails in chapter \d, check \w+ in \S+: missing jobs/);
+  expect(stdout).toContain("finishes 1, and the working tree finishes 0: 0 better, 1 worse, 0 excused");
   expect(code).toBe(1);
 
   const replay = await runChecker(...stdout.match(/npm run checker -- (.*)/)![1].split(" "));
-  expect(replay.stdout).toMatch(/story 41 on 0\.7\n.*story 41 on 0\.8\n.* s {2}missing jobs: /s);
+  expect(replay.stdout).toContain(`story 8 on ${lastRelease.version}\n`);
+  expect(replay.stdout).toMatch(/story 8 on the working tree\n.* s {2}missing jobs: /s);
   expect(replay.code).toBe(1);
 });
 
@@ -23,7 +24,7 @@ test.each([
   [7, "folders"],
   [10, "BullMQ's workers"],
 ])("story %i, with %s, runs the same each time", async (randomSeed) => {
-  const sides = ["--release", "0.8", "--compare", "0.8", "--threads", "1", "--verbose"];
+  const sides = ["--release", lastRelease.version, "--threads", "1", "--verbose"];
   const { code, events, stderr } = await eventsOfChecker(...oneStory(randomSeed), ...sides);
   expect([code, events], stderr).toMatchObject([0, [{ event: "same" }, { event: "comparison", worse: [] }]]);
   expect(events[0].logs.base.length).toBeGreaterThan(20);
@@ -40,7 +41,7 @@ test("a clone without the last release fails, and names its commit", () => {
 });
 
 test.each([
-  [["--compare", "0.6"], "stories need release 0.7 or later"],
+  [["--compare", "1.1"], `stories need release ${lastRelease.version} or later`],
   [["--shrink"], "the workload stories does not support"],
 ])("%j is refused", async (words, message) => {
   expect(await runChecker(...oneStory(1), ...words)).toMatchObject({
@@ -50,14 +51,14 @@ test.each([
 });
 
 test("--compare is refused for plans, which it would otherwise run without comparing", async () => {
-  expect(await runChecker("--workload", "queues", "--compare", "0.9")).toMatchObject({
+  expect(await runChecker("--workload", "queues", "--compare", "HEAD")).toMatchObject({
     code: 2,
     stderr: expect.stringContaining("--compare needs the workload stories or programs"),
   });
 });
 
-test("voters and standbys that drain together strand a queue on release 1.0, and no longer do", async () => {
-  const words = ["--workload", "stories", "--compare", "1.0", "--random-seed", "830000", "--runs", "4"];
+test("voters and standbys that drain together strand no queue", async () => {
+  const words = ["--workload", "stories", "--random-seed", "830000", "--runs", "4"];
   const { code, events, stderr } = await eventsOfChecker(...words, "--threads", "1");
-  expect([code, events.at(-1)], stderr).toMatchObject([0, { finished: { changed: 4 }, better: [830_000, 830_001] }]);
+  expect([code, events.at(-1)], stderr).toMatchObject([0, { finished: { changed: 4 } }]);
 });

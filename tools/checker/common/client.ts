@@ -6,7 +6,6 @@ import { type Host, labelOf, nameOf, rejectionOf } from "./host.js";
 import type { Result } from "./lines.js";
 import { encode, type Labelled } from "./payloads.js";
 import { type Call, type Stages, topicOf } from "./plan.js";
-import { isAtLeast } from "./release.js";
 
 /** A polling loop counts as endless if it keeps a due timer from firing for this many iterations of 1 ms. */
 const pollsMax = 2_000;
@@ -140,8 +139,6 @@ export class Client {
       }
       this.#host.compute(1);
       await Promise.allSettled([calls[name]!()]);
-      // Before release 0.5, an application had to yield to the event loop by itself.
-      if (!isAtLeast("0.5", this.#host.release)) await this.#host.sleep(0);
     }
     return {};
   }

@@ -4,7 +4,6 @@
  * that arrive between the two are then late.
  */
 import type { Peer } from "../../../src/api/peer.js";
-import { areAtLeast } from "./checks/conditions.js";
 import { type Violation, violation } from "./checks/violation.js";
 import { Dice } from "./dice.js";
 import type { History, LineOf } from "./history.js";
@@ -44,11 +43,9 @@ export function startHandoffs(peer: Peer, host: Host, handoff: NonNullable<Slot[
       );
     }
   });
-  onNewEvent(() =>
-    peer.on("unclaimed", ({ topic: dropped, count }) => {
-      if (dropped === topic) host.record({ event: "handoff", step: "reported", receiver: peer.id, count });
-    }),
-  );
+  peer.on("unclaimed", ({ topic: dropped, count }) => {
+    if (dropped === topic) host.record({ event: "handoff", step: "reported", receiver: peer.id, count });
+  });
   const listen = (): void => {
     if (peer.isDraining) return;
     host.record({ event: "handoff", step: "listening", receiver: peer.id });
@@ -57,15 +54,6 @@ export function startHandoffs(peer: Peer, host: Host, handoff: NonNullable<Slot[
   if (hadListener) peer.listen(topic, () => {})();
   if (listenMs === 0) listen();
   else if (listenMs !== undefined) void host.sleep(listenMs).then(listen);
-}
-
-/** Adds a listener for an event that the code under test may not have yet, as with `--release`. */
-export function onNewEvent(addListener: () => void): void {
-  try {
-    addListener();
-  } catch (error) {
-    if ((error as { code?: string }).code !== "bad-option") throw error;
-  }
 }
 
 /**
@@ -80,12 +68,12 @@ export function* handoffsArrive({ lines, processes }: History): Iterable<Violati
   for (const [id, its] of byReceiver) {
     const first = processes.find(({ started }) => started?.name.startsWith(id.slice(0, 8)));
     const receivers = processes.filter((one) => one === first || (one.slot === first?.slot && one.slot.keepsIdentity));
-    if (first === undefined || receivers.some(({ killed }) => killed) || !areAtLeast("1.0", ...receivers)) continue;
+    if (first === undefined || receivers.some(({ killed }) => killed)) continue;
     const got = its.filter(({ step }) => step === "got");
     const repeat = got.find((one) => got.some((other) => other.message === one.message && other.index < one.index));
     if (repeat) yield violation("once, in order", `handoff ${repeat.message} arrived twice`, got[0]!, repeat);
     const hadListener = first.slot.handoff?.hadListener === true;
-    if (hadListener && areAtLeast("1.1", ...receivers)) yield* lateHandoffsAreDropped(its);
+    if (hadListener) yield* lateHandoffsAreDropped(its);
     const lost = its.filter((one) => one.step === "confirmed" && !got.some(({ message }) => message === one.message));
     const haveListened = !hadListener && its.filter(({ step }) => step === "listening").length === receivers.length;
     const reported = its.reduce((sum, { count = 0 }) => sum + count, 0);

@@ -8,8 +8,6 @@ import type { Stages } from "./plan.js";
 export interface Host {
   /** The number of the process, from 1 in the order of their start. */
   readonly number: number;
-  /** Set if this process runs an earlier release. */
-  readonly release?: string | undefined;
   /** The class `AnswerError` of the release that this process runs. */
   readonly AnswerError: typeof AnswerError;
   /** Appends to the history. The line survives a kill. */

@@ -10,7 +10,7 @@ import { VirtualPeer } from "../../../src/sim/virtual-peer.js";
 
 /** What a simulated run takes from the version that it checks. `--release` finds the same names in an earlier one. */
 export interface Library {
-  /** Set for an earlier release, to which the application and the checks must adapt. */
+  /** The version of the last release, if this is its library. Histories record it. */
   readonly release?: string | undefined;
   readonly VirtualPeer: typeof VirtualPeer;
   readonly AnswerError: typeof AnswerError;

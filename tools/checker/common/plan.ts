@@ -174,7 +174,7 @@ export interface Slot {
   readonly isBehindNat?: boolean;
   /** The option `maxPauseMs` of its peer. */
   readonly maxPauseMs?: number;
-  /** The option `zone` of its peer. Releases before 1.1 run without it. */
+  /** The option `zone` of its peer. */
   readonly zone?: string;
   /** The only topic of messages that it subscribes to. Default: all. */
   readonly topic?: string;
@@ -214,14 +214,14 @@ export interface Plan {
   readonly bytesPerS?: number;
   /** The option `history.retainedMaxBytes` of all peers. A low limit is reached with little traffic. */
   readonly retainedMaxBytes?: number;
-  /** Networks with more peers than this follow the rules of large networks. Earlier releases have no such rules. */
+  /** Networks with more peers than this follow the rules of large networks. */
   readonly mediumNetworkMax?: number;
   readonly seeds: number;
   /** The number of slots, counted from the first, whose addresses processes join through. */
   readonly contacts: number;
   /** The options of a durable queue. If set, all calls go to that queue. */
   readonly queue?: { readonly copies: number; readonly maxJobs?: number };
-  /** Set if the queue uses what release 0.5 lacks. With `claims`, all its workers claim their jobs. */
+  /** Set if the queue also uses keys, schedules and limits. With `claims`, all its workers claim their jobs. */
   readonly features?: { readonly settings: QueueSettings; readonly claims: boolean };
   /** Whether each process calls `waitFor` for the jobs that it adds. */
   readonly waits?: boolean;

@@ -6,7 +6,6 @@ import type { Peer } from "../../../src/api/peer.js";
 import { type Address, joinAddress } from "../../../src/core/model/address.js";
 import { type Violation, violation } from "./checks/violation.js";
 import { Dice } from "./dice.js";
-import { onNewEvent } from "./handoffs.js";
 import { type History, isBefore, type ProcessRecord } from "./history.js";
 import type { Host } from "./host.js";
 import type { Plan, Slot, Step } from "./plan.js";
@@ -63,7 +62,7 @@ export function advertisedBy({ advertises }: Slot, addressOf: (slot: number) => 
 
 /** Records the peer's `duplicate-address` events. */
 export function watchAddresses(peer: Peer, host: Host): void {
-  onNewEvent(() => peer.on("duplicate-address", ({ ids }) => host.record({ event: "duplicate-address", ids })));
+  peer.on("duplicate-address", ({ ids }) => host.record({ event: "duplicate-address", ids }));
 }
 
 /** Each survivor that shares its address with another one is named in a report. */

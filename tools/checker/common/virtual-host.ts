@@ -35,7 +35,6 @@ export interface VirtualHostOptions
 export class VirtualHost implements Host {
   readonly number: number;
   readonly slot: number;
-  readonly release: string | undefined;
   readonly AnswerError: typeof AnswerError;
   readonly virtual: VirtualPeer;
   /** Set during an outage that stops the process. */
@@ -59,7 +58,6 @@ export class VirtualHost implements Host {
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualHostOptions) {
     this.number = options.number;
     this.slot = options.slot;
-    this.release = options.library.release;
     this.AnswerError = options.library.AnswerError;
     this.#network = network;
     this.#options = options;

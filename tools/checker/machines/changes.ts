@@ -106,7 +106,7 @@ export async function shrink(deployment: Deployment, { to, role, faults }: Opera
 }
 
 /**
- * Runs `recoverQueue`. Release 0.7 continues without it, at the same risk.
+ * Runs `recoverQueue`.
  *
  * @param lost - the time in which jobs were added that only the missing voters may have. Default: this operation
  */
@@ -118,9 +118,8 @@ export async function recover(
 ): Promise<void> {
   deployment.retired = { machines: [], atMs: 0 };
   const { recoverQueue } = deployment.library;
-  deployment.excuse("order", "of a recovery", recoverQueue ? undefined : deployment.healthy.atMs);
+  deployment.excuse("order", "of a recovery");
   deployment.excuse("loss", "of a recovery", ...lost);
-  if (recoverQueue === undefined) return;
   const result = await deployment.ask(machine, (queue) => recoverQueue(queue, options));
   deployment.note(`the recovery on machine ${machine.slot} gives ${JSON.stringify(result)}`);
 }

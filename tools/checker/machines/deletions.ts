@@ -63,7 +63,6 @@ export async function churn(deployment: Deployment, { livesMs }: OperationOf<"ch
   for (const [round, lifeMs] of livesMs.entries()) {
     const machine = deployment.dice.pick(deployment.machines);
     const { library, host } = machine.process!;
-    if (library.deleteQueue === undefined) break;
     const name = deployment.dice.oneIn(4) ? tenant : `${tenant}-${round}`;
     deployment.note(`machine ${machine.slot} creates and deletes the queue ${name}`);
     const result = await deployment.ask(machine, async () => {
@@ -71,7 +70,7 @@ export async function churn(deployment: Deployment, { livesMs }: OperationOf<"ch
       await queue.add("", call);
       if (lifeMs > 0) await host.sleep(lifeMs);
       await queue.close();
-      return ticking(host, library.deleteQueue!(host.virtual.peer, name, { waitMs: repairMs }));
+      return ticking(host, library.deleteQueue(host.virtual.peer, name, { waitMs: repairMs }));
     });
     if (result?.isGone !== true) deployment.report("nothing left over", `the deleted queue ${name} is still listed`);
     await expectNoFile(deployment, name);
@@ -181,10 +180,10 @@ function fill(deployment: Deployment, machine: Machine, name: string): Promise<s
 /** Deletes the queue with `deleteQueue`, or as BullMQ's `obliterate` does. */
 async function erase(deployment: Deployment, machine: Machine, usesDeleteQueue: boolean): Promise<void> {
   const { library, host } = machine.process!;
-  if (usesDeleteQueue && library.deleteQueue !== undefined) {
+  if (usesDeleteQueue) {
     deployment.note(`machine ${machine.slot} deletes the second queue`);
     const result = await deployment.ask(machine, () =>
-      library.deleteQueue!(host.virtual.peer, tenant, { waitMs: repairMs }),
+      library.deleteQueue(host.virtual.peer, tenant, { waitMs: repairMs }),
     );
     if (result !== undefined) return;
     deployment.report("a majority is enough", `machine ${machine.slot} cannot delete the second queue`);

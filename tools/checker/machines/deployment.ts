@@ -66,12 +66,9 @@ export class Deployment {
     return this.healthy.isBinding || this.machines.filter(({ hasBindingList }) => hasBindingList).length >= 3;
   }
 
-  /** Whether any neighbors have names, and no earlier release has had a say in the voters since the queue was healthy. */
+  /** Whether any neighbors have names. */
   get followsSeatRules(): boolean {
-    if (this.neighbors.length > 0 && !this.cluster.hasNames) return false;
-    const { atMs } = this.healthy;
-    const { processes } = this.cluster.history;
-    return processes.every(({ spawned, exited }) => spawned.release === undefined || (exited && exited.at < atMs));
+    return this.neighbors.length === 0 || this.cluster.hasNames;
   }
 
   note(text: string): void {

@@ -9,8 +9,7 @@
  *   grow to three or more, before three of them have the list with the third voter on disk.
  * - The order is excused if two new machines can found the queue again, because they are cut off before they know its
  *   leader, or start while no other runs.
- * - Reads are excused while one of only two voters is missing under a list that is not binding, and while the first
- *   machines of release 0.7 are starting.
+ * - Reads are excused while one of only two voters is missing under a list that is not binding.
  *
  * A binding list of one or two voters excuses nothing, until a rollback makes it open.
  */

@@ -23,13 +23,13 @@ export const aloneMs = 16_000;
 
 /** No call may be answered while the machines lack a majority. */
 export async function expectSilence(deployment: Deployment): Promise<void> {
-  const { cluster, library } = deployment;
+  const { cluster } = deployment;
   // A lease lets the leader answer reads for a little longer.
   const fromMs = cluster.now + aloneMs / 2;
   await deployment.wait(aloneMs);
   const calls = [...cluster.history.calls.values()];
   const answered = calls.find(({ called, settled }) => called.at >= fromMs && settled?.code === "resolved");
-  if (answered && library.recoverQueue) deployment.report("a minority waits", `${answered.name} has resolved`);
+  if (answered) deployment.report("a minority waits", `${answered.name} has resolved`);
 }
 
 /** Like {@link expectSilence}. In addition, the error of a read must name a machine whose disk the queue needs. */
@@ -49,8 +49,8 @@ export async function expectHealth(deployment: Deployment): Promise<void> {
   const voters = machines.length === 2 ? Math.max(2, healthy.voters) : Math.min(3, machines.length);
   await expectService(deployment, machines);
   await deployment.expect("voters are maintained", () => problemOf(deployment, voters));
-  // No status shows the end of a merge, or that the third copy of release 0.7 has caught up.
-  await deployment.wait(excuses.isOpen("order") || !deployment.library.recoverQueue ? repairMs : 1_000);
+  // No status shows the end of a merge.
+  await deployment.wait(excuses.isOpen("order") ? repairMs : 1_000);
   await deployment.expect("voters are maintained", () => problemOf(deployment, voters));
   for (const machine of machines) machine.isNew = false;
   excuses.endAll(cluster.now);
@@ -70,14 +70,13 @@ function checkNeighbors(deployment: Deployment): void {
 }
 
 function problemOf(deployment: Deployment, wanted: number): string | undefined {
-  const { machines, neighbors, library, hasShrunk, followsSeatRules } = deployment;
+  const { machines, neighbors, hasShrunk, followsSeatRules } = deployment;
   const locals = machines.map(({ local }) => local);
   const status = [...locals, ...neighbors.map(({ local }) => local)].find((local) => local?.status)?.status;
   if (status === undefined || locals.some((local) => local?.leader !== status.leader))
     return `the machines follow the leaders ${locals.map((local) => local?.leader?.slice(0, 8) ?? "none")}`;
   if (status.missingCopies > 0) return `${status.missingCopies} copies are missing`;
   if (locals.some((local) => local?.fileError)) return "a file is still not written";
-  if (library.recoverQueue === undefined) return undefined;
   const voters = status.voting?.voters ?? [];
   const dedicated = machines.filter(({ kind }) => kind === "dedicated");
   const eligible = !followsSeatRules ? [...machines, ...neighbors] : dedicated.length >= 3 ? dedicated : machines;
@@ -87,7 +86,7 @@ function problemOf(deployment: Deployment, wanted: number): string | undefined {
   const hasSize =
     sizes.includes(voters.length) || (hasShrunk && voters.length === machines.length && machines.length === 2);
   const isFull = present.length >= Math.min(wanted, machines.length);
-  // Without names, and in an earlier release, neighbors get the other seats.
+  // Without names, neighbors get the other seats.
   if (isFull && (hasSize || (!followsSeatRules && present.length === 3))) return undefined;
   return `${machines.length} machines have the voters ${JSON.stringify(voters)}`;
 }

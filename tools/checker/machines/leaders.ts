@@ -91,7 +91,7 @@ export class Leaders {
     return machine;
   }
 
-  /** Release 0.7 has no voters. The closest thing is the machines that keep a copy. */
+  /** For a queue that has no voters yet, the closest thing is the machines that keep a copy. */
   #keepers(): Machine[] {
     return this.#cluster.machines.filter(({ local }) => local?.role === "leader" || local?.role === "follower");
   }

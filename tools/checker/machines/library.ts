@@ -1,4 +1,4 @@
-/** The code that a machine runs. `--release` and `--upgrade-from` find the same names in another commit. */
+/** The code that a machine runs. `--release` and `--upgrade-from` find the same names in the last release. */
 import { deleteQueue } from "../../../src/queue/entry/delete-queue.js";
 import { openQueue } from "../../../src/queue/entry/open-queue.js";
 import { recoverQueue } from "../../../src/queue/entry/recover-queue.js";
@@ -12,10 +12,8 @@ import type { LibraryWithQueues } from "../queues/simulate.js";
 export interface MachineLibrary extends LibraryWithQueues {
   readonly DirectoryStorage: typeof DirectoryStorage;
   readonly VirtualDirectory: typeof VirtualDirectory;
-  /** Release 0.7 has no voters, and so no recovery. */
-  readonly recoverQueue?: typeof recoverQueue;
-  /** Since release 0.9. */
-  readonly deleteQueue?: typeof deleteQueue;
+  readonly recoverQueue: typeof recoverQueue;
+  readonly deleteQueue: typeof deleteQueue;
 }
 
 /** The code under test, taken from these sources. */

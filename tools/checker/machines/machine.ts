@@ -88,7 +88,7 @@ export class Machine {
   }
 
   get #copy(): LocalCopy | undefined {
-    if (this.isDown || this.process!.library.recoverQueue === undefined) return undefined;
+    if (this.isDown) return undefined;
     const endpoint = registryOf<Endpoint>(this.process!.host.virtual.peer).byName.get("jobs");
     const replica = endpoint?.slot.replica;
     return replica?.state === "opening" ? undefined : replica?.copy;

@@ -1,10 +1,10 @@
-/** The library of an earlier release, for `--release` and `--upgrade-from`. */
+/** The library of the last release, for `--release` and `--upgrade-from`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { lastRelease } from "../../build/release.js";
 import { bundleCommit } from "../../fingerprint/build.js";
 import { resolveCommit } from "../../fingerprint/commits.js";
-import { isAtLeast } from "../common/release.js";
 import type { LibraryWithQueues } from "../queues/simulate.js";
 
 /** The exports that make up a library. If several files export a name, its entry says which file to use. */
@@ -23,19 +23,16 @@ const files: Readonly<Record<Exclude<keyof LibraryWithQueues, "release">, string
 };
 
 /**
- * Bundles a release's library into a folder. Its checker and its virtual network are left out: they would not know what
+ * Bundles the last release's library into a folder. Its checker and its virtual network are left out: they would not know what
  * today's plans ask for, and a difference between two simulators would look like one between two versions.
  *
  * @returns the URL of the bundle
  * @throws Error if the clone lacks the release's commit
  */
-export async function bundleRelease(release: string, folder: string): Promise<string> {
+export async function bundleRelease(folder: string): Promise<string> {
   const exports = Object.entries(files).map(([name, file]) => (file === undefined ? name : { name, file }));
-  exports.push("DirectoryStorage", "VirtualDirectory");
-  if (isAtLeast("0.8", release)) exports.push("recoverQueue");
-  if (isAtLeast("0.9", release)) exports.push("deleteQueue");
-  if (isAtLeast("1.1", release)) exports.push("openShards");
+  exports.push("DirectoryStorage", "VirtualDirectory", "recoverQueue", "deleteQueue", "openShards");
   const script = join(folder, "release.mjs");
-  writeFileSync(script, await bundleCommit(resolveCommit(release).hash, exports));
+  writeFileSync(script, await bundleCommit(resolveCommit(lastRelease.version).hash, exports));
   return pathToFileURL(script).href;
 }

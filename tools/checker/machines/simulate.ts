@@ -101,8 +101,7 @@ export async function simulateMachines(
 }
 
 async function found(deployment: Deployment, { machines: count, neighbors = 0 }: MachinePlan): Promise<void> {
-  const { dice, load, library } = deployment;
-  if (library.recoverQueue === undefined) deployment.excuse("reads", "a new directory of release 0.7 answers alone");
+  const { dice, load } = deployment;
   const machines = deployment.add(count);
   for (const neighbor of deployment.add(neighbors, "neighbor")) {
     deployment.start(neighbor);
@@ -126,7 +125,7 @@ async function upgrade(deployment: Deployment, plan: MachinePlan): Promise<void>
   deployment.retired = { machines: [], atMs: 0 };
 }
 
-/** A rolling return to an earlier release. */
+/** A rolling return to the last release. */
 async function rollBack(deployment: Deployment, library: MachineLibrary): Promise<void> {
   const { dice } = deployment;
   deployment.note("the rollback begins");

@@ -2,11 +2,10 @@
 import { join } from "node:path";
 import { lastRelease } from "../../build/release.js";
 import { bundle } from "../bundle.js";
-import { isAtLeast } from "../common/release.js";
 import { checkerCommand, type Options, refuse } from "../options.js";
 import type { Sides } from "../sides.js";
 import { SimulatorPool } from "../simulator-pool.js";
-import { type Build, buildSides, wordsOfSides } from "../stories/build.js";
+import { buildSides, wordsOfSides } from "../stories/build.js";
 import { accepted } from "./accepted.js";
 import { classesOf, type DifferenceClass, unusedOf } from "./classes.js";
 import { Comparer } from "./comparison.js";
@@ -15,8 +14,6 @@ import { type ClassEvent, type FactsEvent, linesOf, type ProgramsEvent } from ".
 import { describeProgram, type Program, parseProgram, programsOf, sampleOf } from "./program.js";
 import { type SubjectName, subjectNames, subjects } from "./subjects/index.js";
 
-/** The first release with the event `unclaimed`, and the oldest that the subjects have been tried on. */
-const firstRelease = "1.0";
 const progressIntervalMs = 15_000;
 
 /**
@@ -26,8 +23,7 @@ const progressIntervalMs = 15_000;
 export async function runPrograms(options: Options, folder: string): Promise<boolean> {
   const { randomSeed = 1, sample } = options;
   const single = options.program === undefined ? undefined : programOf(options.program);
-  const builds = await buildSides(options, folder, firstRelease).catch((error: Error) => refuse(error.message));
-  if (single && !isSupported(single, builds)) refuse(`this program needs release ${sinceOf(single)} on both sides`);
+  const builds = await buildSides(options, folder).catch((error: Error) => refuse(error.message));
   const names = { base: builds.base.name, changed: builds.changed.name };
   const totals = { accepted: 0, unexplained: 0, fault: 0, unused: 0 };
   const print = (event: ProgramsEvent): void => {
@@ -45,12 +41,10 @@ export async function runPrograms(options: Options, folder: string): Promise<boo
   if (single) print(eventOfFacts((await comparer.factsOf([single]))[0]!));
   for (const subject of single ? [single.subject] : (options.subject ?? subjectNames)) {
     const all = single ? [single] : programsOf(subject, options.steps);
-    const supported = all.filter((program) => isSupported(program, builds));
-    const programs = sample ? sampleOf(supported, subjects[subject].sampleSize, randomSeed) : supported;
+    const programs = sample ? sampleOf(all, subjects[subject].sampleSize, randomSeed) : all;
     const { differing, faulty, firstFaulty } = await comparer.compare(programs, progressOf(subject, programs.length));
-    const counts = { programs: programs.length, unsupported: all.length - supported.length };
     const faultyExample = firstFaulty && describeProgram(firstFaulty);
-    print({ event: "subject", subject, ...counts, differing: differing.length, faulty, faultyExample });
+    print({ event: "subject", subject, programs: programs.length, differing: differing.length, faulty, faultyExample });
     const own = entries.filter((entry) => entry.subject === subject);
     const classes = classesOf(differing, own);
     for (const one of classes) print(eventOfClass(one, options));
@@ -68,15 +62,6 @@ function programOf(text: string): Program {
   } catch (error) {
     return refuse((error as Error).message);
   }
-}
-
-function sinceOf({ subject, setup }: Program): string | undefined {
-  return subjects[subject].setups[setup]!.since;
-}
-
-function isSupported(program: Program, { base, changed }: Sides<Build>): boolean {
-  const since = sinceOf(program);
-  return since === undefined || (isAtLeast(since, base.version) && isAtLeast(since, changed.version));
 }
 
 function progressOf(subject: SubjectName, count: number): (done: number) => void {

@@ -32,8 +32,6 @@ export interface SubjectEvent {
   readonly event: "subject";
   readonly subject: string;
   readonly programs: number;
-  /** The programs that need a feature which one of the builds lacks. */
-  readonly unsupported: number;
   readonly differing: number;
   readonly faulty: Sides<number>;
   /** The shortest program with a fault on the changed side, new or not. */
@@ -58,10 +56,9 @@ export function linesOf(event: ProgramsEvent, names: Sides<string>): string[] {
     case "unused":
       return [`unused entry of ${event.subject}: ${event.reason}`, ...event.changes.map((one) => `    ${one}`)];
     case "subject": {
-      const left = event.unsupported === 0 ? "" : `; ${event.unsupported} more need a later release`;
       const counts = `${event.differing} of ${event.programs} programs differ`;
       const example = event.faultyExample === undefined ? "" : `, such as '${event.faultyExample}'`;
-      return [`== ${event.subject}: ${counts}${left}; with a fault: ${both(event.faulty)}${example}`];
+      return [`== ${event.subject}: ${counts}; with a fault: ${both(event.faulty)}${example}`];
     }
     case "comparison": {
       const failures = `${event.unexplained} unexplained, ${event.fault} new faults, ${event.unused} unused entries`;

@@ -6,9 +6,9 @@ import type { TestNetwork, TestNetworkOptions } from "../../../src/sim/test-netw
 import type { StoryLibrary } from "../stories/app.js";
 import type { Facts } from "./facts.js";
 
-/** What a program takes from a build. Releases before 1.1 have no shards. */
+/** What a program takes from a build. */
 export type Library = Pick<StoryLibrary, "createTestNetwork" | "openQueue"> & {
-  readonly openShards?: typeof openShards;
+  readonly openShards: typeof openShards;
 };
 
 /** Where a program runs. Virtual time passes by itself while the program awaits something. */
@@ -33,14 +33,8 @@ export interface Step<World> {
   run(world: World, label: string): unknown;
 }
 
-/** The options of a program's processes. */
-export interface BaseSetup {
-  /** The first release that has these options. Default: 1.0. */
-  readonly since?: string;
-}
-
 /** Each sequence of a subject's steps runs in each of its setups. */
-export interface Subject<World = unknown, Setup extends BaseSetup = BaseSetup> {
+export interface Subject<World = unknown, Setup extends object = object> {
   readonly network: TestNetworkOptions;
   readonly setups: Readonly<Record<string, Setup>>;
   readonly steps: Readonly<Record<string, Step<World>>>;

@@ -1,13 +1,11 @@
 /** The calling side of the queue's application. It records each call and its outcome. */
 
-import { doubtfulError } from "../../../src/queue/model/records.js";
 import type { JobInfo, Queue, QueueSettings, ScheduleInfo } from "../../../src/queue/types.js";
 import type { HandlerRun } from "../common/history.js";
 import { type Host, rejectionOf } from "../common/host.js";
 import type { FailedEntry, Result, Sighting } from "../common/lines.js";
 import { encode } from "../common/payloads.js";
 import type { Call, Stages } from "../common/plan.js";
-import { isAtLeast } from "../common/release.js";
 import { encodeUpdatable, jobLabelOf, payloadOf } from "./labels.js";
 import type { JobWaiter } from "./waits.js";
 
@@ -91,14 +89,12 @@ export class QueueClient {
     }
   }
 
-  /** Release 0.5 has one list, in which only the error marks a doubtful job. */
   async #listFailed(): Promise<FailedEntry[]> {
-    const isOlder = !isAtLeast("0.6", this.#host.release);
     const failed: FailedEntry[] = [];
-    for (const options of isOlder ? [{}] : [{}, { doubtful: true }]) {
+    for (const options of [{}, { doubtful: true }]) {
       for await (const job of this.#queue.failed(options)) {
         const { id, attempts, error } = job;
-        const isDoubtful = isOlder ? error === doubtfulError : "doubtful" in options;
+        const isDoubtful = "doubtful" in options;
         failed.push({
           job: id,
           call: jobLabelOf(this.#host, job).id,
@@ -137,7 +133,6 @@ export class QueueClient {
     switch (kind) {
       case "add": {
         const { payload, headers } = (key === undefined ? encode : encodeUpdatable)({ ...script, id }, bytes);
-        // Release 0.5 refuses options that it does not know.
         const keyed = key === undefined ? {} : { key, replace, maxCrashes };
         const job = await queue.add(payload, {
           ...retriesOf(plan),

@@ -1,5 +1,4 @@
 /** How early the wrong clocks of a plan's machines can make a job start. */
-import { areCurrent } from "../common/checks/conditions.js";
 import type { History, LineOf } from "../common/history.js";
 import { steadyReplicas, transitMs } from "./conditions.js";
 
@@ -28,7 +27,7 @@ export function earlinessMs(history: History, fromMs: number, toMs: number): num
       ({ spawned }) => spawned.slot === outage.slot && at <= spawned.at && spawned.at < endMs,
     );
     const isNoticed = outage.do === "clock" && (hasWitness || (hasRestarted && outage.byMs < 0 && fromMs < at));
-    if (!isNoticed || !areCurrent(...history.processes)) totalMs += Math.abs(outage.byMs);
+    if (!isNoticed) totalMs += Math.abs(outage.byMs);
   }
   return totalMs;
 }

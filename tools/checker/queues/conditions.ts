@@ -3,7 +3,6 @@
  * may also report its own state wrongly.
  */
 import {
-  areCurrent,
   computedMs,
   detectionMs,
   endedAbruptly,
@@ -176,12 +175,8 @@ export function mayHaveForgotten(history: History, from: LineOf, toMs: number): 
   );
   const isTolerated =
     !absent.some(endedAbruptly) || new Set(absent.map(({ slot }) => slot)).size < copiesOf(history).min;
-  // A `skip` loses no message, so it affects only the calls that are under way. In release 0.5 it counts as an outage,
-  // because old files then repeat jobs.
-  const withoutSkips = withoutOutages(
-    history,
-    ({ outage }) => outage.do === "skip" && areCurrent(...history.processes),
-  );
+  // A `skip` loses no message, so it affects only the calls that are under way.
+  const withoutSkips = withoutOutages(history, ({ outage }) => outage.do === "skip");
   return (
     !isTolerated ||
     mayHaveDiverged(withoutSkips, from.at, toMs) ||

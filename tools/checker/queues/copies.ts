@@ -1,6 +1,6 @@
 /** Which replicas have held a job, and what became of each copy. */
 
-import { areCurrent, computedMs } from "../common/checks/conditions.js";
+import { computedMs } from "../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { copiesOf, replicasOf, transitMs } from "./conditions.js";
 import { hadOutage } from "./outages.js";
@@ -54,7 +54,7 @@ function isExitExplained(history: History, id: string, copy: Copy, copies: reado
   const reader = later.find(({ ready }) => ready !== undefined);
   const users = [holder, ...later.filter(({ spawned }) => isBefore(spawned, reader?.spawned))];
   if (reader === undefined || users.some(isDamaged)) return true;
-  return !areCurrent(reader) || copies.some((one) => one.holder === reader);
+  return copies.some((one) => one.holder === reader);
 }
 
 /**
@@ -73,8 +73,8 @@ function wasPassedOn(history: History, { holder, from, until }: Copy, copies: re
   const others = replicasOf(history).filter((other) => {
     const { started, killed, exited } = other;
     if (other === holder || started!.at > toMs || (exited?.at ?? toMs) < fromMs) return false;
-    // The last changes before a kill, and all those of release 0.5, are not recorded.
-    if (!areCurrent(other) || (killed !== undefined && killed.at <= toMs)) return true;
+    // The last changes before a kill are not recorded.
+    if (killed !== undefined && killed.at <= toMs) return true;
     return copies.some((one) => one.holder === other && one.from.at <= toMs && (one.until?.at ?? toMs) >= fromMs);
   });
   return others.length > (isDraining ? 0 : copiesOf(history).min);

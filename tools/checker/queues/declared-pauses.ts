@@ -1,5 +1,5 @@
 /** Checks that a replica that stalls within its `maxPauseMs` neither stops the queue nor loses its running jobs. */
-import { areCurrent, computedMs, gossipMs, hadEnding } from "../common/checks/conditions.js";
+import { computedMs, gossipMs, hadEnding } from "../common/checks/conditions.js";
 import { isDeclaredPause } from "../common/checks/outages.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import type { History, LineOf } from "../common/history.js";
@@ -16,7 +16,6 @@ const replacementMs = 3_800;
 
 /** The declared pauses of replicas, apart from those that come close to an outage of another slot. */
 function lonePausesOf(history: History): LineOf<"outage">[] {
-  if (!areCurrent(...history.processes)) return [];
   const endOf = ({ at, outage }: LineOf<"outage">): number => at + outage.forMs + gossipMs;
   return history.outages.filter(
     (line) =>

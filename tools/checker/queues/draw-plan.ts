@@ -10,7 +10,7 @@ import { drawOperation } from "./draw-operations.js";
 
 /**
  * Three seeds in ten give a plan with competing calls, and never displace one that rehearses an operation. Of the other
- * plans, three in seven add the features that release 0.5 lacks. Seven is coprime to the cycle of operations, so each
+ * plans, three in seven add keys, schedules and limits. Seven is coprime to the cycle of operations, so each
  * operation runs with and without them.
  *
  * The seeds of competing calls end in 0, 6 or 7. The faults are those of peers, and also power loss, full disks, clock
@@ -23,7 +23,7 @@ export function drawQueuePlan(randomSeed: number): Plan {
   return [2, 4, 6].includes(randomSeed % 7) ? withFeatures(plan) : plan;
 }
 
-/** A plan that release 0.5 can take part in. Like `drawPlan`, it leaves features out at random. */
+/** A plan with only the basic calls. Like `drawPlan`, it leaves features out at random. */
 function drawBasicQueuePlan(randomSeed: number): Plan {
   const dice = new Dice(randomSeed * 541 + 29);
   // The last two of every five seeds cycle through the operations, so a short range of seeds covers them all.

@@ -1,5 +1,5 @@
 /** Checks of files that are stale, shared, or from another network. */
-import { areCurrent, computedMs, detectionMs } from "../common/checks/conditions.js";
+import { computedMs, detectionMs } from "../common/checks/conditions.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type History, isBefore } from "../common/history.js";
 import { mayHaveForgotten, transitMs, wasDisturbed } from "./conditions.js";
@@ -8,7 +8,6 @@ import { takeoversOf } from "./volumes.js";
 
 /** However old a returning file is, a finished job is never listed as an ordinary failure, which operators retry. */
 export function* finishedStaysFinished(history: History): Iterable<Violation> {
-  if (!areCurrent(...history.processes)) return;
   for (const { name, runs, failed } of jobsOf(history)) {
     const [audit, last] = [auditOf(history)!, runs.at(-1)];
     if (failed === undefined || failed.isDoubtful || last === undefined || !isSuccess(last)) continue;

@@ -1,5 +1,5 @@
 /** Checks that a graceful stop costs a job nothing. */
-import { areCurrent, endedAbruptly, hadEnding } from "../common/checks/conditions.js";
+import { endedAbruptly, hadEnding } from "../common/checks/conditions.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.js";
 import { copiesOf, drainMsOf, mayHaveDiverged, replicasOf, steadyReplicas, transitMs } from "./conditions.js";
@@ -16,7 +16,6 @@ export function wasInterrupted({ process, ended, call }: HandlerRun): boolean {
 
 /** A job that a draining worker gives up has not failed. It runs again, with the same attempt number. */
 export function* interruptionIsFree(history: History): Iterable<Violation> {
-  if (!areCurrent(...history.processes)) return;
   const isKilled = ({ ending, killed }: ProcessRecord): boolean => killed !== undefined || ending!.how !== "drain";
   for (const { name, runs, failed, retries } of jobsOf(history)) {
     for (const [index, run] of runs.entries()) {
@@ -36,7 +35,7 @@ export function* interruptionIsFree(history: History): Iterable<Violation> {
  * A leader can know of a completion only once the file that has it is back, so earlier starts are excused.
  */
 export function* gracefulStopRepeatsNothing(history: History): Iterable<Violation> {
-  if (!areCurrent(...history.processes) || replicasOf(history).some(({ slot }) => slot.store !== "file")) return;
+  if (replicasOf(history).some(({ slot }) => slot.store !== "file")) return;
   for (const { name, runs } of jobsOf(history)) {
     const run = runs.find(isSuccess);
     const next = runs.find(({ began }) => isBefore(run?.ended, began));

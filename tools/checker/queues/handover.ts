@@ -1,5 +1,4 @@
 /** Checks of what a replica receives when it joins, and of what it reports when it leaves. */
-import { areCurrent } from "../common/checks/conditions.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type CallRecord, type History, isBefore, type ProcessRecord } from "../common/history.js";
 import { replicasOf, transitMs, wasDisturbed } from "./conditions.js";
@@ -15,7 +14,6 @@ const resendsMax = 5;
 
 /** Without faults, a new replica receives each job of the backlog once, however many old replicas leave. */
 export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
-  if (!areCurrent(...history.processes)) return;
   const replicas = replicasOf(history);
   const adds = [...callsOf(history, "add"), ...callsOf(history, "update")];
   const scheduledRuns = callsOf(history, "schedule").flatMap(({ runs }) => runs).length;
@@ -53,7 +51,6 @@ function timesStored({ holdings }: ProcessRecord, id: string): number {
 
 /** Operators add the jobs of a loss report again, so a report must name no job that a reachable replica keeps. */
 export function* reportNamesOnlyLosses(history: History): Iterable<Violation> {
-  if (!areCurrent(...history.processes)) return;
   for (const process of replicasOf(history)) {
     for (const report of process.storageEvents.filter(({ unsaved }) => unsaved.length > 0)) {
       const sinceMs = report.at - transitMs(history);

@@ -2,7 +2,6 @@
 
 import type { QueueStatus } from "../../../src/queue/types.js";
 import { callsSettle } from "../common/checks/calls.js";
-import { areCurrent } from "../common/checks/conditions.js";
 import { boundedConcurrency } from "../common/checks/jobs.js";
 import { membersConverge } from "../common/checks/members.js";
 import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.js";
@@ -23,20 +22,18 @@ import { callsOf } from "./jobs.js";
 import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.js";
 import { globalConcurrency, rateLimitHolds } from "./limits.js";
 import { noMixedCalls, sidesRemember } from "./model/merges.js";
-import { isOlderMember } from "./model/periods.js";
 import { type Coverage, coverageOf, likeASingleServer } from "./model/single-server.js";
 import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
 import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
 import { dueJobsStart } from "./stalls.js";
 import { waitsAreTrue, waitsEnd } from "./waits.js";
 
-/** A call may have removed the job, a full queue evicted it, or a fault lost or failed it. An older leader refuses. */
+/** A call may have removed the job, a full queue evicted it, or a fault lost or failed it. */
 function mayBeGone(history: History, _add: CallRecord, { at }: LineOf): boolean {
   return (
     callsOf(history, "remove").length > 0 ||
     callsOf(history, "add").length >= maxJobsOf(history) ||
-    wasDisturbed(history, 0, at) ||
-    !areCurrent(...history.processes)
+    wasDisturbed(history, 0, at)
   );
 }
 
@@ -140,14 +137,9 @@ function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
     },
     () => {
       // The delayed job is left for the last drains to save or report.
-      // Today's leader does not show its doubtful jobs to an earlier release.
       const users = usersOf(history);
       if (features) sendCommand(users[0]!, { kind: "completed" });
-      sendCommand(
-        users.find((one) => areCurrent(one)) ?? users[0]!,
-        { kind: "failed" },
-        { kind: "add", delayMs: dayMs },
-      );
+      sendCommand(users[0]!, { kind: "failed" }, { kind: "add", delayMs: dayMs });
       return settle();
     },
   ];
@@ -203,16 +195,6 @@ function* replicasConverge(history: History): Iterable<Violation> {
   }
 }
 
-/**
- * The role of a process. A standby of release 0.6 calls itself a follower once it is sent the pause or a setting, so
- * its role is taken from the leader's status.
- */
-function roleOf(process: ProcessRecord, status: QueueStatus | undefined): string | undefined {
-  const { started, state } = process;
-  const listed = status?.replicas.find(({ id }) => started?.name.startsWith(id.slice(0, 8)));
-  return listed !== undefined && isOlderMember(process) ? listed.role : state?.queue?.role;
-}
-
 /** Only finished jobs remain, and each follower has as many as the leader. */
 function* workIsDone(history: History): Iterable<Violation> {
   const users = usersOf(history);
@@ -220,8 +202,7 @@ function* workIsDone(history: History): Iterable<Violation> {
   const finished = status && status.counts.failed + (status.doubtfulJobs ?? 0) + (status.completedJobs ?? 0);
   for (const user of users) {
     const { number, spawned, state } = user;
-    const { storedJobs, runningJobs } = state?.queue ?? {};
-    const role = roleOf(user, status);
+    const { role, storedJobs, runningJobs } = state?.queue ?? {};
     const expected = role === "leader" || role === "follower" ? finished : 0;
     if (storedJobs === expected && runningJobs === 0) continue;
     yield violation(

@@ -1,6 +1,6 @@
 /** Checks that one member in trouble does not keep jobs from the other workers. */
 
-import { areCurrent, computedMs, detectionMs } from "../common/checks/conditions.js";
+import { computedMs, detectionMs } from "../common/checks/conditions.js";
 import { isDeclaredPause } from "../common/checks/outages.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
@@ -22,7 +22,6 @@ const never = Number.POSITIVE_INFINITY;
  * nothing, except for the jobs in that worker's own slots. Neither does the drain of the last replica.
  */
 export function* dueJobsStart(history: History): Iterable<Violation> {
-  if (!areCurrent(...history.processes)) return;
   const { slots } = history.plan;
   const pauses = history.outages.filter((line) => isDeclaredPause(history, line) && !slots[line.outage.slot]!.store);
   const strict = withoutOutages(

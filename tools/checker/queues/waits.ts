@@ -34,7 +34,7 @@ export class JobWaiter {
   constructor(host: Host, plan: WaitPlan) {
     this.#host = host;
     this.#plan = plan;
-    this.#isOn = plan.waits === true && host.release === undefined;
+    this.#isOn = plan.waits === true;
   }
 
   optionsFor(add: Call): AddOptions {

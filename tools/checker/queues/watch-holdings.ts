@@ -5,18 +5,16 @@ import type { Peer } from "../../../src/api/peer.js";
 import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
 import type { Host } from "../common/host.js";
-import { isAtLeast } from "../common/release.js";
 
 /** How often a replica records its jobs. */
 export const pollMs = 100;
 
 /**
- * Must be called before the queue is opened. Release 0.5 does not show its jobs, so nothing is recorded for it.
+ * Must be called before the queue is opened.
  *
  * @returns a function that starts to record, once the queue is open
  */
 export function watchHoldings(peer: Peer, host: Host, queue: string): () => void {
-  if (!isAtLeast("0.6", host.release)) return () => {};
   const receivedBytes = countReceivedBytes(Reflect.get(peer, extensionKey));
   const watch = async (): Promise<void> => {
     const { byName } = registryOf<Endpoint>(peer);

@@ -37,7 +37,6 @@ export class Ledger {
   readonly #ran = new Set<number>();
   /** Counts the crashes and closes. Each of them may cost a shard its state once. */
   #losses = 0;
-  #mayDiscard = false;
 
   constructor(now: () => number, hasMajority: boolean) {
     this.#now = now;
@@ -57,12 +56,6 @@ export class Ledger {
   /** Whether a host may not know yet that it has been replaced, so that its signals are late. */
   mayBeUnaware(host: string): boolean {
     return this.halted.has(host) || this.#now() <= (this.extendedUntil.get(host) ?? -1);
-  }
-
-  /** Something has happened that may make a live host discard its copies, and so cost each shard its state once. */
-  excuseLoss(): void {
-    this.#mayDiscard = true;
-    this.#losses++;
   }
 
   record(line: object): void {
@@ -85,7 +78,7 @@ export class Ledger {
     const record = this.#shards.get(shard) ?? { lastCall: 0, losses: 0 };
     this.record({ event: "opened", host, shard, savedCall });
     for (const other of this.#openings) {
-      const needsSave = !this.hasSplit && !this.#mayDiscard && !this.halted.has(other.host);
+      const needsSave = !this.hasSplit && !this.halted.has(other.host);
       const isOver = other.signal.aborted && (other.isSaved || !needsSave);
       if (isOver) this.#openings.delete(other);
       else if (other.shard === shard && this.isExclusive && !this.mayBeUnaware(other.host)) {

@@ -1,4 +1,4 @@
-/** Puts hosts of an earlier release into a test network. */
+/** Puts hosts of the last release into a test network. */
 import type { peerConfig } from "../../../src/core/config.js";
 import type { Peer, TestNetwork, TestPeerOptions } from "../../../src/index.js";
 import type { openShards } from "../../../src/shards/index.js";

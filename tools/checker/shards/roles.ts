@@ -1,13 +1,10 @@
 /** The guarantees of `elect` and `owners`, among the hosts of shards. */
-import type { Peer, PeerState, TestNetwork } from "../../../src/index.js";
+import type { Peer, PeerState } from "../../../src/index.js";
 import type { Ledger } from "./ledger.js";
 
 const taskName = "report";
 const keys = ["room-0", "room-1", "room-2", "room-3"];
 const where = (peer: PeerState): boolean => peer.stableName !== undefined;
-
-/** A claim of release 1.1 that gets no contact ends after this long. */
-const claimMaxMs = 5_000;
 
 /** One run of the elected task. */
 interface Run {
@@ -20,8 +17,6 @@ interface Run {
 export class Roles {
   readonly #ledger: Ledger;
   readonly #atLeast: number | undefined;
-  /** The runs that each host has missed while it was cut off, and when its last split has ended. */
-  readonly #missed = new Map<Peer, { readonly runs: readonly Run[]; readonly healedAt: number }>();
   #runs: Run[] = [];
 
   constructor(ledger: Ledger, atLeast: number | undefined) {
@@ -33,26 +28,6 @@ export class Roles {
   get running(): Run[] {
     this.#runs = this.#runs.filter(({ signal }) => !signal.aborted);
     return this.#runs;
-  }
-
-  /** Cuts off a host for a while, and notes the runs that begin meanwhile. */
-  async split(network: TestNetwork, peer: Peer, forMs: number): Promise<void> {
-    const missed = this.#justMissed(peer, network.now);
-    const known = this.running.filter((run) => !missed.includes(run));
-    network.partition([peer]);
-    await network.advance(forMs);
-    network.heal();
-    this.#missed.set(peer, { runs: this.running.filter((run) => !known.includes(run)), healedAt: network.now });
-  }
-
-  /** Whether the run of `leader` began while `peer` was cut off, and a claim from that time may still be open. */
-  hasJustMissed(peer: Peer, leader: Peer, now: number): boolean {
-    return this.#justMissed(peer, now).some((run) => run.peer === leader && !run.signal.aborted);
-  }
-
-  #justMissed(peer: Peer, now: number): readonly Run[] {
-    const missed = this.#missed.get(peer);
-    return missed !== undefined && now <= missed.healedAt + claimMaxMs ? missed.runs : [];
   }
 
   /** @param mayOverlap - whether a run of this process is excused for lasting beyond its successor's start */

@@ -35,8 +35,6 @@ interface Process {
   readonly peer: Peer;
   readonly shards: Shards;
   readonly withdraw: () => Promise<void>;
-  /** Whether it runs the earlier release, which keeps none of the guarantees about unhealthy hosts. */
-  readonly isOld: boolean;
 }
 
 interface State {
@@ -78,7 +76,6 @@ class Run {
   readonly #client: Shards;
   /** The peer that is in a declared pause. */
   #stalled: Peer | undefined;
-  readonly #haveStalled = new Set<Peer>();
   #names = 0;
   #moves = 0;
   #isOver = false;
@@ -146,7 +143,6 @@ class Run {
     const { maxPauseMs, hasElection } = this.#plan.shards;
     const zone = hasElection ? this.#dice.pick(["east", "west"]) : undefined;
     const peer = this.#addPeer({ stableName: name, maxPauseMs, zone });
-    const isOld = this.#oldPeers.has(peer);
     const label = `${name} at ${peer.address}`;
     const runtime = new Runtime(peer);
     const { workMaxMs } = this.#plan.shards;
@@ -155,8 +151,6 @@ class Run {
     const onError = (error: Error): void => {
       ledger.record({ event: "error", host: label, message: error.message });
       if (error.cause === brokenOpen || this.#isExcusedTimeout(peer, error)) return;
-      // Release 1.1 counts a host's own declared pause against its timeouts.
-      if (isOld && this.#haveStalled.has(peer) && (error as HearsayError).code === "timeout") ledger.excuseLoss();
       if (ledger.isFaultless) ledger.violate("graceful shutdown", `${label} reports: ${error.message}`);
     };
     const shards = this.#open(peer);
@@ -194,15 +188,11 @@ class Run {
       },
       { onError },
     );
-    // A leader may stall before the others know of its run. In release 1.1, a leader takes its `maxPauseMs` to notice a
-    // split, a standby that resumes can miss a handover, and one that was cut off runs the task at the first answer.
-    const mayOverlap = (other: Peer): boolean =>
-      other === this.#stalled ||
-      (this.#oldPeers.has(other) && ledger.hasSplit) ||
-      (isOld && (this.#haveStalled.has(peer) || this.#roles.hasJustMissed(peer, other, this.#network.now)));
+    // A leader may stall before the others know of its run.
+    const mayOverlap = (other: Peer): boolean => other === this.#stalled;
     if (hasElection) this.#roles.elect(label, peer, mayOverlap);
-    this.#hosts.push({ name, label, peer, shards, withdraw, isOld });
-    ledger.record({ event: "started", host: label, ...(isOld && { isOld }) });
+    this.#hosts.push({ name, label, peer, shards, withdraw });
+    ledger.record({ event: "started", host: label, ...(this.#oldPeers.has(peer) && { isOld: true }) });
   }
 
   async #stop({ peer, label, withdraw }: Process, how: ShardOperation["how"], timeoutMs?: number): Promise<void> {
@@ -235,7 +225,7 @@ class Run {
     const hosts = this.#hosts;
     // Only a split that cuts off the leader tests its lease, so half of them aim at it.
     const aim = what === "split" && host < 30 ? this.#roles.running[0]?.peer : undefined;
-    const { name, label, peer, isOld } = hosts.find((one) => one.peer === aim) ?? hosts[host % hosts.length]!;
+    const { name, label, peer } = hosts.find((one) => one.peer === aim) ?? hosts[host % hosts.length]!;
     const take = (): Process => hosts.splice(host % hosts.length, 1)[0]!;
     if (what.startsWith("stall")) await this.#stall(operation);
     else if (what === "slow") await this.#slowDown(peer, forMs);
@@ -243,10 +233,13 @@ class Run {
     else if (what === "break") await this.#break(operation);
     else if (what === "split" || what === "freeze") {
       const mustYield = what === "freeze" && this.#plan.shards.hasElection === true && (await this.#calmDown());
-      this.ledger.yielding = mustYield && !isOld ? label : undefined;
+      this.ledger.yielding = mustYield ? label : undefined;
       this.ledger.hasSplit = true;
-      if (what === "split") await this.#roles.split(network, peer, forMs);
-      else {
+      if (what === "split") {
+        network.partition([peer]);
+        await network.advance(forMs);
+        network.heal();
+      } else {
         network.freeze(peer);
         this.ledger.halted.add(label);
         await network.advance(forMs);
@@ -292,7 +285,6 @@ class Run {
     const lists = (one: Peer, { id }: Peer): boolean => one.peers().some((listed) => listed.id === id);
     await network.until(() => hosts.every(({ peer }) => lists(peer, stalled.peer) && lists(stalled.peer, peer)));
     const leaders = this.#roles.running;
-    if (atLeast > 1 && hosts.some(({ isOld }) => isOld)) ledger.excuseLoss();
     if (what === "stall-in-split") {
       ledger.hasSplit = true;
       ledger.halted.add(stalled.label);
@@ -300,7 +292,6 @@ class Run {
     }
     const canDrain = what === "stall-in-drain" && hosts.length - 2 >= atLeast;
     const [leaving] = canDrain ? hosts.splice((host + 1) % hosts.length, 1) : [];
-    if (leaving?.isOld || (leaving && hosts.every((one) => one === stalled || one.isOld))) ledger.excuseLoss();
     // The stall begins before the drain, or in the middle of its moves.
     const drain = (): Promise<void> | undefined =>
       leaving && this.#stop(leaving, "drain", this.#dice.pick([12_000, 20_000]));
@@ -309,7 +300,6 @@ class Run {
     if (early !== undefined) await network.advance(this.#dice.between(0, 4 * this.#plan.latencyMaxMs));
     network.freeze(stalled.peer);
     this.#stalled = stalled.peer;
-    this.#haveStalled.add(stalled.peer);
     const stopped = early ?? drain();
     await network.advance(forMs);
     network.thaw(stalled.peer);
@@ -335,8 +325,8 @@ class Run {
     const network = this.#network;
     const mustYield = await this.#calmDown();
     const suspended = this.#hosts.splice(host % this.#hosts.length, 1)[0]!;
-    const { label, peer, shards, isOld } = suspended;
-    ledger.yielding = mustYield && !isOld ? label : undefined;
+    const { label, peer, shards } = suspended;
+    ledger.yielding = mustYield ? label : undefined;
     ledger.hasSplit = true;
     ledger.halted.add(label);
     network.partition([peer]);
@@ -371,9 +361,9 @@ class Run {
     await network.until(this.#stop(replaced!, how));
     const since = network.now;
     this.#start(replaced!.name, since + forMs);
-    const { label, isOld } = this.#hosts.at(-1)!;
+    const { label } = this.#hosts.at(-1)!;
     await network.advance(forMs);
-    if (!isOld && [...this.#pending].some(({ at }) => network.now - Math.max(at, since) > brokenMaxMs))
+    if ([...this.#pending].some(({ at }) => network.now - Math.max(at, since) > brokenMaxMs))
       this.ledger.violate("one host harms only itself", `a call waits for ${label}, which can't open its shards`);
   }
 

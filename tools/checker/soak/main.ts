@@ -10,7 +10,7 @@ import { pathToFileURL } from "node:url";
 import { Command, Option } from "commander";
 import { countValue, durationValue } from "../../../src/cli/options/values.js";
 import { installPacked } from "../../../test/support/pack.js";
-import { buildRelease, compatibleReleases, releases } from "../../build/release.js";
+import { buildRelease, lastRelease } from "../../build/release.js";
 import { bundle } from "../bundle.js";
 import type { Plan } from "../common/plan.js";
 import {
@@ -25,21 +25,20 @@ import {
   writeHistory,
 } from "../report.js";
 import { type Workload, workloadOption, workloads } from "../workloads.js";
-import { type Programs, runInProcesses, sharesQueues } from "./real-cluster.js";
+import { type Programs, runInProcesses } from "./real-cluster.js";
 
 interface Options {
   readonly workload: Workload;
   readonly for: number;
   readonly randomSeed: number;
   readonly parallel: number;
-  readonly release?: readonly (keyof typeof releases)[];
+  readonly release?: string;
   readonly plan?: string;
   readonly json?: boolean;
 }
 
 /** Larger crash loops would overload a small machine. `npm run bench -- fleet` covers overload. */
 const slotsMax = 7;
-const versions = compatibleReleases.map(({ version }) => version);
 
 const options = new Command("npm run soak --")
   .description("Runs random workloads and faults in real processes, and checks each history against the guarantees.")
@@ -52,10 +51,7 @@ const options = new Command("npm run soak --")
   .option("--random-seed <number>", "random seed of the first run", countValue(0, 2 ** 31), 1)
   .option("--parallel <count>", "number of simultaneous runs", countValue(1, 64), 2)
   .addOption(
-    new Option(
-      "--release <version...>",
-      "every second process runs one of these releases, but one before 0.9 is only a bystander of queues",
-    ).choices(versions),
+    new Option("--release <version>", "every second process runs the last release").choices([lastRelease.version]),
   )
   .option("--plan <file>", "repeat this plan instead of random ones")
   .option("--json", "print one JSON object per line")
@@ -68,11 +64,9 @@ async function install(): Promise<Programs> {
   await installPacked(cwd);
   const script = join(cwd, "process.mjs");
   await bundle("tools/checker/soak/process.ts", script);
-  const built = (options.release ?? []).map(async (version) => ({
-    version,
-    library: pathToFileURL(await buildRelease(releases[version], join(cwd, version))).href,
-  }));
-  return { script, releases: await Promise.all(built) };
+  if (options.release === undefined) return { script };
+  const library = pathToFileURL(await buildRelease(lastRelease, join(cwd, "release"))).href;
+  return { script, release: { version: lastRelease.version, library } };
 }
 
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
@@ -88,9 +82,6 @@ async function work(): Promise<void> {
   while (performance.now() < endAt) {
     const plan: Plan = options.plan === undefined ? draw(nextSeed++) : JSON.parse(readFileSync(options.plan, "utf8"));
     if (options.plan === undefined && (plan.slots.length > slotsMax || plan.incident !== undefined)) continue;
-    const hasBystander = plan.slots.some(({ isBystander }) => isBystander);
-    const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(sharesQueues) === false;
-    if (options.plan === undefined && lacksOlderPeer) continue;
     const { randomSeed } = plan;
     const { violations, history, lastedMs, jobs, coverage, excusedCalls = 0 } = await runInProcesses(plan, programs);
     total.runs++;

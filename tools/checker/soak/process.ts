@@ -68,7 +68,6 @@ if ("seed" in settings) {
   const history = new HistoryFile(settings.history, settings.startedAt);
   const host: Host = {
     number,
-    release: settings.release,
     AnswerError,
     record: (entry) => history.append(number, entry),
     // Node.js reads no socket while timers keep coming due, as they do if several loops compute and sleep for 0 ms.
@@ -81,8 +80,7 @@ if ("seed" in settings) {
     exit: () => process.channel!.unref(),
   };
   // The module is named by a variable, so that the bundler leaves the import to the installed package.
-  const isOlder = settings.release !== undefined && !slot.isBystander;
-  const queueLibrary = plan.queue && (isOlder ? new URL("queue.js", settings.library).href : "hearsay/queue");
+  const queueLibrary = plan.queue && (settings.release ? new URL("queue.js", settings.library).href : "hearsay/queue");
   const queues: typeof import("../../../src/queue/index.js") | undefined = queueLibrary && (await import(queueLibrary));
   let isOpen = false;
   const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);

@@ -12,7 +12,6 @@ import type { Cluster } from "../common/cluster.js";
 import { History } from "../common/history.js";
 import type { Entry } from "../common/lines.js";
 import { keepsAddress, type Outage, type Plan, type Step } from "../common/plan.js";
-import { isAtLeast } from "../common/release.js";
 import { type CheckReport, peerChecks, runPlan } from "../common/run.js";
 import { diskFaultsOf } from "../queues/disk.js";
 import { queueChecks } from "../queues/phases.js";
@@ -31,13 +30,8 @@ const firewallFaults: readonly Step["do"][] = ["partition", "cut", "reset"];
 export interface Programs {
   /** The bundle of `process.ts`, in a project that has the package installed. */
   readonly script: string;
-  /** Every second process runs one of these, if it can. */
-  readonly releases: readonly { readonly version: string; readonly library: string }[];
-}
-
-/** Whether an earlier release can share a queue with today's. */
-export function sharesQueues(version: string): boolean {
-  return isAtLeast("0.9", version);
+  /** Every second process runs this release. */
+  readonly release?: { readonly version: string; readonly library: string };
 }
 
 /** Runs a plan in real processes, with a secret. Without a queue, a machine that is cut off is frozen instead. */
@@ -62,13 +56,6 @@ export async function runInProcesses(plan: Plan, programs: Programs): Promise<Ch
     process.off("exit", cluster.close);
     cluster.close();
   }
-}
-
-/** Whether all other slots are in a crash loop. Release 0.4 then hangs by itself, whatever the others run. */
-function isLoneSurvivor({ slots, steps }: Plan, slot: number): boolean {
-  const isLooping = (one: number): boolean =>
-    steps.filter((step) => step.slot === one && (step.do === "crash" || step.do === "close")).length >= 4;
-  return slots.length > 1 && slots.every((_slot, one) => isLooping(one) === (one !== slot));
 }
 
 class RealCluster implements Cluster {
@@ -120,8 +107,7 @@ class RealCluster implements Cluster {
     const { plan } = this.history;
     const { isForeign, keepsIdentity, maxPauseMs, zone } = plan.slots[slot]!;
     const number = this.#peers.length + 1;
-    const releases = this.#releasesFor(number, slot, volume);
-    const release = releases[(Math.floor(number / 2) + plan.randomSeed) % releases.length];
+    const release = (number + plan.randomSeed) % 2 === 0 ? this.#programs.release : undefined;
     const peer = {
       ...this.#shared,
       listen: keepsAddress(plan, slot) ? listenOn(this.#addresses[slot]!) : { host },
@@ -130,7 +116,7 @@ class RealCluster implements Cluster {
       ...(isForeign && { network: `${this.#shared.network}-staging`, peers: [], seeds: [] }),
       tags: { slot: `${slot}` },
       ...(maxPauseMs !== undefined && { maxPauseMs }),
-      ...(zone !== undefined && isAtLeast("1.1", release?.version) && { zone }),
+      ...(zone !== undefined && { zone }),
       ...(keepsIdentity && { identity: join(this.#folder, `identity-${slot}.pem`) }),
     };
     const [library, history] = [release?.library ?? "hearsay", join(this.#folder, "history")];
@@ -187,28 +173,6 @@ class RealCluster implements Cluster {
     for (const child of [...this.#peers, ...this.#seeds]) child.removeAllListeners("close").kill("SIGKILL");
     this.#file.close();
   };
-
-  /** The earlier releases that a process chooses from. Without any, it runs today's code. */
-  #releasesFor(number: number, slot: number, volume: number): Programs["releases"] {
-    const { plan, processes } = this.history;
-    const { releases } = this.#programs;
-    const since = (first: string) => releases.filter(({ version }) => isAtLeast(first, version));
-    if (plan.queue === undefined) {
-      if (number % 2 !== 0) return [];
-      return isLoneSurvivor(plan, slot) ? since("0.6") : releases;
-    }
-    const { isBystander, store } = plan.slots[slot]!;
-    // Earlier releases refuse a file that the current code has opened. So a file is never downgraded, and a shared file
-    // never changes its release.
-    if (plan.slots.some((one) => one.volume === volume)) return plan.randomSeed % 2 === 0 ? since("0.9") : [];
-    if (isBystander) return releases;
-    const isUpgraded = processes.some(
-      ({ slot, spawned }) => slot.store === "file" && spawned.volume === volume && spawned.release === undefined,
-    );
-    if ((number + plan.randomSeed) % 2 !== 0 || (store === "file" && isUpgraded)) return [];
-    // Today's queues refuse the replicas of earlier releases.
-    return since("0.9");
-  }
 
   #diskOf(volume: number): RealDisk {
     return new RealDisk(join(this.#folder, `queue-${volume}`));

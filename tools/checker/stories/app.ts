@@ -15,9 +15,8 @@ export interface StoryLibrary {
   readonly openQueue: typeof openQueue;
   readonly localQueues: typeof localQueues;
   readonly createBackendFactory: typeof createBackendFactory;
-  /** Releases before 1.0 have neither. */
-  readonly retireDirectory?: typeof retireDirectory;
-  readonly reinstateDirectory?: typeof reinstateDirectory;
+  readonly retireDirectory: typeof retireDirectory;
+  readonly reinstateDirectory: typeof reinstateDirectory;
 }
 
 /** What the processes of a story share. */
@@ -52,7 +51,6 @@ export class StoryApp {
     this.#world = world;
     this.#service = service;
     this.#machine = machine;
-    // Releases up to 0.8 warn that they don't know `service`, and ignore it.
     this.peer = world.network.addPeer({
       ...(service.storage === "directory" && { dataDir: machine }),
       ...(service.isNamed && { service: service.name }),
@@ -75,11 +73,11 @@ export class StoryApp {
   }
 
   async retire(): Promise<void> {
-    await this.#world.library.retireDirectory?.(this.peer);
+    await this.#world.library.retireDirectory(this.peer);
   }
 
   async reinstate(): Promise<void> {
-    await this.#world.library.reinstateDirectory?.(this.peer);
+    await this.#world.library.reinstateDirectory(this.peer);
   }
 
   kill(): void {

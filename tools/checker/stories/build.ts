@@ -5,7 +5,6 @@ import { pathToFileURL } from "node:url";
 import { lastRelease } from "../../build/release.js";
 import { bundleCommit, bundleWorkingTree, type Export } from "../../fingerprint/build.js";
 import { resolveCommit } from "../../fingerprint/commits.js";
-import { isAtLeast } from "../common/release.js";
 import type { Edit } from "../edits.js";
 import type { Options } from "../options.js";
 import { plantedBugs } from "../planted-bugs.js";
@@ -19,9 +18,8 @@ import { folderEdit } from "./factory-folders.js";
 export interface Build extends OtherLibrary {
   /** The commit or release as the user has given it, or "the working tree". */
   readonly name: string;
-  /** Its hash, and the first two numbers of its version. The working tree has neither. */
+  /** Its hash. The working tree has none. */
   readonly commit?: string;
-  readonly version?: string;
 }
 
 type Name = keyof StoryLibrary | keyof Library;
@@ -31,24 +29,23 @@ const exports: readonly (Export & (Name | { name: Name }))[] = [
   { name: "openQueue", file: "index.ts" },
   "localQueues",
   "createBackendFactory",
-  { name: "retireDirectory", file: "retire-directory.ts", isOptional: true },
-  { name: "reinstateDirectory", file: "retire-directory.ts", isOptional: true },
-  { name: "openShards", file: "open-shards.ts", isOptional: true },
+  { name: "retireDirectory", file: "retire-directory.ts" },
+  { name: "reinstateDirectory", file: "retire-directory.ts" },
+  { name: "openShards", file: "open-shards.ts" },
 ];
 
 /**
  * Builds the two sides that the flags ask for.
  *
- * @param firstRelease - the oldest release that the workload can run on
- * @throws Error if the clone lacks a commit or release, or if that is too old
+ * @throws Error if the clone lacks a commit or release, or if that precedes the last release
  */
-export async function buildSides(options: Options, folder: string, firstRelease: string): Promise<Sides<Build>> {
+export async function buildSides(options: Options, folder: string): Promise<Sides<Build>> {
   const { workload, compare = lastRelease.version, release, plant } = options;
   const build = async (name: string, file: string): Promise<Build> => {
     const { hash, version = "0" } = resolveCommit(name);
-    if (!isAtLeast(firstRelease, version))
-      throw new Error(`${name} is too old: ${workload} need release ${firstRelease} or later`);
-    return { ...save(name, file, await bundleCommit(hash, exports, [folderEdit])), commit: hash, version };
+    if (version.localeCompare(lastRelease.version, "en", { numeric: true }) < 0)
+      throw new Error(`${name} is too old: ${workload} need release ${lastRelease.version} or later`);
+    return { ...save(name, file, await bundleCommit(hash, exports, [folderEdit])), commit: hash };
   };
   const base = await build(compare, join(folder, "base.mjs"));
   const file = join(folder, "changed.mjs");

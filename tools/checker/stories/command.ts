@@ -14,7 +14,7 @@ import { eventOf, lineOfTotals, linesOfStory, type Totals } from "./output.js";
  */
 export async function runStories(options: Options, folder: string): Promise<boolean> {
   const { runs, randomSeed: firstSeed = 1, json, verbose = false } = options;
-  const builds = await buildSides(options, folder, "0.7").catch((error: Error) => refuse(error.message));
+  const builds = await buildSides(options, folder).catch((error: Error) => refuse(error.message));
   const names = { base: builds.base.name, changed: builds.changed.name };
   const script = join(folder, "thread.mjs");
   await bundle("tools/checker/stories/thread.ts", script);

@@ -1,7 +1,4 @@
-/**
- * Stories of machines with an API and a worker on one directory, which are replaced through `retireDirectory`. A release
- * without that call skips it, and so follows its own steps: it only stops the old machines.
- */
+/** Stories of machines with an API and a worker on one directory, which are replaced through `retireDirectory`. */
 import { Dice } from "../common/dice.js";
 import { Draft, longWaitMs, type Machine } from "./draft.js";
 import type { Action, Program, Service, Story } from "./story.js";

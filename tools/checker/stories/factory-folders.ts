@@ -17,7 +17,6 @@ const hook = "storyFolder";
 /** Lets a peer change each folder that is opened for it. */
 export const folderEdit: Edit = {
   file: "src/queue/entry/file-storage.ts",
-  formerFile: "src/queue/file-storage.ts",
   from: "return new DiskFolder(path, {",
   to: `return ((...all) => (peer.${hook} ?? Object)(new DiskFolder(...all)))(path, {`,
 };

@@ -7,8 +7,6 @@ import type { Action, Ending, Fault, Program, Story } from "./story.js";
 
 /** Far longer than every default timeout, so that a call which takes this long hangs. */
 const hangMs = 200_000;
-/** Release 0.7 lets time pass without a turn of the event loop, which the simulator would take for an endless loop. */
-const turnMs = 5_000;
 const jobsPerCheck = 3;
 
 class WrongCount extends Error {
@@ -86,7 +84,7 @@ class Player {
         for (const process of action.processes) this.#apps.delete(process);
         return;
       case "wait":
-        return await this.#wait(action.forMs);
+        return await this.#world.network.advance(action.forMs);
       case "open":
         return void (await this.#until(this.#apps.get(action.process)!.open(action.queue)));
       case "check":
@@ -103,13 +101,6 @@ class Player {
       app.peer.on(type, ({ message }) => this.#note(`  ${process} reports: ${message}`));
     if (program?.opensQueues ?? !service.isLazy)
       await this.#until(Promise.all(service.queues.map((queue) => app.open(queue))));
-  }
-
-  async #wait(forMs: number): Promise<void> {
-    for (let leftMs = forMs; leftMs > 0; leftMs -= turnMs) {
-      await this.#world.network.advance(Math.min(leftMs, turnMs));
-      await setImmediate();
-    }
   }
 
   async #check(app: StoryApp, name: string): Promise<void> {

@@ -10,12 +10,11 @@ export class Story {
   readonly #lines: Line[] = [];
   #count = 0;
 
-  /** @param slots - a slot with `release` runs that release */
-  constructor(slots: readonly (Partial<Slot> & { release?: string })[], plan: Partial<Plan> = {}) {
+  constructor(slots: readonly Partial<Slot>[], plan: Partial<Plan> = {}) {
     const full = slots.map((slot) => ({ concurrency: 1, ...slot }));
     this.#plan = { randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: full, steps: [], ...plan };
-    for (const [slot, { release }] of slots.entries()) {
-      this.add(0, slot + 1, { event: "spawned", slot, release });
+    for (const slot of slots.keys()) {
+      this.add(0, slot + 1, { event: "spawned", slot, release: undefined });
       this.add(0, slot + 1, { event: "started", name: `p${slot + 1}`, address: "" });
       this.add(0, slot + 1, { event: "ready" });
       for (const other of slots.keys())

@@ -34,11 +34,9 @@ describe("a false death", () => {
     expect(isReported(new Story(slots).outage(20_000, freeze(3)))).toBe(true);
   });
 
-  test("is not excused by a freeze within maxPauseMs, unless a peer's release ignores that option", () => {
+  test("is not excused by a freeze within maxPauseMs", () => {
     const pausing = { maxPauseMs: 10_000 };
     expect(isReported(new Story([{}, pausing]).outage(20_000, freeze(1)))).toBe(true);
-    expect(isReported(new Story([{}, pausing, { release: "0.5" }]).outage(20_000, freeze(1)))).toBe(true);
-    expect(isReported(new Story([{}, pausing, { release: "0.4" }]).outage(20_000, freeze(1)))).toBe(false);
   });
 
   test("is excused by a declared pause during which other peers can't reach the process's port", () => {
@@ -249,14 +247,11 @@ describe("a gap", () => {
     expect(isReported(new Story([{}, { maxPauseMs: 10_000 }]).outage(20_000, freeze(1)), "live")).toBe(true);
   });
 
-  test("is excused by a full reorder buffer alone only for a reader before release 1.2", () => {
-    const reports = (release: string | undefined, megabytes: number) => {
-      const story = new Story([{}, { release }]);
-      for (let seq = 2; seq < 2 + megabytes; seq++)
-        story.call(22_000, 1, { kind: "publish", bytes: 1_000_000 }, { at: 22_010, code: "resolved", seq });
-      return isReported(story, "publish");
-    };
-    expect([reports("1.1", 40), reports("1.1", 1), reports(undefined, 40)]).toEqual([false, true, true]);
+  test("is not excused by a full reorder buffer alone", () => {
+    const story = new Story([{}, {}]);
+    for (let seq = 2; seq < 42; seq++)
+      story.call(22_000, 1, { kind: "publish", bytes: 1_000_000 }, { at: 22_010, code: "resolved", seq });
+    expect(isReported(story, "publish")).toBe(true);
   });
 
   test("of retained messages also needs a limit that prevents the repair, or the end of the publisher", () => {

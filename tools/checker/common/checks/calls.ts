@@ -1,7 +1,7 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
 import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
 import { isKind, isSubscribed, messageKinds, modelOf, requestKinds } from "../plan.js";
-import { areCurrent, costOf, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
+import { costOf, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
 import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -26,8 +26,8 @@ export function* atMostOnce({ calls }: History): Iterable<Violation> {
 /** Each outcome is explained by the handler's script, or by a fault. */
 export function* resultOrStatedError(history: History): Iterable<Violation> {
   for (const call of history.calls.values()) {
-    const { name, called, settled, caller } = call;
-    if (settled === undefined || !areCurrent(caller)) continue;
+    const { name, called, settled } = call;
+    if (settled === undefined) continue;
     const flaw = settled.code === "resolved" ? flawOfResult(history, call) : flawOfError(history, call);
     const text = flaw ?? differenceFromModel(history, call);
     if (text !== undefined) yield violation("result or stated error", `${name} ${text}`, called, settled);

@@ -1,7 +1,6 @@
 /** The conditions under which guarantees apply: which faults were in effect, and what a process knew. */
 
 import { type HandlerRun, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
-import { isAtLeast } from "../release.js";
 
 /**
  * All peers must have noticed a kill after this time. It is several times what they need to notice a frozen process.
@@ -76,17 +75,4 @@ export function costOf(run: HandlerRun): number {
 export function computedMs(processes: readonly ProcessRecord[], fromMs: number, toMs: number): number {
   const runs = processes.flatMap(({ runs }) => runs.filter(({ began }) => began.at >= fromMs && began.at <= toMs));
   return runs.reduce((sum, run) => sum + costOf(run), 0);
-}
-
-/**
- * Whether all of these processes run release 0.6 or later, whose guarantees the rules check. An earlier release can't
- * keep a guarantee that was added later. The rule for a newer guarantee names its release with {@link areAtLeast}.
- */
-export function areCurrent(...processes: readonly ProcessRecord[]): boolean {
-  return areAtLeast("0.6", ...processes);
-}
-
-/** Whether all of these processes run this release or a later one. */
-export function areAtLeast(version: string, ...processes: readonly ProcessRecord[]): boolean {
-  return processes.every(({ spawned }) => isAtLeast(version, spawned.release));
 }

@@ -2,7 +2,7 @@
 import { smallNetworkMax } from "../../../../src/core/model/members.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import type { Outage } from "../plan.js";
-import { areCurrent, detectionMs, hadOutage, listedSince } from "./conditions.js";
+import { detectionMs, hadOutage, listedSince } from "./conditions.js";
 import { blockedMs, overload, wasOverloaded } from "./delays.js";
 import { affects, isStop, needsRelay, runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -52,7 +52,7 @@ export function* failuresAreNoticed(history: History): Iterable<Violation> {
 function* failuresOf(history: History): Iterable<Failure> {
   const { processes, outages, plan } = history;
   const silencing = outages.filter(({ outage }) => isStop(outage) || outage.do === "partition");
-  for (const observer of processes.filter((one) => areCurrent(one))) {
+  for (const observer of processes) {
     for (const subject of processes.filter((one) => one !== observer)) {
       const causes = silencing.filter(({ outage }) => affects(plan, outage, observer, subject));
       for (const cause of [...causes, ...(subject.killed ? [subject.killed] : [])]) {

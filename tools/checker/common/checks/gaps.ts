@@ -5,7 +5,7 @@ import { unretainedSeqMin } from "../../../../src/core/model/batch.js";
 import { smallNetworkMax } from "../../../../src/core/model/members.js";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { isKind, isSubscribed, tuningOf } from "../plan.js";
-import { areAtLeast, areCurrent, detectionMs, gossipMs, listedSince } from "./conditions.js";
+import { detectionMs, gossipMs, listedSince } from "./conditions.js";
 import { blockedMs, bytesOf, followsSince, pausedMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -17,7 +17,7 @@ const waitAtBytes = 31_457_280;
 
 /** A `gap` occurs only if a fault or a documented limit explains the loss. */
 export function* noFalseGap(history: History): Iterable<Violation> {
-  for (const process of history.processes.filter((one) => areCurrent(one))) {
+  for (const process of history.processes) {
     for (const gap of process.gaps) {
       // A gap of unretained messages has a range, even without a count.
       const hasRange = gap.first <= gap.last;
@@ -32,7 +32,6 @@ export function* noFalseGap(history: History): Iterable<Violation> {
 
 function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap">): boolean {
   const publisher = history.byName.get(gap.subject)!;
-  if (!areCurrent(publisher)) return true;
   const { called } = firstLost(publisher, gap);
   const knewLate = (one: ProcessRecord, other: ProcessRecord): boolean =>
     (listedSince(one, other, called) ?? called.at) + gossipMs > called.at;
@@ -57,8 +56,6 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   const publishers = history.processes.filter(({ calls }) => bytesOfAll(calls) > 0).length;
   const ownBytes = bytesOfAll(later.filter(({ caller }) => caller === publisher));
   const mayOverflow = Math.min(bytesOfAll(later), ownBytes * publishers) > reorderMaxBytes;
-  // Before release 1.2, a reader gave up a late message whenever that buffer was full, even if it could be fetched.
-  if (mayOverflow && !areAtLeast("1.2", reader)) return true;
   return wasApart && (mayBeEvicted || mayOverflow || gap.at - called.at >= missingMaxMs);
 }
 
@@ -124,7 +121,7 @@ function explainsUnknownLoss(history: History, gap: LineOf<"gap">): boolean {
       (other) => wasDisconnected(history, one, other, fromMs, toMs) || pausedMs(history, other, fromMs, toMs) > 0,
     );
   };
-  return !areAtLeast("0.5", ...processes) || processes.some((one) => isBefore(one.spawned, gap) && joinedApart(one));
+  return processes.some((one) => isBefore(one.spawned, gap) && joinedApart(one));
 }
 
 /** When a process had met all older ones, and they had probed each other. An earlier probe may have to end first. */

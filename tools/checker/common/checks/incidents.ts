@@ -1,6 +1,6 @@
 /** Checks of the plans in `draw-incidents.ts`. They have no other load or fault, so their bounds need no excuses. */
 import { type History, isBefore, type ProcessRecord } from "../history.js";
-import { areAtLeast, detectionMs, listedSince, steadyMembers } from "./conditions.js";
+import { detectionMs, listedSince, steadyMembers } from "./conditions.js";
 import { affects } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
@@ -15,7 +15,7 @@ const accusersMin = 3;
 export function* incidentsAreContained(history: History): Iterable<Violation> {
   const { incident } = history.plan;
   // Shrinking may have removed the incident from its plan.
-  if (incident === undefined || history.outages.length === 0 || !areAtLeast("1.0", ...history.processes)) return;
+  if (incident === undefined || history.outages.length === 0) return;
   yield* { split: ownSideIsServed, blackout: lossesAreNoticed, replacement: successorsMeet }[incident](history);
 }
 

@@ -7,7 +7,7 @@ import {
   type LineOf,
   type ProcessRecord,
 } from "../history.js";
-import { areCurrent, computedMs, detectionMs, gossipMs, listedSince } from "./conditions.js";
+import { computedMs, detectionMs, gossipMs, listedSince } from "./conditions.js";
 import { blockedMs } from "./delays.js";
 import { affects, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -18,7 +18,7 @@ const idleMaxMs = 5_000 + 10_000;
 const untriedWorkerMs = 30_000;
 
 function jobsOf({ calls }: History): CallRecord[] {
-  return [...calls.values()].filter(({ plan, caller }) => plan.kind === "job" && areCurrent(caller));
+  return [...calls.values()].filter(({ plan }) => plan.kind === "job");
 }
 
 function jobRunsOf({ runs }: ProcessRecord): HandlerRun[] {
@@ -27,7 +27,7 @@ function jobRunsOf({ runs }: ProcessRecord): HandlerRun[] {
 
 /** A process never runs more jobs than its `concurrency`, even if its worker is replaced. */
 export function* boundedConcurrency({ processes }: History): Iterable<Violation> {
-  for (const process of processes.filter((one) => areCurrent(one))) {
+  for (const process of processes) {
     let running: HandlerRun[] = [];
     for (const run of jobRunsOf(process)) {
       running = [...running.filter(({ ended }) => isBefore(run.began, ended)), run];
@@ -44,7 +44,7 @@ export function* boundedConcurrency({ processes }: History): Iterable<Violation>
 
 /** No job waits next to an idle worker that its dispatcher can reach. */
 export function* noIdleWorker(history: History): Iterable<Violation> {
-  const workers = history.processes.filter((one) => one.slot.concurrency > 0 && areCurrent(one));
+  const workers = history.processes.filter((one) => one.slot.concurrency > 0);
   for (const job of jobsOf(history)) {
     for (const [from, to] of waitsOf(history, job)) {
       const allowedMs = idleMaxMs + (from.event === "threw" ? untriedWorkerMs : 0);
@@ -102,7 +102,7 @@ export function* firstResultCounts(history: History): Iterable<Violation> {
     const taken = history.runs.get(settled?.runs?.[0] ?? "")?.ended;
     if (taken === undefined) continue;
     const earlier = runs.find(({ process, ended }) => {
-      if (ended?.event !== "returned" || isBefore(process.ending, taken) || !areCurrent(process)) return false;
+      if (ended?.event !== "returned" || isBefore(process.ending, taken)) return false;
       const outages = history.outages.filter(
         ({ at, outage }) => at <= taken.at && affects(history.plan, outage, caller, process),
       );
@@ -131,7 +131,7 @@ export function* poisonFailsAlone(history: History): Iterable<Violation> {
     const hasOtherCause = history.processes.some(
       ({ ending }) => ending?.how !== "poison" && isBefore(killed, ending) && isBefore(ending, settled),
     );
-    if (hasOtherCause || !areCurrent(process)) continue;
+    if (hasOtherCause) continue;
     yield violation(
       "poison fails alone",
       `${name} failed because another job crashed peer ${process.number}`,

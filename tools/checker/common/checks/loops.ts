@@ -1,12 +1,11 @@
 /** Checks of subscriptions with a small buffer. */
 import { type History, isBefore, type LineOf } from "../history.js";
 import { type Loop, topicOf } from "../plan.js";
-import { areCurrent } from "./conditions.js";
 import { type Violation, violation } from "./violation.js";
 
 /** A loop loses messages only if it is behind by its own fault, or if more arrive at once than its buffer holds. */
 export function* noIdleDrop({ processes }: History): Iterable<Violation> {
-  for (const { number, slot, drops, spawned } of processes.filter((one) => areCurrent(one))) {
+  for (const { number, slot, drops, spawned } of processes) {
     // With `error`, the first loss causes all later ones.
     const drop = drops
       .slice(0, slot.loop?.overflow === "error" ? 1 : undefined)
@@ -25,9 +24,7 @@ function hasCause({ bufferMax }: Loop, { arrived, buffered, hasAwaited }: LineOf
 
 /** A surviving loop gets or counts each message, `drop-oldest` keeps the newest, and a loss ends the loop only with `error`. */
 export function* dropsAreReported({ survivors, last }: History): Iterable<Violation> {
-  for (const { number, slot, runs, drops, started, spawned, overflowed } of survivors.filter((one) =>
-    areCurrent(one),
-  )) {
+  for (const { number, slot, runs, drops, started, spawned, overflowed } of survivors) {
     if (slot.loop === undefined) continue;
     const { overflow } = slot.loop;
     const topic = slot.topic ?? slot.loop.kind;

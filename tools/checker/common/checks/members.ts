@@ -1,6 +1,6 @@
 /** Checks of member lists. */
 import { type History, isBefore, type LineOf } from "../history.js";
-import { areAtLeast, listedSince } from "./conditions.js";
+import { listedSince } from "./conditions.js";
 import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
@@ -9,8 +9,7 @@ import { type Violation, violation } from "./violation.js";
  * however slow its link is, and during any pause that it has declared.
  */
 export function* aliveMeansAlive(history: History): Iterable<Violation> {
-  const toleratesSlowLinks = areAtLeast("0.5", ...history.processes);
-  const counts = ({ outage }: LineOf<"outage">): boolean => outage.do !== "bandwidth" || !toleratesSlowLinks;
+  const counts = ({ outage }: LineOf<"outage">): boolean => outage.do !== "bandwidth";
   for (const observer of history.processes) {
     for (const line of observer.memberEvents) {
       const subject = history.byName.get(line.subject);

@@ -12,7 +12,7 @@ import {
 } from "../history.js";
 import type { Reader } from "../lines.js";
 import { isKind, isSubscribed, messageKinds } from "../plan.js";
-import { areAtLeast, areCurrent, costOf, endedAbruptly, listedSince } from "./conditions.js";
+import { costOf, endedAbruptly, listedSince } from "./conditions.js";
 import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
@@ -56,7 +56,7 @@ export function* onceInOrder({ processes }: History): Iterable<Violation> {
 export function* arrivalOrder(history: History): Iterable<Violation> {
   for (const send of [...history.calls.values()].filter(isConfirmedSend)) {
     const run = send.runs.find(({ began }) => began.reader === "listener");
-    if (run === undefined || run.process === send.caller || !areCurrent(run.process)) continue;
+    if (run === undefined || run.process === send.caller) continue;
     for (const line of history.lines.slice(send.settled!.index, run.began.index)) {
       const cause = line.peer === run.process.number ? causeOf(history, line) : undefined;
       if (cause?.peer !== send.caller.number || !isBefore(send.settled, cause)) continue;
@@ -68,7 +68,7 @@ export function* arrivalOrder(history: History): Iterable<Violation> {
 
 /** While an acknowledged message waits for its listener, later requests and jobs get about half of the time at most. */
 export function* noStarvation(history: History): Iterable<Violation> {
-  for (const process of history.processes.filter((one) => areCurrent(one))) {
+  for (const process of history.processes) {
     const questions = process.runs.filter((run) => run.began.reader !== "listener" && costOf(run) > 0);
     // Neither a listener nor a group of requests can be interrupted, and one of them may run at each end of the wait.
     const slackMs = 2 * Math.max(0, ...process.runs.map(costOf), ...questions.map((run) => groupMax * costOf(run)));
@@ -106,8 +106,7 @@ export function* acknowledgedMeansDelivered({ calls, byName, processes }: Histor
       (one) => named.slot.keepsIdentity && one.slot === named.slot && one.number > named.number,
     );
     const receivers = [named, ...heirs.filter(({ spawned }) => isBefore(spawned, send.settled))];
-    if (receivers.some(({ killed, started }) => killed || !isBefore(started, send.called)) || !areCurrent(...receivers))
-      continue;
+    if (receivers.some(({ killed, started }) => killed || !isBefore(started, send.called))) continue;
     const reader = readers.find((one) => !receivers.some((receiver) => runAt(send, receiver, one)));
     if (reader === undefined) continue;
     const message = `${send.name} was confirmed, but never reached the ${reader} of peer ${named.number}`;
@@ -153,7 +152,6 @@ function drainsAfter(history: History, { plan, caller, called, settled }: CallRe
   if (closed.at - ending.at >= drainSyncMs || listedSince(process, caller, ending) === undefined) return false;
   // Slow or lossy links don't excuse a loss: they cause the late messages that a drain must wait for.
   const counts = ({ outage }: LineOf<"outage">): boolean => outage.do !== "bandwidth" && outage.do !== "loss";
-  if (!areCurrent(process) || !areAtLeast("0.5", ...history.processes)) return false;
   return !wasDisconnected(history, caller, process, called.at, closed.at, counts);
 }
 
@@ -173,12 +171,12 @@ function hasBegunBefore({ caller, plan, called }: CallRecord, process: ProcessRe
     call.caller === caller &&
     call.plan.kind === plan.kind &&
     isBefore(call.called, called);
-  return areAtLeast("0.8", process) && process.runs.some(isEarlier);
+  return process.runs.some(isEarlier);
 }
 
 /** Whether a process must get an unretained message or a gap. The publisher must reach it again to report a loss. */
 function owesLive({ caller, called }: CallRecord, process: ProcessRecord): boolean {
-  if (!isBefore(process.ready, called) || !areAtLeast("0.5", caller, process)) return false;
+  if (!isBefore(process.ready, called)) return false;
   const isLater = ({ call }: HandlerRun): boolean =>
     call.caller === caller && call.plan.kind === "live" && isBefore(called, call.called);
   return caller.ending === undefined || process.runs.some(isLater);

@@ -5,7 +5,7 @@
  */
 import type { History, LineOf, ProcessRecord } from "../history.js";
 import type { Outage, Plan } from "../plan.js";
-import { areAtLeast, detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.js";
+import { detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.js";
 
 /** Whether an outage stops the processes of its slot. */
 export function isStop(outage: Outage): boolean {
@@ -33,11 +33,11 @@ export function affects({ slots }: Plan, outage: Outage, one: ProcessRecord, oth
 
 /**
  * Whether an outage is a freeze within its slot's `maxPauseMs`. Several stops count as one long one if the process had
- * no time to refute its accusations in between. Releases before 0.5 ignore the option.
+ * no time to refute its accusations in between.
  */
-export function isDeclaredPause({ plan, outages, processes }: History, line: LineOf<"outage">): boolean {
+export function isDeclaredPause({ plan, outages }: History, line: LineOf<"outage">): boolean {
   const { maxPauseMs } = plan.slots[line.outage.slot]!;
-  if (line.outage.do !== "freeze" || maxPauseMs === undefined || !areAtLeast("0.5", ...processes)) return false;
+  if (line.outage.do !== "freeze" || maxPauseMs === undefined) return false;
   let [startMs, endMs] = [0, Number.NEGATIVE_INFINITY];
   for (const { at, outage, index } of outages) {
     if (outage.slot !== line.outage.slot || !isStop(outage)) continue;

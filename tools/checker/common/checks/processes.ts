@@ -1,7 +1,7 @@
 /** Checks of the process around a peer: it keeps running, shuts down cleanly, and leaks nothing. */
 import { type CallRecord, type History, isBefore, type LineOf } from "../history.js";
 import { isKind } from "../plan.js";
-import { areCurrent, hadEnding, isHandler } from "./conditions.js";
+import { hadEnding, isHandler } from "./conditions.js";
 import { blockedMs } from "./delays.js";
 import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -22,7 +22,7 @@ export function* recordedFailures({ failures, processes }: History): Iterable<Vi
 
 /** A `drain` that resolves has finished all handlers, requests and jobs. A drain that times out needs a cause. */
 export function* gracefulShutdown(history: History): Iterable<Violation> {
-  for (const process of history.processes.filter((one) => areCurrent(one))) {
+  for (const process of history.processes) {
     const { number, ending, closed, runs, calls } = process;
     if (ending?.how !== "drain" || closed === undefined) continue;
     const running = runs.find(
@@ -60,7 +60,7 @@ export function* gracefulShutdown(history: History): Iterable<Violation> {
 
 /** No handler, stream, session, connection or timer outlives its purpose, and nothing keeps a closed peer's process running. */
 export function* nothingLeftOver({ processes, last }: History): Iterable<Violation> {
-  for (const { number, runs, state, spawned, closed } of processes.filter((one) => !one.exited && areCurrent(one))) {
+  for (const { number, runs, state, spawned, closed } of processes.filter((one) => !one.exited)) {
     if (closed !== undefined)
       yield violation("nothing left over", `peer ${number} is closed, but does not exit`, closed, last);
     for (const { call, began } of runs.filter((run) => isHandler(run) && run.ended === undefined)) {

@@ -1,7 +1,7 @@
 /** Checks that backlogs shrink between healthy processes, first on the network and then in the handlers' queues. */
 import { type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
 import { isKind } from "../plan.js";
-import { areCurrent, gossipMs, steadyMembers } from "./conditions.js";
+import { gossipMs, steadyMembers } from "./conditions.js";
 import { blockedMs, forwardersOf, queuedMs, transitMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -10,9 +10,9 @@ import { type Violation, violation } from "./violation.js";
 export function* callsArrive(history: History): Iterable<Violation> {
   for (const process of history.processes) {
     for (const run of process.runs) {
-      const { name, caller, called } = run.call;
+      const { name, called } = run.call;
       const arrived = arrivalOf(run);
-      if (arrived === undefined || arrived.at - called.at <= gossipMs || !areCurrent(caller, process)) continue;
+      if (arrived === undefined || arrived.at - called.at <= gossipMs) continue;
       // Most late calls have met a fault early on. Checking that first is much cheaper than computing their bound.
       if (!wasHealthy(history, run, called.at + gossipMs)) continue;
       const tookMs = arrived.at - called.at;
@@ -27,7 +27,7 @@ export function* callsArrive(history: History): Iterable<Violation> {
 
 /** A message that has arrived waits only while the process is busy. */
 export function* handlersKeepUp(history: History): Iterable<Violation> {
-  for (const process of history.processes.filter((one) => areCurrent(one))) {
+  for (const process of history.processes) {
     for (const { call, began } of process.runs.filter((run) => run.began.reader === "listener")) {
       const arrived = call.runs.find((run) => run.process === process && run.arrived)?.arrived;
       if (arrived === undefined || began.at - arrived.at <= gossipMs) continue;

@@ -4,9 +4,9 @@
  */
 import type { Queue } from "../../../../src/queue/index.js";
 import { type Facts, fault, seconds } from "../facts.js";
-import { type BaseSetup, countOf, hooksOf, type Scene, type Step, type Subject } from "../subject.js";
+import { countOf, hooksOf, type Scene, type Step, type Subject } from "../subject.js";
 
-interface Setup extends BaseSetup {
+interface Setup {
   readonly concurrency: number;
   readonly isRateLimited?: boolean;
   /** Whether the other process works on the second queue all the time. */

@@ -1,9 +1,9 @@
 /** The processes of an election or of shards, the faults that strike them, and the tasks that run in them. */
 import type { Peer } from "../../../../src/api/peer.js";
-import type { BaseSetup, Scene } from "../subject.js";
+import type { Scene } from "../subject.js";
 
 /** The options of all hosts. */
-export interface HostSetup extends BaseSetup {
+export interface HostSetup {
   readonly hosts: number;
   readonly atLeast?: number;
   readonly maxPauseMs?: number;
@@ -135,8 +135,8 @@ const maxPauseMs = 30_000;
 export const hostSetups: Readonly<Record<string, HostSetup>> = {
   default: { hosts: 3 },
   pause: { hosts: 3, maxPauseMs },
-  "at-least": { hosts: 3, atLeast: 2, since: "1.1" },
-  "at-least-pause": { hosts: 3, atLeast: 2, maxPauseMs, since: "1.1" },
+  "at-least": { hosts: 3, atLeast: 2 },
+  "at-least-pause": { hosts: 3, atLeast: 2, maxPauseMs },
   two: { hosts: 2 },
-  "two-at-least-pause": { hosts: 2, atLeast: 2, maxPauseMs, since: "1.1" },
+  "two-at-least-pause": { hosts: 2, atLeast: 2, maxPauseMs },
 };

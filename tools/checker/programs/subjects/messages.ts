@@ -1,7 +1,7 @@
 /** Readers and direct messages: one peer sends messages on a topic, while another starts and ends readers of it. */
 import type { Peer } from "../../../../src/api/peer.js";
 import { type Facts, fault, seconds } from "../facts.js";
-import { type BaseSetup, countOf, type Scene, type Step, type Subject } from "../subject.js";
+import { countOf, type Scene, type Step, type Subject } from "../subject.js";
 
 interface Sent {
   readonly at: number;
@@ -52,7 +52,7 @@ const readerSteps = {
 };
 
 /** See the top of this file. */
-export const messages: Subject<World, BaseSetup> = {
+export const messages: Subject<World> = {
   network: { peers: 2 },
   setups: { default: {} },
   steps: {

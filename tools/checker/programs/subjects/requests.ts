@@ -6,9 +6,9 @@ import type { Answer } from "../../../../src/api/outbound/unicast.js";
 import type { Peer } from "../../../../src/api/peer.js";
 import type { PeerRunner } from "../../../../src/api/runner.js";
 import { type Facts, fault, seconds } from "../facts.js";
-import { type BaseSetup, hooksOf, type Scene, type Step, type Subject } from "../subject.js";
+import { hooksOf, type Scene, type Step, type Subject } from "../subject.js";
 
-interface Setup extends BaseSetup {
+interface Setup {
   readonly route: "any" | "key" | "shard";
   readonly responders: number;
   readonly timeoutMs?: number;
@@ -47,7 +47,7 @@ export const requests: Subject<World, Setup> = {
     "keyed-2min-timeout": { route: "key", responders: 1, timeoutMs: 120_000 },
     "unkeyed-two-responders": { route: "any", responders: 2 },
     "keyed-two-owners": { route: "key", responders: 2 },
-    shards: { route: "shard", responders: 1, since: "1.1" },
+    shards: { route: "shard", responders: 1 },
   },
   steps: {
     // These end with their last answer.
@@ -79,11 +79,11 @@ export const requests: Subject<World, Setup> = {
         all[Number(question.text())]?.ranAt.push(peer);
         compute(handlerMs);
       };
-      if (route === "shard") library.openShards!(peer, "work", { count: 8 }).host(() => ({ answer }));
+      if (route === "shard") library.openShards(peer, "work", { count: 8 }).host(() => ({ answer }));
       else peer.answer("work", answer);
     }
     await scene.sleep(5_000);
-    const shards = route === "shard" ? library.openShards!(caller, "work", { count: 8 }) : undefined;
+    const shards = route === "shard" ? library.openShards(caller, "work", { count: 8 }) : undefined;
     const request = (key: string, payload: string): Promise<Answer> =>
       shards?.request(key, payload, { timeoutMs }) ??
       caller.request("work", payload, route === "key" ? { key, timeoutMs } : { timeoutMs });

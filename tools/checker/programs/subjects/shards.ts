@@ -38,7 +38,7 @@ const singleSteps = ["drain-during-long-polls", "stall-briefly", "stall-beyond-p
 /** See the top of this file. Steps strike the oldest healthy host. */
 export const shards: Subject<World, HostSetup> = {
   network: { peers: 1 },
-  setups: Object.fromEntries(Object.entries(hostSetups).map(([name, setup]) => [name, { ...setup, since: "1.1" }])),
+  setups: hostSetups,
   steps: {
     join: observed((world) => join(world)),
     "join-broken": faulty((world) => world.broken.add(join(world))),
@@ -105,7 +105,7 @@ export const shards: Subject<World, HostSetup> = {
 };
 
 function open({ scene, setup: { atLeast } }: World, peer: Peer, name: string): Shards {
-  return scene.library.openShards!(peer, name, { count, atLeast });
+  return scene.library.openShards(peer, name, { count, atLeast });
 }
 
 function join(world: World): Peer {
@@ -116,11 +116,10 @@ function join(world: World): Peer {
   open(world, peer, "counters").host((_shard: number, context: ShardContext): Shard => {
     connect();
     let calls = Number(context.saved?.text() ?? 0);
-    // A long poll ends at any signal that its release offers.
     const poll = ({ signal }: ShardQuestion): Promise<void> =>
       new Promise((resolve) => {
-        const signals = [signal, ...Object.values(context).filter((value) => value instanceof AbortSignal)];
-        for (const one of signals) one.addEventListener("abort", () => resolve());
+        for (const one of [signal, context.signal, context.closingSignal])
+          one.addEventListener("abort", () => resolve());
       });
     return {
       answer: (question) => (question.text() === "poll" ? poll(question) : `${++calls}`),

@@ -7,7 +7,7 @@ import { farMs } from "../client.js";
 import { replicasOf, steadyReplicas, wasDisturbed } from "../conditions.js";
 import { callsOf, mayActBetween } from "../jobs.js";
 import { isDamaged, sharersOf, volumeOf } from "../volumes.js";
-import { isOlderMember, isSingleServer } from "./periods.js";
+import { isSingleServer } from "./periods.js";
 import { registersOf } from "./registers.js";
 
 /**
@@ -15,7 +15,6 @@ import { registersOf } from "./registers.js";
  * replicas have known.
  */
 export function* sidesRemember(history: History): Iterable<Violation> {
-  if (history.processes.some(isOlderMember)) return;
   for (const { name, writes, reads } of registersOf(history)) {
     const spread = writes.filter(
       ({ call: { called, settled } }) =>
@@ -61,7 +60,6 @@ type Field = (typeof fields)[number];
 
 /** If two calls have each set two fields, no read shows one field of each. The settings count as fields too. */
 export function* noMixedCalls(history: History): Iterable<Violation> {
-  if (history.processes.some(isOlderMember)) return;
   const sets = ({ plan }: CallRecord, field: Field): boolean => plan.kind === "add" || plan[field] !== undefined;
   for (const get of callsOf(history, "get")) {
     const writers = writersSeenBy(history, get);

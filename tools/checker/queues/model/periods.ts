@@ -1,12 +1,11 @@
 /**
  * The periods in which a queue must behave like a single server. They follow from the faults alone.
  *
- * The queue does not promise that if a replica loses its data during another fault, during faults among more than
- * 2 × `copies` − 1 replicas, or beside release 0.6. Reads are also left out while a replica may answer alone.
+ * The queue does not promise that if a replica loses its data during another fault, or during faults among more than
+ * 2 × `copies` − 1 replicas. Reads are also left out while a replica may answer alone.
  */
-import { areAtLeast, detectionMs, endedAbruptly } from "../../common/checks/conditions.js";
+import { detectionMs, endedAbruptly } from "../../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.js";
-import { isKind } from "../../common/plan.js";
 import {
   copiesOf,
   isMergedAt,
@@ -41,11 +40,6 @@ export function contains({ fromMs, toMs }: Period, from: LineOf, to: LineOf): bo
   return fromMs <= from.at && to.at < toMs;
 }
 
-/** Whether a process uses the queue with a release that lacks the single-server guarantee. */
-export function isOlderMember(process: ProcessRecord): boolean {
-  return !process.slot.isBystander && !areAtLeast("0.7", process);
-}
-
 /** Whether the single-server guarantee applies from one line to another. */
 export function isSingleServer(history: History, from: LineOf, to: LineOf): boolean {
   return singleServerPeriods(history).some((period) => contains(period, from, to));
@@ -75,7 +69,7 @@ function exceptionsIn(history: History): Period[] {
   const outages = outagesIn(history);
   const absences = replicasOf(history).flatMap((process) => absenceOf(history, process) ?? []);
   const othersThan = ({ process }: Absence): Absence[] => absences.filter((one) => one.process.slot !== process.slot);
-  const exceptions = history.processes.filter(isOlderMember).flatMap(exceptionsBy);
+  const exceptions: Period[] = [];
   for (const loss of absences.filter(({ process }) => losesCopy(history, process))) {
     exceptions.push(...overlapsOf(loss, [...outages, ...othersThan(loss)]));
     if (steadyReplicas(history, loss.fromMs - transitMs(history), loss.fromMs).length === 0 || copies === 1)
@@ -91,17 +85,6 @@ function exceptionsIn(history: History): Period[] {
   }
   const strangers = replicasOf(history).filter((replica) => isUninformed(history, replica));
   return [...exceptions, ...outages, ...strangers.map(({ started }) => ({ fromMs: started!.at, toMs: started!.at }))];
-}
-
-/**
- * The exceptions that a process of release 0.6 or earlier causes. As a replica, it keeps no history. As a caller, it
- * sends some calls without a number, so that a resent one takes effect again.
- */
-function exceptionsBy({ slot, spawned, exited, calls }: ProcessRecord): Period[] {
-  if (slot.store !== undefined) return [{ fromMs: spawned.at, toMs: exited?.at ?? never }];
-  return calls
-    .filter(({ plan }) => isKind(plan, "remove", "retry", "pause", "resume"))
-    .map(({ called, settled }) => ({ fromMs: called.at, toMs: (settled ?? exited)?.at ?? never }));
 }
 
 /** The outages, each with its recovery. A wrong clock makes no replica unreachable, but a shared file does. */
