@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { Workshop } from "../cli/running.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 
@@ -78,10 +78,10 @@ test("the CLI reads and changes a map whether or not the application runs, and r
   expect(await start(dataDir).call("read")).toEqual({ theme: "red" });
 });
 
-test.runIf(process.env.CI || hasRelease(releases["1.2"]))(
+test.runIf(process.env.CI || hasRelease(lastRelease))(
   "an upgrade stores the maps of release 1.2, and they outlast a rollback together with the jobs",
   async () => {
-    const old = await buildRelease(releases["1.2"], tempFolder());
+    const old = await buildRelease(lastRelease, tempFolder());
     const dataDir = tempFolder();
     const before = start(dataDir, old);
     await before.call("set", "checkout", "off");
