@@ -25,6 +25,17 @@ describe.runIf(hasServers).each([
     ]);
   });
 
+  test.each([undefined, "addJobs", "addLog"])("a job keeps its progress and log (crash after %s)", async (method) => {
+    const [source, target] = await openBoth();
+    const job = await source.add("job", 1, { jobId: "import" });
+    await job.updateProgress({ row: 40 });
+    for (const line of ["one", "two"]) await job.log(line);
+    if (method !== undefined) await crashMove(source, target, target, method);
+    await moveQueue(source, target);
+    expect(await listed(target)).toMatchObject([{ progress: { row: 40 } }]);
+    expect([(await target.getJobLogs("import")).logs, await target.isPaused()]).toEqual([["one", "two"], false]);
+  });
+
   test("a duplicate on the target is dropped even if its own window has ended", async () => {
     const [source, target] = await openBoth();
     await source.add("job", "old", { deduplication: { id: "ann" }, timestamp: Date.now() - day });
@@ -51,6 +62,14 @@ describe.runIf(hasServers).each([
     await moveQueue(source, target);
     expect(await listed(target)).toMatchObject([{ opts }]);
   });
+});
+
+test.runIf(hasServers)("a job whose progress is too large for the target stays, and is reported", async () => {
+  const [source, target] = await Promise.all([open("Redis"), open("Hearsay")]);
+  await (await source.add("job", "large")).updateProgress("x".repeat(2_000_000));
+  await source.add("job", "small");
+  expect(await moveQueue(source, target)).toMatchObject({ isComplete: false, skipped: [{ id: "1", code: "refused" }] });
+  expect([await dataOf(source), await dataOf(target)]).toEqual([["large"], ["small"]]);
 });
 
 test.runIf(hasServers)("an interval that has missed a time continues at its offset", async () => {

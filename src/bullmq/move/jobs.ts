@@ -6,6 +6,7 @@ import type { JobJson } from "bullmq";
 import { copyOf, placeOf, withDeduplication } from "./copies.js";
 import type { Deduplication, Verdict } from "./deduplication.js";
 import type { MoveLock } from "./lock.js";
+import { copyNotes, hasNotes } from "./notes.js";
 import { saveBatch } from "./open-batch.js";
 import type { Receipts } from "./receipts.js";
 import { allEnded, isFull, isRefusal, type Side } from "./side.js";
@@ -45,6 +46,8 @@ interface Transfer {
   readonly copy: Copy;
   /** Whether an interrupted move has stored the copy. */
   readonly isStored: boolean;
+  /** Whether it has a progress or a log. */
+  readonly hasNotes: boolean;
   readonly verdict: Verdict | undefined;
   /** The copy of the job that waits for this one. */
   readonly follower: Copy | undefined;
@@ -86,8 +89,8 @@ export async function moveJobs(
       if (one.verdict) one.lostTo ??= await route.deduplication.evict(one.verdict);
     }),
   );
-  // A copy gets its deferred failure in a second step, before which it must not start.
-  const mustPause = transfers.some(({ copy }) => copy.deferredFailure);
+  // A copy gets its deferred failure, progress and log in a second step, before which it must not start.
+  const mustPause = transfers.some(({ copy, hasNotes }) => copy.deferredFailure || hasNotes);
   await (mustPause ? route.target.whilePaused(() => transfer(route, transfers, false)) : transfer(route, transfers));
   return prepared.map((one) => (isTransfer(one) ? one.outcome! : one));
 }
@@ -121,6 +124,7 @@ async function prepare(route: Route, job: JobJson, state: string, endsScheduler:
     job,
     copy,
     isStored,
+    hasNotes: await hasNotes(source, job),
     verdict,
     follower: follower && followerCopyOf(follower, job, id),
     lostTo: verdict?.lostTo,
@@ -193,6 +197,7 @@ async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt
     transfers.map(async (one) => {
       const { job, copy, verdict, lostTo } = one;
       if (lostTo === undefined && copy.moved) await target.storage.completeCopy(copy);
+      if (lostTo === undefined && one.hasNotes && !(await addNotes(route, one))) return;
       one.outcome = !(await source.remove(job)) ? started : lostTo === undefined ? "moved" : "gone";
       if (verdict === undefined) return;
       deduplication.confirm(verdict, lostTo ?? copy.id);
@@ -200,6 +205,20 @@ async function transfer(route: Route, transfers: readonly Transfer[], hasReceipt
     }),
   );
   if (receipt) await receipts.remove();
+}
+
+/** @returns false if the target has refused the job's progress or log. The job then stays in the source, without a copy */
+async function addNotes(route: Route, one: Transfer): Promise<boolean> {
+  const { source, target } = route;
+  try {
+    await copyNotes(source, one.job, target, one.copy.id);
+    return true;
+  } catch (error) {
+    if (!isRefusal(error) && !isFull(error)) throw error;
+    for (const copy of [one.follower, one.copy]) if (copy !== undefined) await target.backend.remove(copy.id, false);
+    await refuse(route, one, error);
+    return false;
+  }
 }
 
 /** Why something stays for which the target has thrown this error. */

@@ -32,7 +32,7 @@ const limitFields = [["concurrency"], ["max", "duration"]] as const;
  * error leaves a queue paused until that next call, its message says so.
  *
  * After a crash, or if a queue becomes unreachable during a copy, the source stays paused. So can the target, if the
- * move was changing a scheduler or failing a stalled job. The target can have a delayed job named
+ * move was changing a scheduler, failing a stalled job, or copying a progress or a log. The target can have a delayed job named
  * `hearsay-move-receipt`, which lists the current batch: don't promote or remove it. A third-party backend gets no
  * receipt, and neither does a queue that the batch fills. There, a job of that batch runs twice if it has been
  * completed and deleted in between.

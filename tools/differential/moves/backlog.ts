@@ -23,7 +23,7 @@ export interface Groups {
 
 /**
  * The pending jobs, the schedulers and the limits of a queue, without what the manual says that a move changes:
- * generated IDs, attempts, progress and logs. Due times show later, in when the jobs run.
+ * generated IDs and attempts. Due times show later, in when the jobs run.
  */
 export function backlogOf(side: Side, queue: Snapshot, groups: Groups) {
   const { waiting, prioritized, delayed, overdue, meta } = queue;
@@ -54,7 +54,8 @@ function inOrder(all: readonly JobView[], { late, stalled, parked }: Groups): Jo
   ];
 }
 
-function fieldsOf({ id, name, data, timestamp, priority, opts: all }: JobView, { holders }: Snapshot, groups: Groups) {
+function fieldsOf(job: JobView, { holders }: Snapshot, groups: Groups) {
+  const { id, name, data, timestamp, priority, progress, opts: all } = job;
   const { delay: _delay, timestamp: _timestamp, jobId: _id, priority: _priority, deduplication, ...opts } = all;
   return {
     ownId: id.startsWith("own-") ? id : undefined,
@@ -62,6 +63,7 @@ function fieldsOf({ id, name, data, timestamp, priority, opts: all }: JobView, {
     data,
     timestamp: groups.followers.has(data.n) ? undefined : timestamp,
     priority,
+    progress,
     opts,
     deduplication: Object.entries(holders).some(([key, holder]) => holder === id && !groups.ignoredHolders.has(key))
       ? deduplication
