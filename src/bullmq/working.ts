@@ -6,9 +6,7 @@ import {
   type AttributeValues,
   type Destination,
   type Endpoint,
-  type Group,
   idOf,
-  processOf,
   truncate,
   warnOfLossyResult,
 } from "../queue/internal.js";
@@ -45,6 +43,7 @@ interface Move {
 
 /** BullMQ's default for the jobs that one completion deletes because of their age. */
 const expiredMax = 1_000;
+const cutTraces = "[earlier stack traces were dropped, because they are too long]";
 
 /** The object for which BullMQ has called the factory, if it is a worker. A wrapper of the factory may hide it. */
 export function asWorker(owner: unknown): BullWorker | undefined {
@@ -66,18 +65,31 @@ function keepOf(removal: Removal): Finished["keep"] {
     : { ...kept, ageMs: durationOf("age", age * 1_000), expiredMax: clampedInteger("limit", limit) };
 }
 
-/** A failure must always be stored, so a huge message is cut, and the oldest stack traces are dropped. */
+/** A failure must always be stored, so a huge message is cut, and so are the stack traces. */
 function failureAttributes({ failedReason, stacktrace }: Failure, jobMaxBytes: number): AttributeValues {
   // Both together stay below the limit even with three bytes per character.
   const charactersMax = Math.floor(jobMaxBytes / 8);
-  let trace = stacktrace;
-  while (trace !== undefined && trace.length > charactersMax) trace = JSON.stringify(JSON.parse(trace).slice(1));
+  const trace = stacktrace === undefined ? undefined : shortenedTraces(stacktrace, charactersMax);
   return { error: truncate(String(failedReason ?? ""), charactersMax), trace };
 }
 
-function reportDroppedResult({ hooks, queue, self }: Group, jobId: string, error: Error): void {
-  const message = `the job ${JSON.stringify(jobId)} of the queue ${JSON.stringify(queue)} is completed without its result: ${error.message}`;
-  hooks.emit({ type: "handler-error", kind: "work", topic: queue, origin: processOf(self).id, error, message });
+/** Shortens a JSON array of stack traces. The latest ones stay, behind an entry that says that others are missing. */
+function shortenedTraces(json: string, charactersMax: number): string {
+  if (json.length <= charactersMax) return json;
+  // JSON takes up to six characters for one, so the latest trace always fits.
+  const traces = (JSON.parse(json) as unknown[]).map((one) => truncate(String(one), Math.floor(charactersMax / 8)));
+  let text = JSON.stringify(traces);
+  for (let first = 1; text.length > charactersMax; first++) text = JSON.stringify([cutTraces, ...traces.slice(first)]);
+  return text;
+}
+
+/**
+ * BullMQ fails a job with the error of its completion. This name keeps it from retrying, which would repeat the work
+ * and return as much again.
+ */
+function resultTooLargeError(cause: Error): HearsayError {
+  const message = `the job has run, but its result is too large to store: ${cause.message}. Store it elsewhere and return a reference, or raise maxPayloadBytes`;
+  return Object.assign(new HearsayError("too-large", message, { cause }), { name: "UnrecoverableError" });
 }
 
 /** Builds the methods of a worker. BullMQ's lock on a job is a claim of the queue, with the same token. */
@@ -125,15 +137,11 @@ export function working(
     const grant = claimed.status === "fulfilled" ? claimed.value : undefined;
     const hasFailed = finished.status === "rejected" || finished.value !== undefined;
     if (hasFailed && grant?.job !== undefined) claims.handBack(idOf(grant.job.record));
-    if (finished.status === "fulfilled") mustSucceed(finished.value, jobId, operation);
-    else if (result === undefined || finished.reason?.code !== "too-large") throw finished.reason;
-    else {
-      // The result is too large to store. BullMQ would treat an error as a failure of the job, although its work is
-      // done, so the job completes without a result.
-      await finish(endpoint, jobId, token, { operation, destination });
-      reportDroppedResult(endpoint.group, jobId, finished.reason);
-      return [];
+    if (finished.status === "rejected") {
+      const isTooLarge = result !== undefined && finished.reason?.code === "too-large";
+      throw isTooLarge ? resultTooLargeError(finished.reason) : finished.reason;
     }
+    mustSucceed(finished.value, jobId, operation);
     if (retried !== undefined) warnings.retrying(retried, failure!);
     return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant);
   }

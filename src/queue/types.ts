@@ -248,12 +248,13 @@ export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<
   readonly durationMs?: number | undefined;
   /**
    * The message of the last failed attempt, until the job is completed or you call `retry`. Unless the job has failed
-   * for good, it is not stored while the queue is more than three quarters full.
+   * for good, it is not stored while the queue is more than three quarters full. For a completed job, it says why the
+   * result could not be stored.
    */
   readonly error: string | undefined;
   /** The stack of that error. It is not stored while the queue is more than a quarter full. */
   readonly stack?: string | undefined;
-  /** The last value of {@link Job.progress}. */
+  /** The last value of {@link Job.progress}. It is deleted if it leaves no space for the result. */
   readonly progress: unknown;
   /** What the handler of a completed job has returned, after a round trip through JSON. */
   readonly result: Result | undefined;
@@ -386,6 +387,7 @@ type JobEvent<Type, Fields = unknown> = {
  * - `delayed`: it is delayed, postponed or in backoff until `dueAt`.
  * - `progress`: its handler has reported `progress`.
  * - `completed`: its handler has returned. The event has a `result` only with `keepResultMs` or `keepCompleted`.
+ *   If that could not be stored, `error` says why.
  * - `failed`: its last attempt has failed with `error`.
  * - `paused`, `resumed`: the queue was paused or resumed.
  * - `drained`: a job has finished, and none is waiting or running.
@@ -395,7 +397,7 @@ export type QueueEvent<Result = unknown> =
   | JobEvent<"added" | "waiting" | "running" | "removed">
   | JobEvent<"delayed", { readonly dueAt: number }>
   | JobEvent<"progress", { readonly progress: unknown }>
-  | JobEvent<"completed", { readonly result: Result | undefined }>
+  | JobEvent<"completed", { readonly result: Result | undefined; readonly error?: string | undefined }>
   | JobEvent<"failed", { readonly error: string }>
   | { readonly type: "paused" | "resumed" | "drained" | "gap" };
 
@@ -427,7 +429,7 @@ export interface QueueTotals {
 export interface EvictedJobs {
   /** Completed jobs that were deleted. */
   readonly completed: number;
-  /** Only jobs of BullMQ, and runs of schedules. */
+  /** Only runs of schedules, including BullMQ's job schedulers. */
   readonly failed: number;
 }
 

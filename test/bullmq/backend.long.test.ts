@@ -103,23 +103,22 @@ test("a sandboxed processor reports progress and its result to another process",
   expect((await queue.getMetrics("completed")).meta.count).toBe(1);
 });
 
-test("huge results are dropped, huge errors truncated, and completed jobs evicted before failed ones", async () => {
-  const [store, client] = await bullPeers({ ...alone, maxJobs: 3 }, {});
+test.each([
+  ["exceeds a message", 0, 2_000_000],
+  ["does not fit together with the job's data", 600_000, 600_000],
+])("a job whose result %s fails with the reason, and is not retried", async (_what, dataLength, resultLength) => {
+  const [store, client] = await bullPeers(alone, {});
   const [queue, events] = [store.queue(), client.events()];
-  const huge = "é".repeat(2_000_000);
-  client.worker(async ({ name }) => (name === "error" ? Promise.reject(new Error(huge)) : name === "result" && huge));
-  const run = async (name) => (await queue.add(name, {})).waitUntilFinished(events);
-  const dropped: string[] = [];
-  client.peer.on("handler-error", ({ message }) => dropped.push(message));
-  expect(await run("result")).toBeNull();
-  await expect.poll(() => dropped).toEqual([expect.stringMatching(/completed without its result.*the limit is/)]);
-  await expect(run("error")).rejects.toThrow("ééé");
-  for (let count = 0; count < 3; count++) await run("small");
-  await expect.poll(() => store.warnings).toEqual([expect.stringContaining("removeOnComplete")]);
-  for (let count = 0; count < 3; count++) await expect(run("error")).rejects.toThrow("ééé");
-  expect(await queue.getJobCounts("completed", "failed")).toEqual({ completed: 0, failed: 3 });
-  await expect.poll(() => store.warnings).toEqual([expect.any(String), expect.stringContaining("removeOnFail")]);
-  await expect(queue.add("large", huge)).rejects.toMatchObject({ code: "too-large" });
+  const runs: string[] = [];
+  client.worker(async ({ name }) => runs.push(name) && "x".repeat(name === "large" ? resultLength : 1));
+  const job = await queue.add("large", "x".repeat(dataLength), { attempts: 3 });
+  const next = await queue.add("small", {});
+  const reason = /the job has run, but its result is too large to store.*the limit is \d+.*maxPayloadBytes/;
+  await expect(job.waitUntilFinished(events)).rejects.toThrow(reason);
+  expect(await next.waitUntilFinished(events)).toBe("x");
+  expect(await queue.getFailed()).toMatchObject([{ id: job.id, failedReason: expect.stringMatching(reason) }]);
+  expect(runs).toEqual(["large", "small"]);
+  await expect(queue.add("large", "x".repeat(2_000_000))).rejects.toMatchObject({ code: "too-large" });
 });
 
 test("flows and bad options fail at once, and add nothing", async () => {

@@ -17,8 +17,8 @@ test.each([
   await store.worker().run(1, "failed");
   await expect(until(queue.addBulk(bulk))).rejects.toMatchObject({ code: "busy" });
   expect(await until(queue.getJobCounts("waiting", "failed"))).toMatchObject({ waiting: 2, failed: 1 });
-  await until(queue.addBulk(bulk.slice(2)));
-  expect(await until(queue.getWaitingCount())).toBe(bulk.length);
+  await until(queue.addBulk(bulk.slice(3)));
+  expect(await until(queue.getJobCounts("waiting", "failed"))).toMatchObject({ waiting: bulk.length - 1, failed: 1 });
 });
 
 test("duplicates in a bulk use no capacity, and resolve with the ID of the existing job", async () => {

@@ -1,4 +1,4 @@
-/** Finished jobs are evicted before new ones are refused, and the queues of a process share its heap. */
+/** Completed jobs are evicted before new ones are refused, and the queues of a process share its heap. */
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
@@ -15,19 +15,39 @@ async function fill(until, queue) {
   }
 }
 
-test("a full queue evicts completed jobs, then the oldest failed ones, and warns about each kind", async () => {
+test("a full queue evicts completed jobs, but keeps its failed ones, and its refusal names removeOnFail", async () => {
   const { until, start } = await virtualWorld();
   const store = await start({ ...alone, maxJobs: 5 });
   const [queue, { run }] = [store.queue(), store.worker()];
   const jobs = await until(queue.addBulk(jobsOf(5)));
   await run(3, "failed");
   await run(2, "completed");
-  await until(queue.addBulk(jobsOf(3)));
-  expect(await until(queue.getRanges(["completed", "failed"], 0, -1, true))).toEqual([jobs[1]!.id, jobs[2]!.id]);
-  expect(await store.status()).toMatchObject({ evicted: { completed: 2, failed: 1 }, usage: 0.6 });
-  expect(store.warnings.map(({ message }) => /oldest (\w+) jobs/.exec(message)?.[1])).toEqual(["completed", "failed"]);
   await until(queue.addBulk(jobsOf(2)));
-  await expect(until(queue.add("job", 0))).rejects.toMatchObject({ code: "busy" });
+  const busy = { code: "busy", message: expect.stringMatching(/3 failed.*retry or remove them.*removeOnFail/) };
+  await expect(until(queue.add("job", 0))).rejects.toMatchObject(busy);
+  await expect(until(queue.addBulk(jobsOf(1)))).rejects.toMatchObject(busy);
+  expect(await until(queue.getRanges(["completed", "failed"], 0, -1, true))).toEqual(
+    jobs.slice(0, 3).map(({ id }) => id),
+  );
+  expect(await store.status()).toMatchObject({ evicted: { completed: 2, failed: 0 }, usage: 1 });
+  await until(queue.clean(0, 0, "failed"));
+  await until(queue.addBulk(jobsOf(3)));
+});
+
+test("the failed runs of a scheduler, which are added without regard to space, are evicted with a warning", async () => {
+  const { network, until, start } = await virtualWorld();
+  const store = await start({ ...alone, maxJobs: 4 });
+  const [queue, { run }] = [store.queue(), store.worker()];
+  const { id } = await until(queue.add("job", 0));
+  await run(1, "failed");
+  await until(queue.upsertJobScheduler("minutely", { every: 60_000 }));
+  for (let count = 0; count < 6; count++) {
+    await until(queue.promoteJobs());
+    await run(1, "failed");
+  }
+  await network.advance(1_000);
+  expect(await until(queue.getRanges(["failed"], 0, -1, true))).toEqual([id, expect.any(String), expect.any(String)]);
+  expect(store.warnings).toMatchObject([{ message: expect.stringContaining("oldest failed jobs from schedules") }]);
 });
 
 test("a queue at maxJobs names that limit, and not the heap", async () => {
@@ -53,15 +73,14 @@ test("an ID that is too long is reported under BullMQ's name for it", async () =
   await expect(until(queue.add("job", 0, { deduplication: { id } }))).rejects.toThrow(/^deduplication\.id must/);
 });
 
-test("a failed native job is never evicted, even from a queue of BullMQ", async () => {
+test("a failed native job is kept in a full queue of BullMQ", async () => {
   const { until, start } = await virtualWorld();
   const store = await start({ ...alone, maxJobs: 2 });
   const [queue, { run }] = [store.queue(), store.worker()];
   await until(queue.waitUntilReady());
   const native = await until((await openQueue(store.peer, "bull:mail")).add("no JSON", { headers: { adapter: "{" } }));
   await until(queue.add("job", 0));
-  await run(2, "failed");
-  await until(queue.add("job", 0));
+  await run(1, "failed");
   await expect(until(queue.add("job", 0))).rejects.toMatchObject({ code: "busy" });
   expect(await until(queue.getFailed())).toMatchObject([{ id: native, data: "no JSON" }]);
 });
@@ -85,7 +104,7 @@ test.each([
   ["the leader's", 0],
   ["a follower's", 1],
 ])(
-  "the finished jobs of one queue are evicted for the new jobs of another, if %s heap is full",
+  "the completed jobs of one queue are evicted for the new jobs of another, if %s heap is full",
   async (_whose, smallIndex) => {
     const { network, until, start } = await virtualWorld();
     const replicas = [];
@@ -100,9 +119,14 @@ test.each([
     await network.advance(1_000);
     const { completed, failed } = await until(old.getJobCounts("completed", "failed"));
     expect([failed, completed! > 0 && completed! < 15]).toEqual([15, true]);
-    expect(15 + (await fill(until, busy))).toBe(37);
+    await fill(until, busy);
+    await expect(until(busy.add("job", mail))).rejects.toThrow(/also those of other queues.*removeOnFail/);
     await network.advance(1_000);
-    expect(await until(old.getJobCountByTypes("completed", "failed"))).toBe(0);
+    expect(await until(old.getJobCounts("completed", "failed"))).toEqual({ completed: 0, failed: 15 });
+    await until(old.clean(0, 0, "failed"));
+    await network.advance(1_000);
+    await fill(until, busy);
+    expect(await until(busy.count())).toBe(37);
     const { heap } = replicas[smallIndex];
     expect(heap.usedBytes).toBeLessThanOrEqual(heap.maxBytes);
     // The leader of an idle queue must learn that a follower has space again.
@@ -158,6 +182,24 @@ test("the stack traces of retried jobs can't multiply the size of a full queue",
   expect(store.heap.usedBytes).toBeLessThan(1.6 * store.heap.maxBytes);
 });
 
+test("the errors of failed jobs can't multiply the size of a full queue, and a cut one is marked", async () => {
+  const { until, start } = await virtualWorld();
+  const store = await start(alone, smallHeap);
+  const [queue, { next }] = [store.queue(), store.worker()];
+  await until(queue.addBulk(jobsOf(200)));
+  for (let count = 0; count < 200; count++) {
+    const job = await next();
+    await until(job.moveToFailed(new Error(mail), job.token!));
+  }
+  const failed = await until(queue.getFailed());
+  expect([failed.length, failed.at(-1)!.failedReason, failed[0]!.failedReason]).toEqual([
+    200,
+    mail,
+    `${"x".repeat(61)}...`,
+  ]);
+  expect(store.heap.usedBytes).toBeLessThan(1.6 * store.heap.maxBytes);
+});
+
 test("the events of all queues share one memory limit", async () => {
   const { until, start } = await virtualWorld();
   const store = await start(alone, smallHeap);
@@ -191,7 +233,9 @@ test("of many unawaited progress updates and log lines, the latest are stored be
   await new Promise(setImmediate);
   expect(pending).toBeLessThan(700);
   await until(job.moveToCompleted(1, job.token!, false));
-  const { logs, count } = await until(queue.getJobLogs(job.id!));
+  const [mark, ...logs] = (await until(queue.getJobLogs(job.id!))).logs;
+  const count = logs.length;
+  expect(mark).toContain("earlier lines were dropped");
   expect(logs.map((line) => Number.parseInt(line, 10))).toEqual(Array.from(logs, (_, index) => 2_001 - count + index));
   expect([count > 490, (await until(queue.getJob(job.id!)))!.progress, pending]).toEqual([true, 2_000, 0]);
 });

@@ -8,12 +8,20 @@ const smallHeap = 2_000_000;
 const mail = "x".repeat(10_000);
 const stored = { failed: 60, completed: 10, waiting: 1 };
 
-async function filledWorld() {
+/** The options of a run whose scheduler plans no further one. */
+const runOf = (index: number) => ({
+  jobId: `repeat:old:${index}`,
+  repeatJobKey: "old",
+  repeat: { every: 1_000, limit: 1, count: 1 },
+});
+
+/** By default, the jobs are the runs of a scheduler, because no other failed job is ever evicted. */
+async function filledWorld(optsOf: (index: number) => object = runOf) {
   const world = await serviceWorld();
   const first = await world.service("disk", "mail", { copies: 1 });
   const client = await world.start();
   const [queue, worker] = [client.queue(), client.worker()];
-  await world.until(queue.addBulk(jobsOf(71, mail)));
+  await world.until(queue.addBulk(jobsOf(71, mail, optsOf)));
   await worker.run(60, "failed");
   await worker.run(10, "completed");
   const counts = async () => {
@@ -30,7 +38,7 @@ const limits = [
 ] as const;
 
 test.each(limits)(
-  "a lower %s deletes nothing at the start, and then failed jobs only for new ones",
+  "a lower %s deletes nothing at the start, and then failed runs only for new jobs",
   async (_name, options, heap) => {
     const { service, until, first, queue, worker, counts } = await filledWorld();
     await first.drain();
@@ -48,15 +56,26 @@ test.each(limits)(
   },
 );
 
-test.each(limits)("failed jobs that exceed a lower %s do not grow over many restarts", async (_name, options, heap) => {
+test.each(limits)("failed runs that exceed a lower %s do not grow over many restarts", async (_name, options, heap) => {
   const { service, until, first, queue, worker, counts } = await filledWorld();
   for (let restart = 0, replica = first; restart < 20; restart++) {
     await replica.drain();
     replica = await service("disk", "mail", { copies: 1, ...options }, heap);
-    await until(queue.add("job", mail));
+    await until(queue.add("job", mail, runOf(100 + restart)));
     await worker.run(1, "failed");
   }
   expect((await counts()).failed).toBeLessThanOrEqual(61);
+});
+
+test.each(limits)("failed jobs that exceed a lower %s all stay, and can be retried", async (_name, options, heap) => {
+  const { service, until, first, queue, worker, counts } = await filledWorld(() => ({}));
+  await first.drain();
+  await service("disk", "mail", { copies: 1, ...options }, heap);
+  await expect(until(queue.add("job", mail))).rejects.toMatchObject({ code: "busy" });
+  expect(await counts()).toMatchObject({ failed: 60 });
+  await until(queue.retryJobs());
+  await worker.run(61, "completed");
+  await until(queue.add("job", mail));
 });
 
 test("a replica with a small heap deletes nothing when it follows, or when it takes the lead", async () => {

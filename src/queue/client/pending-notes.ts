@@ -6,7 +6,8 @@
 
 import { HearsayError } from "../../api/errors.js";
 import { Queue } from "../../core/collections/queue.js";
-import { logMaxBytes } from "../model/attributes.js";
+import { attributeOverheadBytes, logMaxBytes } from "../model/attributes.js";
+import { recordOverheadBytes } from "../model/records.js";
 import { heapBudget } from "./heap-budget.js";
 
 /** The limit for the pending progress calls of one job. A burst from 0 to 100 percent still reaches listeners whole. */
@@ -48,8 +49,13 @@ export class PendingNotes {
     notes.add(note);
     backlog.bytes += note.bytes;
     heapBudget.take(note.bytes);
+    // The lines that remain must exceed the limit of a log by themselves, so that the leader marks it as cut.
+    const laterLinesBytes = (): number =>
+      backlog.bytes - order.first!.bytes - (notes.size - 1) * (recordOverheadBytes - attributeOverheadBytes);
     const isOver = (): boolean =>
-      backlog.bytes > logMaxBytes || (kind === "annotate" && notes.size > progressCallsMax) || !heapBudget.fits(0);
+      (kind === "log"
+        ? laterLinesBytes() > logMaxBytes
+        : backlog.bytes > logMaxBytes || notes.size > progressCallsMax) || !heapBudget.fits(0);
     while (notes.size > 1 && isOver()) order.shift()!.supersede();
     return () => {
       notes.delete(note);

@@ -3,6 +3,7 @@
 import { deferred } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
 import type { EventHead } from "../model/event-log.js";
+import { lostResultPrefix } from "../model/job-ending.js";
 import { processOf } from "../model/records.js";
 import type { QueueEvent } from "../types.js";
 import type { Deliver } from "./listeners.js";
@@ -12,7 +13,7 @@ import type { OpenAdd, OpenAdds } from "./open-adds.js";
 const orderedMs = 100;
 
 /** @returns undefined for the events that only BullMQ has */
-function queueEventOf({ type, id = "", key, dueAt }: EventHead, data: string): QueueEvent | undefined {
+function queueEventOf({ type, id = "", key, dueAt, lostResult }: EventHead, data: string): QueueEvent | undefined {
   const value = (): unknown => (data === "" ? undefined : JSON.parse(data));
   switch (type) {
     case "added":
@@ -25,7 +26,13 @@ function queueEventOf({ type, id = "", key, dueAt }: EventHead, data: string): Q
     case "progress":
       return { type, id, key, progress: value() };
     case "completed":
-      return { type, id, key, result: value() };
+      return {
+        type,
+        id,
+        key,
+        result: value(),
+        ...(lostResult !== undefined && { error: lostResultPrefix + lostResult }),
+      };
     case "failed":
       return { type, id, key, error: data };
     case "paused":

@@ -47,8 +47,16 @@ export class Capacity {
     this.#followers = followers;
   }
 
-  /** The message for `busy`: what the queue holds, and its limits. The limit that it is nearest to comes first. */
+  /** The message for `busy`. Failed jobs can be the cause also if they are those of another queue in the same heap. */
   get whyFull(): string {
+    const { copy, settings } = this.#writer.term;
+    if (copy.store.index.failed.size === 0 && !settings.sharesHeap) return this.#usageAndLimits;
+    const scope = settings.sharesHeap ? ", also those of other queues" : "";
+    return `${this.#usageAndLimits}. Failed jobs take up capacity${scope}: retry or remove them, and keep fewer with keepFailed, or removeOnFail in BullMQ`;
+  }
+
+  /** What the queue holds, and its limits. The limit that it is nearest to comes first. */
+  get #usageAndLimits(): string {
     const { copy, settings } = this.#writer.term;
     const { size, bytes, index } = copy.store;
     const has = `it has ${size} jobs (${index.failed.size} failed) and ${bytes} bytes`;
@@ -231,7 +239,7 @@ export class Capacity {
     totals.evicted[tier]++;
     if (this.#warned.has(tier)) return true;
     this.#warned.add(tier);
-    const message = `the queue ${JSON.stringify(group.queue)} is full, so its oldest ${tier} jobs are deleted: ${remedies[tier]}, or ${raise}`;
+    const message = `the queue ${JSON.stringify(group.queue)} is full, so its oldest ${tier} jobs${tier === "failed" ? " from schedules" : ""} are deleted: ${remedies[tier]}, or ${raise}`;
     group.schedule.soon(() => group.hooks.emit({ type: "storage", code: "jobs-evicted", path: "", message }));
     return true;
   }

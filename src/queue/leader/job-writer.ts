@@ -49,6 +49,8 @@ export interface Ending {
   /** The result or the error, for the event. */
   readonly data: string;
   readonly attempts?: number | undefined;
+  /** Why the result of a completed job could not be stored. */
+  readonly lostResult?: string | undefined;
 }
 
 /** Writes the records for each change of a job, in one leader's term. */
@@ -176,13 +178,13 @@ export class JobWriter {
     for (const job of overdue.slice(0, askedMax)) this.requeue(job, requeued(job, now, 0), now);
   }
 
-  finish(job: StoredJob, { type, state, data, attempts }: Ending, now: number): void {
+  finish(job: StoredJob, { type, state, data, attempts, lostResult }: Ending, now: number): void {
     const { term, events } = this;
     const { index } = term.copy.store;
     const { record } = job;
     // As on Redis, the events of a parked job come before the last event of the job that it has waited for.
     const follower = record.dedupeKey === "" ? undefined : this.#announceFollower(record.dedupeKey, job);
-    if (events.isOn) events.emit({ type, from: index.listStateOf(job), attempts }, record, data);
+    if (events.isOn) events.emit({ type, from: index.listStateOf(job), attempts, lostResult }, record, data);
     if (state === undefined) this.#delete(record, now, true);
     else this.change(state);
     term.totals[type]++;
@@ -228,7 +230,7 @@ export class JobWriter {
   annotate(job: StoredJob, name: string, value: string): void {
     const { producer, seq } = job.record;
     const version = Math.max((job.attributes?.versionOf(name) ?? 0) + 1, this.term.copy.now);
-    if (name === "progress") this.events.emit({ type: "progress" }, job.record, value);
+    if (name === "progress" && value !== "") this.events.emit({ type: "progress" }, job.record, value);
     this.term.write({ type: "attribute", producer, seq, name, version, value });
   }
 

@@ -3,6 +3,7 @@
 import { HearsayError } from "../../api/errors.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { repeatedCrashes, warnOfUnheardAttempt } from "../group/unheard-failures.js";
+import { attributeRecords } from "../model/attributes.js";
 import { failureEventOf } from "../model/failure-event.js";
 import { addTo, footprintOfText, tierOf } from "../model/footprint.js";
 import { lostResultPrefix } from "../model/job-ending.js";
@@ -36,6 +37,7 @@ import {
   workerOf,
 } from "../model/transitions.js";
 import { truncate } from "../model/truncate.js";
+import { whyViewTooLarge } from "../model/views.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { forgetFailure, noteFailure } from "./last-failure.js";
@@ -171,7 +173,7 @@ export class Outcomes {
     const isKept = this.#keeps(job.record);
     if (isKept) this.#storeResult(job, result);
     const state = isKept ? this.#timed(job, completed(job, now), startedAt) : undefined;
-    this.#writer.finish(job, { type: "completed", state, data: result.value }, now);
+    this.#writer.finish(job, { type: "completed", state, data: result.value, lostResult: result.detail }, now);
     if (isKept) this.#capacity.evictForFinished(job);
   }
 
@@ -207,6 +209,13 @@ export class Outcomes {
 
   #storeResult(job: StoredJob, { value, detail }: Completion): void {
     forgetFailure(this.#writer, job);
+    // Readers get only as much of a job as fits into a message, and the result matters more than the last progress.
+    const { jobMaxBytes } = this.#writer.term.group;
+    if (
+      job.attributes?.get("progress")?.value &&
+      whyViewTooLarge(job, attributeRecords({ result: value }), jobMaxBytes)
+    )
+      this.#writer.annotate(job, "progress", "");
     if (value !== "") this.#writer.annotate(job, "result", value);
     if (detail !== undefined) this.#writer.annotate(job, "error", this.storable(lostResultPrefix + detail));
   }

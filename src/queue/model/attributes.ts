@@ -20,8 +20,17 @@ export const logPrefix = "log:";
 /** The name of the attribute that marks where the log was trimmed: all lines up to its version have been dropped. */
 export const logFloor = "logFloor";
 
+/**
+ * The first line of a log that has exceeded its limit. It shares the version of the next line, and its name sorts before
+ * that line's.
+ */
+export const cutLogLine = {
+  name: logPrefix,
+  value: "[earlier lines were dropped, because the log is too long]",
+} as const;
+
 /** Even an empty attribute takes memory, so it must count toward `maxBytes`. */
-const overheadBytes = 32;
+export const attributeOverheadBytes = 32;
 /**
  * The limit for the size of one job's log, as {@link Attributes.bytes} counts it. Beyond it, the oldest lines are
  * dropped.
@@ -31,7 +40,7 @@ const none: readonly AttributeRecord[] = [];
 
 /** What an attribute counts toward `maxBytes`. */
 export function attributeBytes(record: AttributeRecord): number {
-  return overheadBytes + contentBytes(record);
+  return attributeOverheadBytes + contentBytes(record);
 }
 
 /** Makes the attribute records that a command carries. The leader fills in the job and the version. */

@@ -41,6 +41,8 @@ export interface EventHead {
   readonly dueAt?: number;
   /** For `failed`: the number of attempts, if a claimed job has used all of its attempts. */
   readonly attempts?: number | undefined;
+  /** For `completed`: why the job's result could not be stored. */
+  readonly lostResult?: string | undefined;
   /**
    * The job's `dedupeKey`, or for `deduplicated` the key that has caused the event. Release 0.8 sets it only for
    * `deduplicated`.

@@ -88,12 +88,11 @@ function compareDueTimes(one: StoredJob, other: StoredJob): number {
 }
 
 /**
- * Whether a failed job may be evicted from a full queue. This applies to BullMQ's jobs, because BullMQ keeps all failed
- * jobs by default, and to the runs of schedules, which are added even if the queue has no space. Both kinds would
- * otherwise fill the queue permanently.
+ * Whether a failed job may be evicted from a full queue. Its work has not been done, so this applies only to the runs of
+ * schedules. Those are added even if the queue has no space, and would otherwise grow without a limit.
  */
 export function isEvictableFailure({ record, state }: StoredJob): boolean {
-  return state?.phase === "failed" && (isOfBullmq(record) || scheduleOf(record) !== undefined);
+  return state?.phase === "failed" && scheduleOf(record) !== undefined;
 }
 
 /**

@@ -1,6 +1,13 @@
 /** Shortens strings that are stored. */
 
-/** The beginning of a string. It is a copy, because a slice would keep the whole string in memory, uncounted. */
+/** Ends a string that was cut, so that nobody takes its beginning for the whole. */
+const cutMark = "...";
+
+/**
+ * A string in at most this many characters. A shortened one is a copy, because a slice would keep the whole string in
+ * memory, uncounted.
+ */
 export function truncate(text: string, characters: number): string {
-  return text.length <= characters ? text : Buffer.from(text.slice(0, characters)).toString();
+  if (text.length <= characters) return text;
+  return Buffer.from(text.slice(0, characters - cutMark.length) + cutMark).toString();
 }

@@ -35,18 +35,25 @@ function progressOf(value: unknown, maxBytes: number): string {
   throw new HearsayError("bad-payload", `JSON can't hold the ${emptied} in the progress: ${plainDataAdvice}`);
 }
 
-/**
- * Marks a call's rejection as handled. Handlers seldom await progress or a log line, and an unhandled rejection would
- * end their process.
- */
-function optional(call: () => Promise<unknown>): Promise<void> {
-  const promise = (async () => void (await call()))();
-  void Promise.allSettled([promise]);
-  return promise;
-}
+/** The errors that say that a value is not stored although its job and its queue are there. */
+const refusals: ReadonlySet<unknown> = new Set(["too-large", "bad-payload", "bad-option", "busy"]);
 
 /** Implements `progress`, `log` and `postpone` for the jobs of one worker. */
 export function jobActions(group: Group, client: Client, postpone: JobActions["postpone"]): JobActions {
+  /**
+   * Marks a call's rejection as handled. Handlers seldom await progress or a log line, and an unhandled rejection would
+   * end their process. For the same reason, the first refused value causes a warning.
+   */
+  function optional(call: () => Promise<unknown>): Promise<void> {
+    const promise = (async () => void (await call()))();
+    promise.catch((error) => {
+      if (!refusals.has(error?.code)) return;
+      const what = `the progress or a log line of a job of the queue ${JSON.stringify(group.queue)} is not stored`;
+      group.hooks.handlerWarnings.droppedResult(client, group.queue, () => `${what}: ${error.message}`);
+    });
+    return promise;
+  }
+
   return {
     progress: (job, value) =>
       optional(() =>

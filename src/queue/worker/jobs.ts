@@ -4,6 +4,7 @@ import { type Bytes, readJson, WithPayload } from "../../api/messages/payload.js
 import { makePrintable } from "../../api/messages/printing.js";
 import { ReceivedMessage } from "../../api/messages/received-message.js";
 import type { BatchHead } from "../../core/model/batch.js";
+import { lostResultPrefix } from "../model/job-ending.js";
 import {
   defaultAttempts,
   failureOf,
@@ -201,8 +202,10 @@ export class JobSnapshot<Value, Result = unknown> extends WithPayload<Value> imp
     this.finishedAt = isFinished(state) ? at : undefined;
     const isTimed = isFinished(state) && claimedAt >= 0 && finishedAt >= claimedAt;
     this.durationMs = isTimed ? finishedAt - claimedAt : undefined;
-    this.error = failureOf(state) ?? (listState === "completed" ? undefined : attributes.error);
-    this.stack = this.error === undefined || listState === "doubtful" ? undefined : lastStackIn(attributes.trace);
+    const isResultLost = attributes.result === undefined && attributes.error?.startsWith(lostResultPrefix);
+    this.error = failureOf(state) ?? (listState !== "completed" || isResultLost ? attributes.error : undefined);
+    const hasStack = this.error !== undefined && listState !== "doubtful" && listState !== "completed";
+    this.stack = hasStack ? lastStackIn(attributes.trace) : undefined;
     this.progress = attributes.progress && JSON.parse(attributes.progress);
     this.result = attributes.result && JSON.parse(attributes.result);
   }

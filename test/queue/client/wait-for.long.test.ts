@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { extensionKey } from "../../../src/api/extension.js";
 import { AnswerError, type HearsayError, json, type Peer } from "../../../src/index.js";
 import type { AddOptions, Queue } from "../../../src/queue/index.js";
 import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
@@ -72,13 +73,34 @@ test("after a retry, the caller gets the new outcome without the old detail", as
 test("a result that can't be stored rejects, and the job does not run again", async () => {
   const handler = vi.fn(() => 1n);
   const { client, until } = await service(handler);
+  const events: { type: string }[] = [];
+  await until(client.listen((event) => void events.push(event)));
   const id = await until(client.add("a", kept));
   expect(await until(errorOf(client.waitFor(id)))).toMatchObject({
     code: "bad-payload",
     message: expect.stringContaining("completed without its result: the result can't be written as JSON"),
   });
-  expect(await until(client.get(id))).toMatchObject({ state: "completed", error: undefined });
+  const error = expect.stringContaining("Result not stored: the result can't be written as JSON");
+  expect(await until(client.get(id))).toMatchObject({ state: "completed", error });
+  expect(events.find(({ type }) => type === "completed")).toMatchObject({ result: undefined, error });
   expect(handler).toHaveBeenCalledOnce();
+});
+
+test("a progress that is refused causes one warning, even if nobody awaits it", async () => {
+  const { client, until, worker } = await service();
+  const print = vi.spyOn(worker.peer[extensionKey].handlerWarnings, "print").mockImplementation(() => {});
+  worker.queue.work((job) => void job.progress("x".repeat(2_000_000)));
+  for (const payload of "ab") await until(client.waitFor(await until(client.add(payload, kept))));
+  expect(print.mock.calls).toEqual([[expect.stringMatching(/is not stored: the progress has 2000010 bytes/)]]);
+});
+
+test("a large result takes the place of a large progress, so that get shows it", async () => {
+  const large = "x".repeat(600_000);
+  const { client, until } = await service((job) => job.progress(large).then(() => large));
+  const id = await until(client.add("a", kept));
+  await until(client.waitFor(id));
+  const { result, progress } = (await until(client.get(id)))!;
+  expect([result === large, progress]).toEqual([true, undefined]);
 });
 
 test("without keepResultMs, the call fails in the same way whether the job waits, has failed or is done", async () => {

@@ -1,6 +1,6 @@
 /** The commands that add and change jobs. */
 
-import { attributeBytes, logFloor, logMaxBytes, logPrefix } from "../../model/attributes.js";
+import { attributeBytes, cutLogLine, logFloor, logMaxBytes, logPrefix } from "../../model/attributes.js";
 import { footprintOfText } from "../../model/footprint.js";
 import { priorityOf, type StoredJob } from "../../model/job-index.js";
 import {
@@ -89,13 +89,23 @@ export function jobChanges({
     return {};
   }
 
-  /** Drops the oldest lines that exceed `keep` or the limit. The latest line stays whatever its size. */
+  /**
+   * Drops the oldest lines that exceed `keep` or the limit. The latest line stays whatever its size. The application has
+   * not asked for the limit, so a line that says so takes the place of those that it drops.
+   */
   function trimLog({ attributes }: StoredJob, keep = Number.POSITIVE_INFINITY): void {
     const { lines = [], logBytes = 0 } = attributes ?? {};
+    const unwanted = Math.max(0, lines.length - keep);
     let dropped = 0;
-    for (let bytes = logBytes; lines.length - dropped > keep || (bytes > logLimit && dropped < lines.length - 1); )
+    for (let bytes = logBytes; dropped < unwanted || (bytes > logLimit && dropped < lines.length - 1); )
       bytes -= attributeBytes(lines[dropped++]!);
-    if (dropped > 0) term.write({ ...lines[dropped - 1]!, name: logFloor, value: "" });
+    const last = lines[dropped - 1];
+    if (last === undefined) return;
+    // The floor at the mark's version would drop the line behind it too.
+    if (last.name === cutLogLine.name) return;
+    term.write({ ...last, name: logFloor, value: "" });
+    const [first] = attributes!.lines;
+    if (dropped > unwanted && first !== undefined) term.write({ ...first, ...cutLogLine });
   }
 
   function rerun(job: StoredJob, args: Partial<ArgsOf<"rerun">>): void {

@@ -36,6 +36,7 @@ import { itemBytes } from "../../protocol/batch.js";
 import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../../protocol/commands.js";
 import type { Capacity } from "../capacity.js";
 import type { JobWriter } from "../job-writer.js";
+import { failureDeletions } from "../last-failure.js";
 import type { Limits } from "../limits.js";
 import type { Retainer } from "../retention.js";
 import type { Scheduler } from "../scheduler.js";
@@ -179,10 +180,12 @@ export class LeaderClaims {
     if (refusal !== undefined) return { refusal };
     this.#scheduler.links.get(workerOf(job)!)?.revoke(job.record);
     const data = attributes.find(({ name }) => name === "result" || name === "error")?.value ?? "";
-    // A failure must always be recorded, even if its stack trace does not fit together with the payload.
-    if (reason !== undefined) attributes = [];
-    // A job that will be retried stays pinned, so nothing would free the space of its stack trace.
-    if (destination.to === "waiting" && !this.#capacity.hasReserve(noFootprint())) attributes = [];
+    // A failure must always be recorded, even if its error and stack trace don't fit together with the payload, or into
+    // a queue whose jobs are all failing. A failed job's state still has the beginning of its error. The error of an
+    // earlier attempt is deleted, because it would pass for this one's.
+    const isFailure = destination.to !== "completed" && attributes.length > 0;
+    if (isFailure && (reason !== undefined || !this.#capacity.hasReserve(noFootprint())))
+      attributes = failureDeletions(job);
     if (destination.to === "waiting" || destination.keep.count !== 0)
       for (const attribute of attributes) this.#writer.annotate(job, attribute.name, attribute.value);
     this.#move(job, destination, data, now);
@@ -222,10 +225,11 @@ export class LeaderClaims {
       finishedAt: at,
       dedupeRole: "none",
     };
+    const { outcomes } = this.#scheduler;
     const retained = (): StateRecord =>
       type === "completed"
         ? completed(job, now, ended)
-        : next(job, "fail", { at: now, detail: truncate(data, errorCharactersMax) }, ended);
+        : next(job, "fail", { at: now, detail: outcomes.storable(truncate(data, errorCharactersMax)) }, ended);
     const isExhausted = attempts >= (destination.attempts ?? Number.POSITIVE_INFINITY);
     writer.finish(
       job,
