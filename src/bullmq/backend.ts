@@ -14,12 +14,15 @@ import type { PeerLease } from "./lease.js";
 import { failFastOf } from "./outage.js";
 import type { Queues } from "./queues.js";
 import { reading } from "./reading.js";
+import { redisAddressOf } from "./redis-address.js";
 import { schedulers } from "./schedulers.js";
 import { settings } from "./settings.js";
 import { clampedInteger } from "./translate.js";
 import { working } from "./working.js";
 
 type Options = Partial<WorkerOptions & QueueEventsOptions>;
+
+const defaultPrefix = "bull";
 
 /** Given only for the backend of a `Worker`. `worker` is undefined if a wrapper of the factory hides that object. */
 interface Work {
@@ -42,7 +45,7 @@ class BackendBase extends EventEmitter {
   constructor(connection: Connection, prefix: string, name: string, isWorker: boolean) {
     super();
     this.#afterClose = isWorker ? countWorker(connection) : undefined;
-    this.qualifiedName = connection.name;
+    this.qualifiedName = connection.plainName;
     this.#connection = connection;
     this.#prefix = prefix;
     this.#name = name;
@@ -89,7 +92,8 @@ class BackendBase extends EventEmitter {
     if (!this.#siblings.has(key)) {
       // The sibling closes with this backend, which then releases the lease for both.
       const lease = { ...this.#connection.lease, release: async () => {} };
-      this.#siblings.set(key, assemble(lease, name, { prefix }, undefined).backend);
+      const connection = { db: this.#connection.db };
+      this.#siblings.set(key, assemble(lease, name, { prefix, connection }, undefined).backend);
     }
     return this.#siblings.get(key)!;
   }
@@ -140,14 +144,25 @@ class BackendBase extends EventEmitter {
   }
 }
 
+/** BullMQ's prefix, a colon, and its name for the queue. */
+export function qualifiedNameOf(name: string, { prefix = defaultPrefix }: Options): string {
+  return `${prefix}:${name}`;
+}
+
 function assemble(
   lease: PeerLease,
   name: string,
   options: Options,
   work: Work | undefined,
 ): { backend: IQueueBackend & EventEmitter; connection: Connection } {
-  const { prefix = "bull" } = options;
-  const connection = new Connection(lease, `${prefix}:${name}`, work === undefined ? failFastOf(options) : "never");
+  const { prefix = defaultPrefix } = options;
+  const { db } = redisAddressOf(options.connection);
+  const connection = new Connection(
+    lease,
+    qualifiedNameOf(name, options),
+    db,
+    work === undefined ? failFastOf(options) : "never",
+  );
   const base = new BackendBase(connection, prefix, name, work !== undefined);
   const backend = Object.assign(base, {
     ...reading(connection),

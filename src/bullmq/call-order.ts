@@ -47,7 +47,7 @@ export class CallOrder {
       try {
         return await (start === undefined
           ? method(...args)
-          : this.#connection.use(() => this.#await(start).then(() => method(...args))));
+          : this.#connection.hold(() => this.#await(start).then(() => method(...args))));
       } finally {
         if (--run.open === 0) run.end.resolve();
         if (run.open === 0 && this.#last === run) this.#last = undefined;

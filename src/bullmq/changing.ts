@@ -44,12 +44,12 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
 
   const methods: Pick<IQueueBackend, Methods> = {
     addJob: (job: JobJson, jobId) =>
-      connection.change(({ endpoint: { client, group } }, owner) =>
+      connection.change("add", ({ endpoint: { client, group } }, owner) =>
         client.add(owner, recordOf(job, jobId, group, connection.clock.now()), {}, "name"),
       ),
 
     addJobs: (entries, onJobAdded) =>
-      connection.change(async ({ endpoint: { client, group } }, owner) => {
+      connection.change("addBulk", async ({ endpoint: { client, group } }, owner) => {
         const now = connection.clock.now();
         const ids = await client.addBulk(
           owner,

@@ -3,16 +3,24 @@
 import { HearsayError } from "../api/errors.js";
 import { json } from "../api/messages/payload.js";
 import type { Peer } from "../api/peer.js";
-import { lanes, queuePrefix, type Send } from "../queue/internal.js";
+import { type CommandOptions, callNameOf, lanes, queuePrefix, type Send } from "../queue/internal.js";
 import { Clock } from "./clock.js";
 import { CloseDeadline } from "./close-deadline.js";
+import { DatabaseSearch } from "./databases.js";
 import { connectionClosedError } from "./errors.js";
 import type { PeerLease } from "./lease.js";
 import { type FailFast, needs, Outage } from "./outage.js";
 import type { OpenQueue, Queues } from "./queues.js";
 
+/** How a call waits for the queue of its database. */
+interface Search extends CommandOptions {
+  readonly callName: string;
+  readonly isRead?: boolean;
+}
+
 const presencePrefix = "client/";
 const forever = Number.POSITIVE_INFINITY;
+const patiently: Search = { callName: "a call", waitMs: forever };
 /**
  * Numbers the connections for their presence keys. It counts per peer, so that earlier runs don't affect a simulation.
  */
@@ -25,23 +33,31 @@ const processClock = new Clock(undefined);
  */
 export class Connection {
   /** BullMQ's prefix, a colon, and its name for the queue. */
-  readonly name: string;
+  readonly plainName: string;
+  /** The number of the Redis database that the application has named. */
+  readonly db: number;
   readonly lease: PeerLease;
   /** For calls of the application, with the usual timeout. */
-  readonly send: Send = (name, args, records) =>
-    this.#call(lanes[name] === "read" ? this.#reads : this.#changes, ({ endpoint }, owner) =>
-      endpoint.client.command(owner, name, args, { records }),
+  readonly send: Send = (name, args, records) => {
+    const isRead = lanes[name] === "read";
+    return this.#call(
+      isRead ? this.#reads : this.#changes,
+      { callName: callNameOf(name), isRead },
+      ({ endpoint }, owner) => endpoint.client.command(owner, name, args, { records }),
     );
+  };
   /**
    * For the calls of a running job. They wait indefinitely, because a timeout would fail the job or end its schedule.
    */
   readonly sendForJob: Send = (name, args, records) =>
     this.use(({ endpoint }) => endpoint.client.command(this, name, args, { records, waitMs: forever, lane: "work" }));
   /** For calls that BullMQ makes by itself. They wait for a leader, but must not hold up a close or a drain. */
-  readonly sendInBackground: Send = (name, args, records) =>
-    this.use(({ endpoint }) =>
-      endpoint.client.command(this, name, args, { records, waitMs: forever, signal: this.#background.signal }),
+  readonly sendInBackground: Send = (name, args, records) => {
+    const options = { callName: callNameOf(name), records, waitMs: forever, signal: this.#background.signal };
+    return this.hold(() =>
+      this.#withQueue(this, options, ({ endpoint }) => endpoint.client.command(this, name, args, options)),
     );
+  };
   /** Set while a drain lets the worker take awaited jobs: see `AwaitedWork`. */
   isResumed = false;
   readonly #background = new AbortController();
@@ -57,16 +73,25 @@ export class Connection {
   #queues: Queues | undefined;
   #presenceKey = "";
   #opening: Promise<OpenQueue> | undefined;
-  #open: OpenQueue | undefined;
+  /** The queue with the plain name. It stays open, because it records which queue each database has. */
+  #plain: OpenQueue | undefined;
+  /** The queue with the jobs of this database, once that is known and open. */
+  #own: OpenQueue | undefined;
+  #openingOwn: Promise<OpenQueue> | undefined;
+  /** The calls that wait for it. */
+  #searches = 0;
+  /** The owner of a worker's wait for it. */
+  readonly #worker = {};
   #calls = 0;
   #isEnded = false;
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(lease: PeerLease, name: string, failFast: FailFast) {
+  constructor(lease: PeerLease, name: string, db: number, failFast: FailFast) {
     this.#failFast = failFast;
     this.lease = lease;
-    this.name = name;
+    this.plainName = name;
+    this.db = db;
     if (lease.queues !== undefined) this.#attach(lease.queues);
   }
 
@@ -79,9 +104,14 @@ export class Connection {
     return this.#closing;
   }
 
-  /** Undefined until the queue is open. */
+  /** The name of the queue in Hearsay. */
+  get name(): string {
+    return this.#own?.endpoint.group.queue ?? this.plainName;
+  }
+
+  /** Undefined until the queue is open. Before the first call has been answered, it may be another database's. */
   get queue(): OpenQueue | undefined {
-    return this.#open;
+    return this.#own ?? this.#plain;
   }
 
   /** Whether the connection or its peer is closing. Background calls are then expected to fail. */
@@ -89,15 +119,13 @@ export class Connection {
     return this.#background.signal.aborted || this.#queues?.peer.isDraining === true;
   }
 
-  /** Opens the queue, once. After an error, such as a locked file, the next call tries again. */
+  /** Opens the queue with the plain name, once. After an error, such as a locked file, the next call tries again. */
   ready(): Promise<OpenQueue> {
-    this.#opening ??= (this.#queues?.open(this.name) ?? this.#startAndOpen()).then(
+    this.#opening ??= (this.#queues?.open(this.plainName) ?? this.#startAndOpen()).then(
       (open) => {
-        this.#open = open;
+        this.#plain = open;
         this.onClose(this.#queues!.peer.onDrain(() => this.#background.abort()));
-        if (this.#failFast !== "never" && !this.#isEnded)
-          for (const outage of [this.#reads, this.#changes])
-            void outage.watch(open.endpoint, this.#failFast !== "always");
+        this.#watchOutages(open);
         return open;
       },
       (error) => {
@@ -112,25 +140,50 @@ export class Connection {
    * Runs a call that {@link close} waits for. One call may need further calls, so a closing connection accepts new ones
    * until all have settled.
    */
-  async use<Value>(call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
+  async hold<Value>(call: () => Promise<Value>): Promise<Value> {
     if (this.#isEnded || (this.#closing !== undefined && this.#calls === 0)) throw connectionClosedError();
     this.#calls++;
     try {
       // Always awaited, so that no call overtakes one from before the queue was open.
       const queue = await this.ready();
       if (queue.endpoint.group.changes.isEnded) throw connectionClosedError();
-      return await queue.endpoint.track(this.deadline.watch(call(queue)));
+      return await queue.endpoint.track(this.deadline.watch(call()));
     } finally {
       if (--this.#calls === 0) this.#onIdle?.();
     }
+  }
+
+  /** Like {@link hold}, for a call that gets the queue of this database, however long it takes to find that. */
+  use<Value>(call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
+    return this.hold(() => this.#withQueue(this, patiently, call));
+  }
+
+  /**
+   * The queue from which a worker takes its jobs. Like a claim, this holds up neither a close nor a drain.
+   *
+   * @returns undefined if the worker wants no job before the queue is known
+   */
+  async queueForWorker(wantsJobs: () => boolean): Promise<OpenQueue | undefined> {
+    await this.ready();
+    if (this.#own !== undefined || !wantsJobs()) return this.#own;
+    const search = { ...patiently, signal: this.isResumed ? undefined : this.#background.signal };
+    return this.#withQueue(this.#worker, search, async (queue) => queue).catch((error) => {
+      if (error?.code !== "aborted" && error?.code !== "closed") throw error;
+      return undefined;
+    });
+  }
+
+  /** Ends the waits of {@link queueForWorker}. */
+  interruptWorker(): void {
+    this.#plain?.endpoint.client.abort(this.#worker);
   }
 
   /**
    * Like {@link use}, for a change that the application makes. The call must pass `owner` to the queue's client, so
    * that an outage or a close can abort it.
    */
-  change<Value>(call: (queue: OpenQueue, owner: object) => Promise<Value>): Promise<Value> {
-    return this.#call(this.#changes, call);
+  change<Value>(callName: string, call: (queue: OpenQueue, owner: object) => Promise<Value>): Promise<Value> {
+    return this.#call(this.#changes, { callName }, call);
   }
 
   /**
@@ -150,22 +203,24 @@ export class Connection {
   announce(client: string): void {
     this.onStart(({ peer, hooks }) => {
       if (this.isEnding) return;
-      const presence = peer.presence(queuePrefix + this.name);
-      presence.track(this.#presenceKey, json({ client, since: this.clock.now() }));
+      const presence = peer.presence(queuePrefix + this.plainName);
+      presence.track(this.#presenceKey, json({ client, since: this.clock.now(), db: this.db }));
       this.onClose(() => hooks.schedule.isEnded || presence.untrack(this.#presenceKey));
     });
   }
 
   /** The announced connections to this queue. */
   async clients(): Promise<{ id: string; address: string; client: string; ageS: number }[]> {
-    const entries = await this.use(async () => {
-      const presence = this.#queues!.peer.presence(queuePrefix + this.name);
+    const entries = await this.hold(async () => {
+      const presence = this.#queues!.peer.presence(queuePrefix + this.plainName);
       await presence.ready();
       return presence.list();
     });
     const now = this.clock.now();
     return entries
-      .filter(({ key }) => key.startsWith(presencePrefix))
+      .filter(
+        (entry) => entry.key.startsWith(presencePrefix) && (entry.json<{ db?: number }>().db ?? this.db) === this.db,
+      )
       .map((entry) => {
         // Release 0.6 does not send `since`.
         const { client, since = now } = entry.json<{ client: string; since?: number }>();
@@ -192,12 +247,15 @@ export class Connection {
         this.#onIdle = resolve;
       });
     this.#isEnded = true;
-    if (this.#open === undefined) return;
-    const { endpoint, handle } = this.#open;
-    endpoint.client.abort(this);
-    this.#reads.end(endpoint);
-    this.#changes.end(endpoint);
-    await handle.close();
+    if (this.#openingOwn !== undefined) await Promise.allSettled([this.#openingOwn]);
+    const opened = [...new Set([this.#plain, this.#own])].filter((queue) => queue !== undefined);
+    this.interruptWorker();
+    for (const { endpoint } of opened) {
+      endpoint.client.abort(this);
+      this.#reads.end(endpoint);
+      this.#changes.end(endpoint);
+    }
+    await Promise.all(opened.map(({ handle }) => handle.close()));
   }
 
   async #startAndOpen(): Promise<OpenQueue> {
@@ -208,7 +266,7 @@ export class Connection {
     });
     if (this.#isEnded) throw connectionClosedError();
     this.#attach(queues);
-    return queues.open(this.name);
+    return queues.open(this.plainName);
   }
 
   #attach(queues: Queues): void {
@@ -219,15 +277,66 @@ export class Connection {
     for (const listener of this.#startListeners.splice(0)) listener(queues);
   }
 
-  #call<Value>(outage: Outage, call: (queue: OpenQueue, owner: object) => Promise<Value>): Promise<Value> {
-    return this.use((queue) => {
+  #call<Value>(
+    outage: Outage,
+    search: Search,
+    call: (queue: OpenQueue, owner: object) => Promise<Value>,
+  ): Promise<Value> {
+    return this.hold(() => {
       outage.check();
-      return call(queue, outage);
+      return this.#withQueue(outage, search, (queue) => call(queue, outage));
     });
+  }
+
+  /** Runs a call on the queue of this database. It does not overtake calls that have had to wait for that queue. */
+  #withQueue<Value>(owner: object, search: Search, call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
+    const plain = this.#plain!;
+    if (this.#own === undefined && DatabaseSearch.of(plain.endpoint, this.db).found === this.plainName)
+      this.#own = plain;
+    if (this.#own !== undefined && this.#searches === 0) return call(this.#own);
+    return this.#findQueue(owner, search, call);
+  }
+
+  async #findQueue<Value>(owner: object, options: Search, call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
+    const plain = this.#plain!;
+    const search = DatabaseSearch.of(plain.endpoint, this.db);
+    if (options.isRead && search.found === undefined && (await search.isUnassigned(owner, options))) return call(plain);
+    let queue: OpenQueue;
+    this.#searches++;
+    try {
+      queue = await plain.endpoint.track(this.#openOwn(await search.find(owner, options)));
+    } finally {
+      this.#searches--;
+    }
+    if (this.#isEnded) throw connectionClosedError();
+    // A drain may have begun meanwhile.
+    return queue.endpoint.track(call(queue));
+  }
+
+  /** After an error, the next call tries again. */
+  #openOwn(name: string): Promise<OpenQueue> {
+    if (this.#isEnded) throw connectionClosedError();
+    this.#openingOwn ??= (name === this.plainName ? this.ready() : this.#queues!.open(name)).then(
+      (open) => {
+        this.#own = open;
+        if (open !== this.#plain) this.#watchOutages(open);
+        return open;
+      },
+      (error) => {
+        this.#openingOwn = undefined;
+        throw error;
+      },
+    );
+    return this.#openingOwn;
+  }
+
+  #watchOutages({ endpoint }: OpenQueue): void {
+    if (this.#failFast === "never" || this.#isEnded) return;
+    for (const outage of [this.#reads, this.#changes]) void outage.watch(endpoint, this.#failFast !== "always");
   }
 
   #unansweredError(): HearsayError {
     const what = `a call on the queue ${JSON.stringify(this.name)} was given up, so that the close can end`;
-    return new HearsayError("timeout", `${what}: ${this.#open!.endpoint.client.explain()}`);
+    return new HearsayError("timeout", `${what}: ${this.queue!.endpoint.client.explain()}`);
   }
 }

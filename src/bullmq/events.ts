@@ -114,7 +114,7 @@ export class EventStream {
         this.#wake = resolve;
       });
     if (this.#entries.length === 0) throw connectionClosedError();
-    return [[this.#connection.name, this.#entries.splice(0)]];
+    return [[this.#connection.plainName, this.#entries.splice(0)]];
   }
 
   async #subscribe(after: number | undefined): Promise<void> {

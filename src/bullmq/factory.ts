@@ -1,9 +1,11 @@
 /** The function that BullMQ calls for each of its objects. */
 import type { BackendFactory } from "bullmq";
-import { createBackend } from "./backend.js";
+import { createBackend, qualifiedNameOf } from "./backend.js";
 import { warnOfConnection } from "./connection-warnings.js";
 import { applicationCopy } from "./installed.js";
 import type { PeerLease } from "./lease.js";
+import { redisAddressOf } from "./redis-address.js";
+import { checkServer } from "./servers.js";
 import { versionError } from "./version.js";
 import { asWorker } from "./working.js";
 
@@ -11,12 +13,15 @@ import { asWorker } from "./working.js";
  * Makes a factory whose backends each get a lease from `acquire`.
  *
  * @param entryPoint - the module that errors name, such as `hearsay/bullmq`
+ * @param store - the same object for factories that share their queues
  */
-export function factoryOf(entryPoint: string, acquire: () => PeerLease): BackendFactory {
+export function factoryOf(entryPoint: string, acquire: () => PeerLease, store: object = {}): BackendFactory {
   // BullMQ calls the factory as a method, which is the only way to learn which worker a drain must close.
   return function (this: unknown, name, options, { withBlockingConnection = false } = {}) {
     // BullMQ 5 takes a connection class in this argument's place, and so calls the factory with `new`.
     if (new.target !== undefined) throw versionError(entryPoint, applicationCopy()?.version);
+    // A `FlowProducer` has no queue.
+    if (name !== "") checkServer(store, qualifiedNameOf(name, options), redisAddressOf(options.connection));
     const lease = acquire();
     try {
       // Unit tests get no warning, because the application may still need its Redis connection outside of them.

@@ -79,8 +79,8 @@ export class Fetcher {
   async fetch(token: string): Promise<NextJob> {
     if (this.#connection.closing !== undefined) return nextJobOf({});
     try {
-      const { endpoint } = await this.#connection.ready();
-      return nextJobOf(await this.claim(endpoint.worker.claims, token));
+      const queue = await this.#connection.queueForWorker(this.#wantsJobs);
+      return nextJobOf(queue === undefined ? {} : await this.claim(queue.endpoint.worker.claims, token));
     } catch (error) {
       if (this.#connection.closing === undefined) await this.#pauseAfterError();
       throw error;
@@ -123,6 +123,7 @@ export class Fetcher {
     if (this.#worker === undefined ? isInterrupted : this.#worker.closing) this.#connection.deadline.begin();
     if (!this.#wantsJobs()) {
       this.#claims?.rest(this);
+      this.#connection.interruptWorker();
       for (const end of this.#errorPauses) end();
     }
     this.#claims?.changes.notify();

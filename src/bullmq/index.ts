@@ -21,8 +21,8 @@ export type { BackendOptions } from "./options.js";
 const entryPoint = "hearsay/bullmq";
 
 /**
- * Makes a BullMQ backend on your own peer. Set it before the first `Queue` or `Worker` is made. Their `connection` is
- * then ignored.
+ * Makes a BullMQ backend on your own peer. Set it before the first `Queue` or `Worker` is made. Their `connection` then
+ * only tells queues apart, by its database.
  *
  * ```ts
  * setDefaultBackendFactory(createBackendFactory(peer));
@@ -32,5 +32,5 @@ const entryPoint = "hearsay/bullmq";
  */
 export function createBackendFactory(peer: Peer, options: BackendOptions = {}): BackendFactory {
   checkVersion(entryPoint);
-  return factoryOf(entryPoint, leasesOn(new Queues(peer, options)));
+  return factoryOf(entryPoint, leasesOn(new Queues(peer, options)), peer);
 }

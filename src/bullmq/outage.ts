@@ -42,14 +42,15 @@ export class Outage {
   }
 
   /**
-   * Watches for outages until the queue is closed, or {@link end} is called.
+   * Watches for outages until the queue is closed, {@link end} is called, or another queue is watched.
    *
    * @param awaitsFirst - whether outages count only after the queue has been available once
    */
   async watch(endpoint: Endpoint, awaitsFirst: boolean): Promise<void> {
     const { group, client } = endpoint;
     this.#endpoint = endpoint;
-    const isEnded = (): boolean => this.#endpoint === undefined || group.changes.isEnded;
+    this.#isOn = false;
+    const isEnded = (): boolean => this.#endpoint !== endpoint || group.changes.isEnded;
     const isUp = (): boolean => isEnded() || this.#isMet(group);
     if (awaitsFirst) await group.changes.until(isUp);
     while (!isEnded()) {

@@ -58,7 +58,7 @@ const listTypes: ReadonlySet<string> = new Set(["wait", "waiting", "active"]);
 
 /** Builds the methods that read jobs, logs, counts and metrics. Their results have the shapes of Redis's replies. */
 export function reading(connection: Connection): Pick<IQueueBackend, Methods> & MoveReads {
-  const { send, name } = connection;
+  const { send, plainName: name } = connection;
 
   async function read(jobId: string): Promise<{ job: JobJson; state: string } | undefined> {
     const { value, records } = await send("get", { job: String(jobId) });

@@ -2,6 +2,7 @@
 import type { IQueueBackend } from "bullmq";
 import { checkedKey } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
+import { isOwnLabel } from "./databases.js";
 import { clampedInteger, durationOf } from "./translate.js";
 
 type Methods =
@@ -32,7 +33,7 @@ export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
     const { settings, labels, isPaused } = (await send("settings", {})).value!;
     const { concurrency, rateLimit } = settings;
     return {
-      ...labels,
+      ...Object.fromEntries(Object.entries(labels).filter(([name]) => !isOwnLabel(name))),
       ...(isPaused && { paused: "1" }),
       ...(concurrency !== undefined && { concurrency: String(concurrency) }),
       ...(rateLimit && { max: String(rateLimit.max), duration: String(rateLimit.perMs) }),

@@ -6,6 +6,7 @@
  */
 
 export { firstReaching } from "../core/collections/binary-search.js";
+export { type CommandOptions, callNameOf } from "./client/client.js";
 export { runInJobContext } from "./client/job-context.js";
 export {
   countSchedules,
@@ -67,6 +68,7 @@ export { localQueues, noteWorker, registryOf } from "./local-queues.js";
 export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.js";
 export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.js";
 export type { EntryKind } from "./model/entries.js";
+export { databaseLabel, isDatabaseLabel } from "./model/entries.js";
 export { type EventHead, idsPerMs } from "./model/event-log.js";
 export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.js";
 export { addTo, footprintOf, noFootprint } from "./model/footprint.js";

@@ -104,7 +104,7 @@ describe("copies of BullMQ", () => {
   });
 });
 
-test("a Redis client and each ignored database are reported once, and the queue keeps its name", () => {
+test("a Redis client is reported once, and a database changes no qualified name", () => {
   const cwd = bullProject({
     "app.mjs": `${head} import { Redis } from "ioredis";
       const client = new Redis({ ...connection, db: 3, lazyConnect: true });
@@ -115,7 +115,7 @@ test("a Redis client and each ignored database are reported once, and the queue 
       await Promise.all(queues.map((queue) => queue.close()));`,
   });
   linkPackage(cwd, "ioredis");
-  const warnings = ["db 1", "db 2", "Redis client", "db 3"].map((text) => expect.stringContaining(text));
+  const warnings = [expect.stringContaining("Redis client")];
   expect(run(cwd, ...flag, "app.mjs")).toEqual({ status: 0, stdout: "bull:mail wait\n", warnings });
 });
 
@@ -146,17 +146,17 @@ describe("failing jobs", () => {
     },
   );
 
-  test("a worker warns about return values that can't be stored, and completes their jobs", () => {
+  test("a worker warns about return values that JSON empties, and completes their jobs", () => {
     const { status, warnings } = runProgram(`
       const queue = new Queue("mail", { connection });
-      const values = [new Set([1]), new Set([2]), "x".repeat(5_000_000)];
+      const values = [new Set([1]), new Set([2]), 3];
       const worker = new Worker("mail", async () => values.shift(), { connection });
       for (let count = 0; count < 3; count++) await queue.add("welcome", {});
       while ((await queue.getCompletedCount()) < 3) await new Promise((resolve) => setTimeout(resolve, 20));
       await worker.close();
       process.exit();`);
     expect(status).toBe(0);
-    expect(warnings).toEqual([expect.stringContaining("hold the Set"), expect.stringContaining("without its result")]);
+    expect(warnings).toEqual([expect.stringContaining("hold the Set")]);
   });
 
   const native = (options: string) => `

@@ -30,6 +30,11 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   erase: "obliterate",
 };
 
+/** The name of a command's call in error messages. */
+export function callNameOf(name: CommandName): string {
+  return callNames[name] ?? name;
+}
+
 /** A call's timeout and signal, and how its command is sent. */
 export interface CommandOptions extends QueueCallOptions {
   readonly records?: readonly QueueRecord[] | undefined;
@@ -157,7 +162,7 @@ export class Client {
     const { queue, changes } = this.#group;
     if (changes.isEnded) return Promise.reject(queueClosedError(queue));
     const { records } = options;
-    return this.wait(owner, options.callName ?? callNames[name] ?? name, options, ({ resolve, reject }) => {
+    return this.wait(owner, options.callName ?? callNameOf(name), options, ({ resolve, reject }) => {
       const isNote = (name === "annotate" || name === "log") && records?.length === 1;
       const bytes = isNote ? recordBytes(records[0]!) : 0;
       const endNote =

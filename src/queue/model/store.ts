@@ -6,7 +6,7 @@ import type { Writable } from "../../core/writable.js";
 import { noVoters, overruled, type VoterList } from "../consensus/voter-list.js";
 import { Attributes } from "./attributes.js";
 import { CallResults } from "./call-results.js";
-import { Entries, erasedLabel } from "./entries.js";
+import { databaseLabel, Entries, erasedLabel } from "./entries.js";
 import { EventLog } from "./event-log.js";
 import { addTo, type Footprint, footprintOf, footprintOfText, noFootprint, type Tier, tierOf } from "./footprint.js";
 import type { History } from "./history.js";
@@ -164,10 +164,11 @@ export class Store {
     return this.isCleared || this.#producers.size === 0;
   }
 
-  /** Whether the queue has no job, setting or schedule. */
+  /** Whether the queue has no job, setting or schedule. Its database's label matters only while it is open or has those. */
   get isEmpty(): boolean {
     if (this.size > 0 || this.pause.isPaused) return false;
-    return (["label", "setting", "schedule"] as const).every((kind) => this.entries.values(kind).length === 0);
+    if (this.entries.values("label").some(([name]) => name !== databaseLabel)) return false;
+    return (["setting", "schedule"] as const).every((kind) => this.entries.values(kind).length === 0);
   }
 
   /** Whether the queue was obliterated, and is still empty. */

@@ -300,8 +300,11 @@ interface Signatures {
     },
     { names: string[]; cursor: Cursor | undefined },
   ];
-  /** Null deletes a value. */
-  configure: [{ settings?: Record<string, unknown>; labels?: Record<string, string | null> }, { existed: string[] }];
+  /** Null deletes a value. If the label `unlessLabel` exists, nothing is changed, and only that is listed. */
+  configure: [
+    { settings?: Record<string, unknown>; labels?: Record<string, string | null>; unlessLabel?: string },
+    { existed: string[] },
+  ];
   /**
    * Deletes one page of a paused queue's contents, and resumes the queue after the last page. The value says whether
    * more is left.

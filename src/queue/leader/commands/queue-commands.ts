@@ -1,6 +1,6 @@
 /** The commands about the queue as a whole: its settings, schedules, deduplication keys and events. */
 
-import { type EntryKind, erasedLabel } from "../../model/entries.js";
+import { type EntryKind, erasedLabel, isDatabaseLabel } from "../../model/entries.js";
 import { sourceOf, takePage } from "../../model/pages.js";
 import type { EventRecord, JobRecord } from "../../model/records.js";
 import { nameOf, recordBytes } from "../../model/records.js";
@@ -68,7 +68,9 @@ export function queueCommands({ term, writer, admission, limits, schedules, rang
         window: limits.window(copy.now),
       },
     }),
-    configure({ settings = {}, labels = {} }) {
+    configure({ settings = {}, labels = {}, unlessLabel }) {
+      if (unlessLabel !== undefined && entries.value("label", unlessLabel) !== undefined)
+        return { value: { existed: [unlessLabel] } };
       const { rateLimit } = entries.settings;
       const existed = [...setAll("setting", settings), ...setAll("label", labels)];
       if ("rateLimit" in settings) limits.rateLimitChanged(rateLimit);
@@ -81,7 +83,8 @@ export function queueCommands({ term, writer, admission, limits, schedules, rang
       if (!store.pause.isPaused) return { refusal: "wrong-state" };
       if (store.index.running.size > 0 && !evenRunning) return { refusal: "claimed" };
       for (const kind of ["schedule", "setting", "label", "history"] as const)
-        for (const [name] of entries.values(kind)) writer.deleteEntry(kind, name);
+        for (const [name] of entries.values(kind))
+          if (kind !== "label" || !isDatabaseLabel(name)) writer.deleteEntry(kind, name);
       for (const job of [...store.index.parked]) writer.discard(job);
       for (const state of jobListStates) for (const job of sliceOf(term, { state }, 0, visitsMax)) writer.purge(job);
       if (store.size > 0) return { value: true };
