@@ -130,7 +130,7 @@ export class HearsayTransporter extends Transporters.Base {
     if (type === "DISCONNECT") await this.#messenger.flush();
     // If the target's peer is unknown, the packet is published. Only that node listens to this topic.
     const to = target == null ? undefined : this.#roll?.peerOf(target);
-    const queued = this.#messenger.send(topic, bytes, { to });
+    const queued = this.#messenger.send(topic, bytes, to === undefined ? {} : { to });
     // Moleculer listens to a stream only when its first packet is sent. Any wait would lose the stream's start.
     if (payload.stream && payload.seq === 0) queued.catch(this.#messenger.warn);
     else await queued;
