@@ -5,7 +5,12 @@ import { openShards } from "hearsay/shards";
 
 const [count, contact] = process.argv.slice(2);
 // A busy machine stalls processes, which must not count as deaths.
-const peer = await createPeer({ listen: "127.0.0.1", peers: contact ? [contact] : [], maxPauseMs: 60_000 });
+const peer = await createPeer({
+  insecure: true,
+  listen: "127.0.0.1",
+  peers: contact ? [contact] : [],
+  maxPauseMs: 60_000,
+});
 const rooms = openShards(peer, "rooms", { count: Number(count) });
 const payload = json({ player: "ann", move: "e2-e4" });
 const keys = Array.from({ length: 1_024 }, (_, index) => `room-${index}`);

@@ -24,7 +24,7 @@ Socket.prototype.connect = function (...to) {
 let peer;
 const answers = {
   async start({ peers }) {
-    peer = await createPeer({ listen: { host: "127.0.0.1" }, peers, network: "bench" });
+    peer = await createPeer({ insecure: true, listen: { host: "127.0.0.1" }, peers, network: "bench" });
     return { address: peer.address };
   },
   count: () => ({ alive: peer.peers({ where: { status: "alive" } }).length }),

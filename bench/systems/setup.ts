@@ -58,7 +58,11 @@ export async function prepare(
 /** Hearsay from the folder of a built checkout or an installed package. */
 export function buildSetup(build: string, { isPlain, peer, publish }: Partial<System> = {}): Setup {
   const library = pathToFileURL(resolve(build, "lib/index.js")).href;
-  const options = { library, peer: { ...(!isPlain && { secret: createSecret() }), ...peer }, publish };
+  const options = {
+    library,
+    peer: { ...(isPlain ? { insecure: true } : { secret: createSecret() }), ...peer },
+    publish,
+  };
   return { adapter: new URL("./hearsay.mjs", import.meta.url).href, options };
 }
 

@@ -133,8 +133,8 @@ describe("seeds and classic peers as processes", () => {
     const peer = await workshop.listening(["peer", ...quick, "--messages", "2", "--log-dir", "logs"]);
     await until(() => peer.stdout().includes("the first here"), "the first peer joins", peer);
     await until(
-      () => peer.stderr() === strangersWarning(peer.port),
-      "it warns of strangers, and of nothing else",
+      () => /^Only this machine can reach it, because its seed list .*\n$/.test(peer.stderr()),
+      "it says that it stays on loopback, and nothing else",
       peer,
     );
     const chat = await workshop.listening(

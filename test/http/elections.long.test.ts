@@ -2,14 +2,15 @@ import { expect, test } from "vitest";
 import { directorySchema } from "../../src/http/schemas.js";
 import { createPeer } from "../../src/index.js";
 import { queryDirectory } from "../../src/net/diagnostics/directory-query.js";
+import { plain } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { json, peerScene } from "./endpoints.js";
 
 test("the log, the endpoint and a member list query say which process runs a task", async () => {
-  const { first, get } = await peerScene();
+  const { first, get } = await peerScene({}, { insecure: true });
   const lines = [];
   const logger = { debug() {}, info: (line) => lines.push(line), warn() {}, error() {} };
-  const worker = closedAtEnd(await createPeer({ peers: [first.peer.address], logger }));
+  const worker = closedAtEnd(await createPeer({ ...plain, peers: [first.peer.address], logger }));
   const long = "é".repeat(127);
   for (const name of ["backup\u001b", long, `${long}!`]) worker.elect(name, () => {});
   const entries = async () => directorySchema.parse(await json(await get("/api/v1/directory"))).peers;
@@ -24,7 +25,7 @@ test("the log, the endpoint and a member list query say which process runs a tas
 
 test("a member list query keeps an application's own tag hearsay.tasks", async () => {
   const tags = { "hearsay.tasks": "mine" };
-  const peer = closedAtEnd(await createPeer({ tags }));
+  const peer = closedAtEnd(await createPeer({ ...plain, tags }));
   await new Promise((resolve) => peer.elect("backup", resolve));
   const answer = await queryDirectory({ address: peer.address, network: peer.network, timeoutMs: 60_000 });
   expect(answer.entries.find(({ id }) => id === peer.id).tags).toEqual(tags);

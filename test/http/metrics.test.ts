@@ -19,7 +19,7 @@ beforeAll(async () => {
   const tls = new TestAuthority(folder, "ours").issue("peer", { to: expiresAt });
   const secret = createSecret();
   const made = {
-    peer: peerScene(),
+    peer: peerScene({}, { insecure: true }),
     queue: peerScene().then(withQueue),
     shards: peerScene().then(withShards),
     seed: seedScene(),

@@ -112,7 +112,9 @@ describe("a peer, byte for byte", () => {
     await until(() => peer.joined, "it has joined");
     expect(seed.seed.peers()).toEqual([`127.0.0.2:${port}`]);
     expect(peer.own).toBe(`127.0.0.2:${port}`);
-    expect(await askOnce(port, "Liveness Request:1:127.0.0.1")).toBe("Liveness Reply:1:127.0.0.1:127.0.0.2");
+    expect(await askOnce(port, "Liveness Request:1:127.0.0.1", "127.0.0.2")).toBe(
+      "Liveness Reply:1:127.0.0.1:127.0.0.2",
+    );
   });
 
   test("sends connect, liveness, gossip and death messages in the exact format, each on its own connection", async () => {

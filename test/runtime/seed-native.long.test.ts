@@ -111,7 +111,7 @@ describe("a seed on a real port", () => {
   });
 
   test("reports a network mismatch to both the peer and the seed's operator", async () => {
-    const seed = await startSeed({ network: "blue" });
+    const seed = await startSeed({ network: "blue", insecure: true });
     const wire = await openWire(seed.port);
     await wire.say(bytesOf(...knock)).isHungUp();
     expect(framesOf(wire)).toMatchObject([{ type: "hello", network: "blue" }]);
@@ -126,7 +126,7 @@ describe("a seed on a real port", () => {
   });
 
   test("closes every faulty connection, and keeps serving honest peers", async () => {
-    const seed = await startSeed({ config: { conversationTimeoutMs: 500 }, connectionLifeMs: 1_000 });
+    const seed = await startSeed({ config: { conversationTimeoutMs: 500 }, connectionLifeMs: 1_000, insecure: true });
     const hello = bytesOf(knock[0]!);
     const wires: Wire[] = [];
     for (let i = 0; i < 40; i++) {
