@@ -21,7 +21,7 @@ export function getCommand(): Command {
     new Command("get")
       .summary("print values of a shared map")
       .description(
-        "Joins the network, prints one value of a shared map, or all of them, and leaves. The exit code is 1 if the key has no value.",
+        "Joins the network, prints one value of a shared map, or all of them, and leaves. With a data directory, the application need not run. The exit code is 1 if the key has no value.",
       ),
   )
     .argument("<map>", "name of the map, such as config", mapValue)
@@ -107,5 +107,5 @@ const latestHelp = `
 Examples:
   hearsay set config color green --seed 127.0.0.1:5001
   hearsay get config color --seed 127.0.0.1:5001
-  hearsay set config color red --data-dir /var/lib/shop    # also while the application is stopped
+  hearsay set config color red --data-dir /var/lib/shop
   hearsay get config --json    # all values; reads the seeds from config.txt`;

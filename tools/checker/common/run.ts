@@ -6,7 +6,7 @@ import { noFalseGap } from "./checks/gaps.js";
 import { incidentsAreContained } from "./checks/incidents.js";
 import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
 import { dropsAreReported, noIdleDrop } from "./checks/loops.js";
-import { latestConverges, presenceConverges } from "./checks/maps.js";
+import { flushesAreShared, latestConverges, presenceConverges } from "./checks/maps.js";
 import { aliveMeansAlive, membersConverge } from "./checks/members.js";
 import {
   acknowledgedMeansDelivered,
@@ -36,6 +36,7 @@ const safety: readonly Check[] = [
   noIdleDrop,
   atMostOnce,
   resultOrStatedError,
+  flushesAreShared,
   firstResultCounts,
   poisonFailsAlone,
   boundedConcurrency,

@@ -1,6 +1,7 @@
-/** Checks of shared maps and presence, after the faults have stopped. */
+/** Checks of shared maps and presence. */
 import type { CallRecord, History } from "../history.js";
 import { isKind } from "../plan.js";
+import { runningDuring } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
 /**
@@ -8,6 +9,20 @@ import { type Violation, violation } from "./violation.js";
  * that much for each write in a burst.
  */
 const concurrentMs = 20;
+
+/**
+ * No process of this workload has a disk, so a flush resolves only if another process runs. A write that another one's
+ * has replaced needs no confirmation, and earlier releases promise none.
+ */
+export function* flushesAreShared(history: History): Iterable<Violation> {
+  const writes = [...history.calls.values()].filter(({ plan }) => isKind(plan, "set", "delete"));
+  for (const { name, plan, caller, called, settled } of writes) {
+    if (settled?.code !== "resolved" || caller.spawned.release !== undefined) continue;
+    if (runningDuring(history, called.at, settled.at).some((one) => one !== caller)) continue;
+    if (writes.some((other) => other.caller !== caller && other.plan.key === plan.key)) continue;
+    yield violation("result or stated error", `${name} was flushed into the memory of one process`, called, settled);
+  }
+}
 
 /** Each survivor lists exactly what the survivors track, and its `changes()` add up to that list. */
 export function* presenceConverges({ survivors, last }: History): Iterable<Violation> {
