@@ -28,9 +28,9 @@ async function run(line: string, port: number): Promise<void> {
   await until(() => /Enter port number for (seed|peer): $/.test(printed), `${line} asks for its port`);
   child.stdin.write(`${port}\n`);
   await until(() => printed.includes(`is listening on port ${port}`), `${line} listens on ${port}`);
-  const warning = `warning: everybody who can reach port ${port} can join, read and publish`;
-  await until(() => complaints.includes(warning), `${line} warns`);
-  expect(complaints.split(warning)).toHaveLength(2);
+  const note = "Only this machine can reach it, because its seed list names only loopback";
+  await until(() => complaints.includes(note), `${line} says that it stays on loopback`);
+  expect(complaints).not.toContain("everybody who can reach");
 }
 
 test("the README's commands start a classic network in a clone, with only their ports changed", async () => {
