@@ -2,7 +2,7 @@
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { deleteQueue, type JobInfo, type Queue } from "../queue/index.js";
-import { retryAllFailed } from "../queue-admin/actions.js";
+import { createMissingQueue, retryAllFailed } from "../queue-admin/actions.js";
 import { jobWithOptions, schedulesWithTiming } from "../queue-admin/details.js";
 import { addJob, listRange, logTail } from "../queue-admin/pages.js";
 import { withQueue } from "../queue-admin/survey.js";
@@ -184,13 +184,19 @@ export const queueRoutes: readonly Route[] = [
   post("/api/v1/queues/add", {
     kinds,
     summary: "Adds a job. Answers when enough replicas have it.",
+    description: "A peer with a data directory creates the queue if no replica stores it yet.",
     body: schemas.addJobRequestSchema,
     answer: schemas.addedJobSchema,
     async run({ services, body: { queue: name, text, base64, ...options } }) {
       const payload = text ?? Buffer.from(base64 ?? "", "base64");
-      return {
-        id: await change(services, name, (queue, peer) => addJob(peer, queue, payload, { ...options, waitMs })),
-      };
+      const add = (queue: Queue, peer: Peer) => addJob(peer, queue, payload, { ...options, waitMs });
+      const created = await onPeer(services, ({ peer }) => createMissingQueue(peer, name, waitMs));
+      try {
+        await onPeer(services, async () => created?.status({ waitMs }));
+        return { id: await change(services, name, add) };
+      } finally {
+        await created?.close();
+      }
     },
   }),
   ...(["retry", "promote", "remove"] as const).map((action) =>

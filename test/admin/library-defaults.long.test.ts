@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { serveAdmin } from "../../src/admin/index.js";
 import type { Peer } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
 import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
 
@@ -24,6 +25,15 @@ test("the only process of a data directory publishes to its own listeners, unles
 
 test("a lone peer without a data directory does not publish", async () => {
   expect(await post(await startTestPeer({}), "publish", { topic: "news", text: "x" })).toMatchObject(alone);
+});
+
+test("a job for a queue that nobody has opened is stored in the data directory, and outlives a restart", async () => {
+  const dataDir = tempFolder();
+  const peer = await startTestPeer({ dataDir });
+  for (const text of ["one", "two"]) expect((await post(peer, "queues/add", { queue: "mail", text }))[0]).toBe(200);
+  await peer.close();
+  const mail = await openQueue(await startTestPeer({ dataDir }), "mail");
+  expect(await mail.counts()).toMatchObject({ waiting: 2 });
 });
 
 test("ask leaves the timeout to the library", async () => {

@@ -2,8 +2,9 @@
 
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { openQueue, type Queue, type QueueListing } from "../../../queue/index.js";
-import { checkName, DirectoryStorage, type Endpoint, registryOf } from "../../../queue/internal.js";
+import type { Queue, QueueListing } from "../../../queue/index.js";
+import { checkName, type Endpoint, registryOf } from "../../../queue/internal.js";
+import { createMissingQueue } from "../../../queue-admin/actions.js";
 import { knownQueues, withQueue } from "../../../queue-admin/survey.js";
 import { exitAlone, exitFailed } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
@@ -38,8 +39,7 @@ export function withObserverQueue(
       // These two commands report what the queue lacks themselves.
       const timer = command === "export" || command === "recovery" ? undefined : explainWait(peer, name, output);
       try {
-        if (creates && DirectoryStorage.of(peer)?.hasFile(name) === false)
-          await createQueue(peer, name, options.timeout, output);
+        if (creates) await createQueue(peer, name, options.timeout, output);
         const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output, peer));
         return await (longWork === undefined ? withProgress(output, "waiting for the queue", working) : working);
       } catch (error) {
@@ -86,16 +86,13 @@ export function missingFailure(output: Output, queue: string, kind: "job" | "sch
   return new Failure(message, exitFailed);
 }
 
-/**
- * Creates a queue that no replica stores yet, for a backup or a first job that comes before the application has run.
- */
+/** Creates the queue if it is missing, and says so. */
 async function createQueue(peer: Peer, name: string, waitMs: number, output: Output): Promise<void> {
-  const queues = await knownQueues(peer, waitMs);
-  if (queues.some((known) => known.name === name && known.replicas > 0)) return;
-  const queue = await openQueue(peer, name);
+  const queue = await createMissingQueue(peer, name, waitMs);
+  if (queue === undefined) return;
   await queue.status({ waitMs });
   output.note(`Created the queue ${name}`);
-  const similar = similarName(name, queues);
+  const similar = similarName(name, await knownQueues(peer, waitMs));
   if (similar !== undefined)
     output.warning(`${JSON.stringify(name)} is a new queue, and not the existing ${JSON.stringify(similar)}`);
 }
