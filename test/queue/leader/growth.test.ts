@@ -15,7 +15,8 @@ test.each([
   });
   const [id] = await add(["import"], { attempts: 1 });
   await network.until(async () => (await client.count("failed")) === 1);
-  const lines = (await network.until(client.logs(id!))).map((line) => line.trim());
+  const [mark, ...lines] = (await network.until(client.logs(id!))).map((line) => line.trim());
+  expect(mark).toContain("earlier lines were dropped");
   expect(lines).toEqual(numbers(300).slice(-Math.floor(keptBytes / 10_100)));
 });
 

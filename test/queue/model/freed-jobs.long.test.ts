@@ -41,7 +41,7 @@ test.each(["drain", "crash"])("replicas free the jobs that they had when each re
 });
 
 test("a long error is truncated into a copy, so that the full message can be freed", () => {
-  // No WeakRef can watch a string. But a slice would end with half of the last character, which the copy replaces.
-  const head = "x".repeat(errorCharactersMax - 1);
-  expect(messageOf(new Error(`${head}😀`))).toBe(`${head}\ufffd`);
+  // No WeakRef can watch a string. But a slice would keep half of the last character, which the copy replaces.
+  const head = "x".repeat(errorCharactersMax - 4);
+  expect(messageOf(new Error(`${head}😀 and more`))).toBe(`${head}\ufffd...`);
 });
