@@ -12,11 +12,13 @@ const topicsMax = 16;
 /** The messages that a peer has enqueued for everyone before it has found its network. */
 export class StrandedMessages {
   readonly #schedule: Schedule;
+  readonly #checkSoon: () => void;
   /** By topic. Undefined if the peer has no network to look for, or has found it. */
   #counts: Map<string, number> | undefined;
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule;
+    this.#checkSoon = schedule.once(() => this.#whileMissing());
   }
 
   /** Begins to count, because the peer has seeds or peers to join through. */
@@ -24,11 +26,12 @@ export class StrandedMessages {
     this.#counts = new Map();
   }
 
-  /** Counts a message that was published, if the network is still missing. */
+  /** Counts a message that was published, if the network is still missing. Safe to call during a core input. */
   add(topic: string): void {
-    const counts = this.#whileMissing();
-    if (counts !== undefined && (counts.has(topic) || counts.size < topicsMax))
-      counts.set(topic, (counts.get(topic) ?? 0) + 1);
+    const counts = this.#counts;
+    if (counts === undefined) return;
+    if (counts.has(topic) || counts.size < topicsMax) counts.set(topic, (counts.get(topic) ?? 0) + 1);
+    this.#checkSoon();
   }
 
   /** The number of messages on each topic that end with this peer. */
