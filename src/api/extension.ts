@@ -11,6 +11,7 @@ import type { CodedStorageEvent } from "./events/storage-event.js";
 import type { Interceptors } from "./interceptors.js";
 import type { Bytes } from "./messages/payload.js";
 import type { PeerServices } from "./peer-services.js";
+import type { DeclaredPause } from "./scheduling/declared-pause.js";
 import type { Schedule } from "./scheduling/schedule.js";
 import type { InternalResponder } from "./short-path/internal-calls.js";
 
@@ -30,8 +31,7 @@ export class ExtensionHooks {
   readonly maxPayloadBytes: number;
   /** Whether the peer was given seeds or peers to join through. */
   readonly hasContacts: boolean;
-  /** How long this peer has declared that it may stall. 0 if it has not. */
-  readonly maxPauseMs: number;
+  readonly pause: DeclaredPause;
   /** Set if the peer has the option `dataDir`. */
   readonly dataDirectory: DataDirectory | undefined;
   /** Timers and time slices, which also work in virtual time. */
@@ -48,13 +48,13 @@ export class ExtensionHooks {
     traits: {
       maxPayloadBytes: number;
       hasContacts?: boolean;
-      maxPauseMs?: number;
+      maxPauseMs?: number | undefined;
       dataDirectory?: DataDirectory | undefined;
       service?: string | undefined;
     },
   ) {
-    const { maxPayloadBytes, hasContacts = false, maxPauseMs = 0 } = traits;
-    this.maxPauseMs = maxPauseMs;
+    const { maxPayloadBytes, hasContacts = false } = traits;
+    this.pause = services.pause;
     this.dataDirectory = traits.dataDirectory;
     this.hasContacts = hasContacts;
     this.maxPayloadBytes = maxPayloadBytes;
@@ -63,6 +63,7 @@ export class ExtensionHooks {
     this.handlerWarnings = services.handlerWarnings;
     this.#services = services;
     this.#service = traits.service;
+    services.pause.start(traits.maxPauseMs);
     services.isUnconfigured = !hasContacts && traits.dataDirectory === undefined;
   }
 

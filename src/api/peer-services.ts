@@ -25,6 +25,7 @@ import { QueueNameHints } from "./outbound/queue-name-hints.js";
 import { Sender } from "./outbound/sender.js";
 import { Unicast } from "./outbound/unicast.js";
 import type { PeerRunner } from "./runner.js";
+import { DeclaredPause } from "./scheduling/declared-pause.js";
 import { DrainHooks } from "./scheduling/drain-hooks.js";
 import { Schedule } from "./scheduling/schedule.js";
 import { InternalCalls } from "./short-path/internal-calls.js";
@@ -51,6 +52,7 @@ export class PeerServices {
   readonly schedule = new Schedule();
   readonly events = new Emitter<PeerEventMap>(this.schedule.queue);
   readonly handlerWarnings: HandlerWarnings = new HandlerWarnings(this);
+  readonly pause: DeclaredPause = new DeclaredPause(this);
   readonly interceptors = new Interceptors();
   readonly drainHooks = new DrainHooks(this.schedule);
   readonly counts = new TopicCounts();
@@ -117,6 +119,7 @@ export class PeerServices {
     const context = { report, handlerWarnings, id, schedule, unicast, interceptors, counts, table, maxPayloadBytes };
     this.server = new Server({
       ...context,
+      pause: this.pause,
       changed: () => this.caller.providers.invalidate(),
       withdrawn: () => this.membership.drainBegun(),
       subscribes: (topic) => this.inOrder.isWanted(topic) || this.inAnyOrder.isWanted(topic),

@@ -96,8 +96,8 @@ export interface PeerTraits {
   readonly isObserver?: boolean;
   /** Whether the peer was given seeds or peers to join through. Default: false. */
   readonly hasContacts?: boolean;
-  /** How long the peer's process may stall without being declared dead. Default: 0. */
-  readonly maxPauseMs?: number;
+  /** How long the peer's process may stall without being declared dead. Default: see `DeclaredPause`. */
+  readonly maxPauseMs?: number | undefined;
   /** The peer's data directory. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;
   /** The option `service`. Default: none. */
@@ -346,7 +346,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Does the jobs that peers {@link dispatch} on a topic, which can't be a pattern.
+   * Does the jobs that peers {@link dispatch} on a topic, which can't be a pattern. From then on, this peer may stall
+   * for 30 s without being declared dead, unless it has the option `maxPauseMs`.
    *
    * @param worker - returns its result like a responder of {@link answer}. A stream or an unsupported value causes
    *   one warning: the job succeeds, but reading its answer throws `bad-payload`. A result over 1 MiB fails the job

@@ -56,6 +56,8 @@ export interface PeerRunner {
    * `unacked` is the number of earlier batches that are not acknowledged yet.
    */
   soon(callback: () => void, unacked?: number): void;
+  /** Writes what the core has sent, without waiting to combine it with later frames. Default: nothing ever waits. */
+  flush?(): void;
   /**
    * Waits until the condition is true, for at most `limitMs`. Used to finish pending work during shutdown.
    *

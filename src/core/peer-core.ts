@@ -329,6 +329,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
+  /** Declares how long this process may stall, for a peer that has started without a pause. */
+  declarePause(now: number, maxPauseMs: number): void {
+    this.#beginInput(now);
+    this.#components.directory.declarePause(now, maxPauseMs);
+    this.#router.drain(now);
+  }
+
   /**
    * The retained batches, in order of arrival.
    *

@@ -4,13 +4,14 @@ import type { PeerConfig } from "../core/config.js";
 /** @returns a function that takes the length of each pause */
 export function pauseWarning(
   { links, directory }: PeerConfig,
-  maxPauseMs: number,
+  maxPauseMs: () => number,
   warn: (message: string) => void,
 ): (forMs: number) => void {
   // The first probe may come at the very beginning of the pause.
-  const allowedMs = Math.max(maxPauseMs, links.probeTimeoutMs + directory.checkTimeoutMs + directory.silentGraceMs);
+  const detectionMs = links.probeTimeoutMs + directory.checkTimeoutMs + directory.silentGraceMs;
   let hasWarned = false;
   return (forMs) => {
+    const allowedMs = Math.max(maxPauseMs(), detectionMs);
     if (hasWarned || forMs <= allowedMs) return;
     hasWarned = true;
     warn(

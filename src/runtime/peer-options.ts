@@ -92,8 +92,8 @@ export interface PeerOptions extends SecurityOptions {
   readonly observer?: boolean;
   /**
    * How long this process may stall, as in a long computation: at most 120,000. While its port accepts connections,
-   * other peers wait that long before they declare it dead. Default: 30,000 with `dataDir`, otherwise 0, so that
-   * only the preset counts.
+   * other peers wait that long before they declare it dead. Default: 30,000 with `dataDir`, or once the peer has started
+   * a worker or the Socket.IO adapter. Otherwise 0, so that only the preset counts.
    */
   readonly maxPauseMs?: number;
   /**

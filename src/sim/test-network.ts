@@ -94,7 +94,7 @@ export interface TestPeerOptions {
   readonly observer?: boolean | undefined;
   /**
    * How long the peer may stay frozen before others declare it dead, as for `createPeer`. Default: 30,000 with
-   * `dataDir`, otherwise 0.
+   * `dataDir` or once the peer works on jobs, otherwise 0.
    */
   readonly maxPauseMs?: number | undefined;
   /** The name of a virtual data directory, which outlives its peers. Default: the network's, if it was given only one. */
@@ -293,6 +293,7 @@ export class TestNetwork implements AsyncDisposable {
       beginning: { seeds: this.#seeds, peers, ...(user && { contacts: user.directory.enter() }) },
       ...(user && { dataDirectory: user.directory, hasContacts }),
       service,
+      hasPauseOption: options.maxPauseMs !== undefined,
       onActivity,
       settle: (isSettled, limitMs) => this.#settle(isSettled, limitMs, () => virtual.process.frozen),
     });

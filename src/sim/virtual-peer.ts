@@ -44,6 +44,8 @@ export interface VirtualPeerOptions {
   readonly service?: string | undefined;
   /** Whether the peer acts as one that was given seeds or peers. Default: whether `beginning` has any. */
   readonly hasContacts?: boolean | undefined;
+  /** Whether the pause in the peer's tags is final, even if they have none. Default: whether they have one. */
+  readonly hasPauseOption?: boolean | undefined;
   /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
   readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
@@ -79,6 +81,7 @@ export class VirtualPeer {
     );
     this.process.clockAheadMs = clockAheadMs;
     const { maxPayloadBytes, directory } = config;
+    const maxPauseMs = maxPauseMsOf({ tags: self.tags ?? {} });
     const traits = {
       id: self.contact.id,
       network: self.network,
@@ -86,7 +89,7 @@ export class VirtualPeer {
       directory: directory.directory,
       isObserver: isObserver({ tags: self.tags ?? {} }),
       hasContacts: options.hasContacts ?? beginning.seeds.length + beginning.peers.length > 0,
-      maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
+      maxPauseMs: maxPauseMs > 0 || options.hasPauseOption ? maxPauseMs : undefined,
       dataDirectory: options.dataDirectory,
       service: options.service,
       stableName: stableNameOf({ tags: self.tags ?? {} }),

@@ -32,6 +32,16 @@ test("a request fails if a suspect server has not answered in time", async () =>
   await expectTimeouts(io);
 });
 
+test("a server that stalls for 25 s is not left out of a request", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 3 }));
+  const [here, there] = network.peers as [Peer, Peer];
+  const [io] = [serverAt(here), serverAt(there)];
+  await network.advance(5_000);
+  network.freeze(there);
+  await network.advance(25_000);
+  await expectTimeouts(io);
+});
+
 test("a request fails if a new server does not learn of the others in time", async () => {
   const network = closedAtEnd(await createTestNetwork({ peers: 1 }));
   serverAt(network.peers[0]!);

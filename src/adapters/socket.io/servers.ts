@@ -1,6 +1,7 @@
 /** The Socket.IO servers of a network: who they are, and what they tell each other. */
 import { randomBytes } from "node:crypto";
 import type { ServerId } from "socket.io-adapter";
+import { declarePause } from "../../api/recent-stall.js";
 import type { Peer, PeerId, Presence, ReceivedMessage } from "../../index.js";
 import { readJson, writeJson } from "../bytes-in-json.js";
 import { Messenger } from "../messenger.js";
@@ -45,6 +46,8 @@ export class Servers {
     this.id = `${peer.id}/${randomBytes(4).toString("base64url")}`;
     this.recovery = awayMaxMs === undefined ? undefined : new Recovery(awayMaxMs);
     this.#peer = peer;
+    // The clients of a stalled server stay connected. If it counted as dead, the others would answer without them.
+    declarePause(peer);
     this.#messenger = new Messenger(peer);
     this.#key = key;
     this.#sending = { retain: retain || this.recovery !== undefined };

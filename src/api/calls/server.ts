@@ -8,6 +8,7 @@ import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
 import { HearsayError } from "../errors.js";
 import { json } from "../messages/payload.js";
+import type { DeclaredPause } from "../scheduling/declared-pause.js";
 import type { Abilities } from "../topics/topic.js";
 import { controlTopic, isBroad, isInternal } from "../topics/topic.js";
 import type { TopicState } from "../topics/topic-counts.js";
@@ -24,6 +25,7 @@ import { Runs } from "./runs.js";
 
 /** What the server needs from its peer. */
 export interface ServerSources extends CallContext {
+  readonly pause: DeclaredPause;
   /** The responders or workers have changed. */
   changed(): void;
   /** This peer has begun to drain or close. */
@@ -138,6 +140,7 @@ export class Server {
     const shared = { isolation: this.#isolation, workers: this.#workers, running: this.#runningJobs };
     const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule, shared);
     const remove = this.#add(this.#workers, worker, "works");
+    this.#sources.pause.declare();
     return () => {
       remove();
       worker.dismiss(() => true);

@@ -3,6 +3,7 @@ import type { Topics } from "../../core/topics/topics.js";
 import type { Emitter } from "../events/emitter.js";
 import type { DuplicateNameEvent } from "../events/membership-events.js";
 import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.js";
+import type { DeclaredPause } from "../scheduling/declared-pause.js";
 import { Candidates } from "./candidates.js";
 import { Elections, type ElectionsSources } from "./elections.js";
 import { Followers } from "./followers.js";
@@ -12,6 +13,7 @@ import { OwnershipChanges } from "./ownership-changes.js";
 /** What these services need from their peer. */
 export interface MembershipSources extends ElectionsSources {
   readonly events: Emitter<PeerEventMap>;
+  readonly pause: DeclaredPause;
   emit(event: ApplicationEvent): void;
   emitLoss(event: DuplicateNameEvent): void;
 }
@@ -25,6 +27,7 @@ export class Membership {
   readonly followers: Followers;
   readonly elections: Elections;
   readonly #changes: OwnershipChanges;
+  readonly #pause: DeclaredPause;
   readonly #namesakes: Namesakes | undefined;
 
   /** @param stableName - this peer's, if it has one */
@@ -32,6 +35,7 @@ export class Membership {
     const { schedule } = sources;
     const candidates = new Candidates(schedule);
     const report = (event: DuplicateNameEvent): void => sources.emitLoss(event);
+    this.#pause = sources.pause;
     this.candidates = candidates;
     this.followers = new Followers(schedule);
     this.elections = new Elections(sources, table, candidates);
@@ -71,6 +75,7 @@ export class Membership {
     this.candidates.invalidate();
     this.#changes.changed();
     this.followers.update();
+    this.#pause.checkRoom();
   }
 
   /** Reports a change that has no membership event. */

@@ -88,6 +88,14 @@ export class HandlerSlices {
     this.#isCalling = isCalling;
   }
 
+  /** Uses up the slice, so that the next handler waits for a turn of the event loop. */
+  cutShort(): void {
+    if (!this.hasClock) return;
+    if (this.#sliceBegunAt === undefined) this.#beginSlice(this.now);
+    this.#sliceMs = 0;
+    this.#cpuMs = undefined;
+  }
+
   /** See `PeerRunner.markActive`. */
   markActive(): void {
     this.#host.runner?.markActive?.();

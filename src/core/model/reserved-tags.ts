@@ -102,6 +102,20 @@ export function maxPauseMsOf(record: Tagged | undefined): number {
   return pauseMs > 0 ? Math.min(Math.ceil(pauseMs), maxPauseLimitMs) : 0;
 }
 
+/**
+ * The tags with a pause that the peer has declared by itself, if the limits for tags allow it. Every peer refuses a
+ * record beyond those limits, and the application may use all of them.
+ */
+export function withPause(tags: Tags, maxPauseMs: number): Tags {
+  const marked = withReservedTags(tags, { maxPauseMs });
+  return tagsFault(marked) === undefined ? marked : tags;
+}
+
+/** The tags without a declared pause. */
+export function withoutPause({ [reservedTags.maxPauseMs]: _pause, ...others }: Tags): Tags {
+  return others;
+}
+
 /** Whether a record belongs to an observer. */
 export function isObserver(record: Tagged): boolean {
   return record.tags[reservedTags.observer] === "true";

@@ -143,6 +143,7 @@ export class Endpoint implements GroupListener {
   startWorker(owner: object, handler: JobHandler, slots: number): () => void {
     if (this.#isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
     if (this.#peer.isDraining) return () => {};
+    this.group.hooks.pause.declare();
     const call: WorkCall = { owner, handler, slots, stop: this.worker.start(handler, slots) };
     this.#workCall = call;
     return () => {

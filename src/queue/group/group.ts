@@ -125,12 +125,16 @@ export class Group {
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
     const updates = this.#presence.changes();
-    const stopFollowing = hooks.dataDirectory?.onProfileChange(() => {
+    const announceAgain = (): void => {
       const replica = this.#announcement?.replica;
       if (replica !== undefined) this.announce({ replica });
-    });
+    };
+    const stopFollowing = hooks.dataDirectory?.onProfileChange(announceAgain);
+    // The process may begin to work later, also on another queue. The others must then not wait for it when it stalls.
+    const stopAwaitingPause = hooks.pause.onDeclared(announceAgain);
     this.#stop = () => {
       stopFollowing?.();
+      stopAwaitingPause();
       stopAnswering();
       this.#stallDetector.end();
       void updates.return?.();
@@ -343,7 +347,7 @@ export class Group {
   }
 
   #completed(replica: ReplicaTraits): ReplicaTraits {
-    const mayPause = this.hooks.maxPauseMs > 0 || undefined;
+    const mayPause = this.hooks.pause.mayPause || undefined;
     const { dataDirectory, serviceNames } = this.hooks;
     const createdAt = replica.kind === "directory" ? dataDirectory?.profile.createdAt : undefined;
     const services = serviceNames.length > 0 ? serviceNames : undefined;

@@ -81,7 +81,7 @@ export interface ReplicaTraits {
   readonly isDraining: boolean;
   /** See `ReplicaStatus.damagedFiles`. */
   readonly damagedFiles?: readonly string[] | undefined;
-  /** Whether its peer has `maxPauseMs`, and so stays a member while it stalls. */
+  /** Whether its peer has declared a pause, and so stays a member while it stalls. */
   readonly mayPause?: boolean | undefined;
 }
 

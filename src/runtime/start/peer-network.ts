@@ -117,9 +117,10 @@ export class PeerNetwork {
   }
 
   #owner(): DriverOwner<PeerEvent> {
-    const { options, settings, identity } = this.#setup;
+    const { settings, identity } = this.#setup;
     const services = this.#services;
-    const warnOfPause = pauseWarning(settings.config, options.maxPauseMs ?? 0, (message) => services.warn(message));
+    const maxPauseMs = (): number => this.driver.core.inspection.maxPauseMs;
+    const warnOfPause = pauseWarning(settings.config, maxPauseMs, (message) => services.warn(message));
     return {
       event: (event) => {
         this.joining.heard(event);

@@ -58,7 +58,7 @@ export async function startPeer(
       maxPayloadBytes: settings.config.maxPayloadBytes,
       directory: settings.config.directory.directory,
       isObserver: options.observer === true,
-      maxPauseMs: options.maxPauseMs ?? 0,
+      maxPauseMs: options.maxPauseMs,
       hasContacts: hasContacts(options),
       dataDirectory,
       service: options.service,

@@ -183,8 +183,8 @@ test.each([
   ["dispatcher", 10_000, 5_000],
   ["dispatcher", 10_000, 15_000],
   ["dispatcher", 50_000, 5_000],
-  ["worker", 10_000, 5_000],
-  ["worker", 10_000, 15_000],
+  ["worker", 40_000, 5_000],
+  ["worker", 40_000, 45_000],
 ])("a pause of the %s for %i ms neither aborts nor repeats a job of %i ms", async (who, pauseMs, jobMs) => {
   const { world, peers } = await peersOf(3);
   const jobs: Job[] = [];
@@ -211,7 +211,7 @@ test("the result of a worker that was declared dead counts, and the second attem
   }
   const result = peers[0].dispatch("t");
   await world.until(world.sleep(500));
-  await pause(world, runs[0]!.place, 10_000);
+  await pause(world, runs[0]!.place, 40_000);
   expect((await world.until(result)).text()).toBe("first");
   await world.run(100);
   expect(runs.map(({ job }) => job.signal.aborted)).toEqual([false, true]);

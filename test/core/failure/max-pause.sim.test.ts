@@ -104,7 +104,11 @@ test.each([-1, 120_001, Number.NaN, "5000"])("maxPauseMs: %s is refused", async 
 
 test("a process gets one warning if it stalls for longer than other peers tolerate", () => {
   const warnings = [];
-  const paused = pauseWarning(peerDefaults, 5_000, (message) => warnings.push(message));
+  const paused = pauseWarning(
+    peerDefaults,
+    () => 5_000,
+    (message) => warnings.push(message),
+  );
   for (const forMs of [700, 5_000, 6_000, 9_000]) paused(forMs);
   expect(warnings).toEqual([expect.stringMatching(/6000 ms.*after 5000 ms.*maxPauseMs/)]);
 });

@@ -81,7 +81,7 @@ describe.each(bothQuorums)("with %s", (_, cluster) => {
     await until(app.queue.add("mail", { key: "k" }));
     await network.advance(1_000);
     network.freeze(worker.peer);
-    await network.advance(20_000);
+    await network.advance(50_000);
     expect(await until(app.queue.update("k", later))).toBe(true);
     network.thaw(worker.peer);
     await network.advance(20_000);

@@ -88,7 +88,7 @@ test("a new leader takes the copy of a follower that is ahead", async () => {
 });
 
 test("a frozen leader that returns starts no job that its successor has postponed", async () => {
-  const { network, replicas, app, until, note, matches } = await scene("ABC");
+  const { network, replicas, app, until, note, matches } = await scene("ABC", {}, { maxPauseMs: 0 });
   const runs = [];
   replicas[0].queue.work((job) => void runs.push(job.id));
   const id = await until(app.queue.add("mail", { delayMs: 20_000 }));

@@ -6,7 +6,7 @@ import { openQueue, type QueueOptions } from "../../../src/queue/index.js";
 export const dayMs = 86_400_000;
 
 /** Replicas with files. They start in the order of their names, so the first one leads. `app` stores nothing. */
-export function cluster(names: string, replica: QueueOptions = {}, options: TestNetworkOptions = {}) {
+export function cluster(names: string, replica: QueueOptions = {}, options: ClusterOptions = {}) {
   return startAll(names, (name) => ({ queue: { file: `/${name}`, ...replica } }), options);
 }
 
@@ -23,9 +23,12 @@ export const bothQuorums = [
   ["data directories", directories],
 ] as const;
 
+/** `maxPauseMs` is for every peer. */
+type ClusterOptions = TestNetworkOptions & { readonly maxPauseMs?: number };
+
 type StorageOf = (name: string) => { readonly dataDir?: string; readonly queue: QueueOptions };
 
-async function startAll(names: string, storageOf: StorageOf, options: TestNetworkOptions) {
+async function startAll(names: string, storageOf: StorageOf, { maxPauseMs, ...options }: ClusterOptions) {
   const network = await createTestNetwork({ peers: 0, seeds: 1, latencyMs: [1, 1], ...options });
   onTestFinished(() => {
     for (const peer of network.peers) network.crash(peer);
@@ -36,7 +39,7 @@ async function startAll(names: string, storageOf: StorageOf, options: TestNetwor
   /** Without options, it starts a replica, or restarts the one with that name. */
   async function start(name: string, queueOptions?: QueueOptions) {
     const storage = queueOptions ? { queue: queueOptions } : storageOf(name);
-    const peer = network.addPeer({ dataDir: storage.dataDir });
+    const peer = network.addPeer({ dataDir: storage.dataDir, maxPauseMs });
     namesByPeer.set(peer.id, name);
     peer.on("storage", ({ message }) => warnings.push(message));
     for (const event of ["handler-error", "attempt-failed", "queue-trouble"] as const) peer.on(event, () => {});

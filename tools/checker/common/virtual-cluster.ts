@@ -141,6 +141,7 @@ export class VirtualCluster implements Cluster {
         signatures: library.trustingSignatures,
         testsAddress: true,
       },
+      hasPauseOption: maxPauseMs !== undefined,
       config: withSizeOverride(library.peerConfig(tuningOf(plan)), plan),
       makeClassic: library.virtualClassicSide,
       beginning: isForeign

@@ -1,4 +1,4 @@
-/** Checks that a replica that stalls within its `maxPauseMs` neither stops the queue nor loses its running jobs. */
+/** Checks that a replica that stalls within its declared pause neither stops the queue nor loses its running jobs. */
 import { computedMs, gossipMs, hadEnding } from "../common/checks/conditions.js";
 import { isDeclaredPause } from "../common/checks/outages.js";
 import { type Violation, violation } from "../common/checks/violation.js";

@@ -4,17 +4,17 @@ import { History } from "../../../../tools/checker/common/history.js";
 import type { Entry, Line, Reader } from "../../../../tools/checker/common/lines.js";
 import type { Call, Outage, Plan, Slot } from "../../../../tools/checker/common/plan.js";
 
-/** Process `n` runs in slot `n - 1`, and is named `pn`. All start at 0 ms and know each other. */
+/** Process `n` runs in slot `n - 1`, and is named `pn`. All start at 0 ms, know each other, and have no pause. */
 export class Story {
   readonly #plan: Plan;
   readonly #lines: Line[] = [];
   #count = 0;
 
-  constructor(slots: readonly Partial<Slot>[], plan: Partial<Plan> = {}) {
-    const full = slots.map((slot) => ({ concurrency: 1, ...slot }));
+  constructor(slots: readonly Partial<Slot>[], plan: Partial<Plan> = {}, release?: string) {
+    const full = slots.map((slot) => ({ concurrency: 1, maxPauseMs: 0, ...slot }));
     this.#plan = { randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: full, steps: [], ...plan };
     for (const slot of slots.keys()) {
-      this.add(0, slot + 1, { event: "spawned", slot, release: undefined });
+      this.add(0, slot + 1, { event: "spawned", slot, release });
       this.add(0, slot + 1, { event: "started", name: `p${slot + 1}`, address: "" });
       this.add(0, slot + 1, { event: "ready" });
       for (const other of slots.keys())

@@ -365,6 +365,24 @@ describe("detection", () => {
     expect([reports(4_000), reports(15_000)]).toEqual([false, true]);
   });
 
+  test.each([
+    ["a frozen worker", {}, freeze(3, 60_000), undefined, 35_000],
+    [
+      "a suspended worker behind NAT",
+      { isBehindNat: true },
+      { ...freeze(3, 60_000), do: "suspend" as const },
+      undefined,
+      35_000,
+    ],
+    ["a cut-off worker", {}, partition(3, [0, 1, 2], 60_000), undefined, 5_000],
+    ["a frozen process without a worker", { concurrency: 0 }, freeze(3, 60_000), undefined, 5_000],
+    ["a frozen worker of 1.2", {}, freeze(3, 60_000), "1.2", 5_000],
+  ])("of %s has a bound of its own without the option maxPauseMs", (_name, slot, outage, release, dueMs) => {
+    const story = () => new Story([{}, {}, {}, { maxPauseMs: undefined, ...slot }], {}, release).outage(20_000, outage);
+    const reports = (afterMs: number) => isLate(story(), afterMs, [1, 2, 3], [4]);
+    expect([reports(dueMs), reports(dueMs + 10_000)]).toEqual([false, true]);
+  });
+
   test("is not required for a process that others can still reach, or that returns in time", () => {
     expect(isLate(new Story(four).outage(20_000, partition(3, [0], 200_000)), 0, [], [])).toBe(false);
     expect(isLate(new Story(four).outage(20_000, freeze(3)), 0, [], [])).toBe(false);

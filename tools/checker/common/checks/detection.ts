@@ -5,6 +5,7 @@ import type { Outage } from "../plan.js";
 import { detectionMs, hadOutage, listedSince } from "./conditions.js";
 import { blockedMs, overload, wasOverloaded } from "./delays.js";
 import { affects, isStop, needsRelay, runningDuring, wasDisconnected } from "./outages.js";
+import { pauseMsOf } from "./pauses.js";
 import { type Violation, violation } from "./violation.js";
 
 /** The bound with too few accusers: a grace period of 30 s, after the probe and the check. */
@@ -77,7 +78,9 @@ function deadlineOf(history: History, failure: Failure, endMs: number): number {
   // A large network allows for a slow newcomer only once a connection is accepted, which never happens after a kill.
   const mayBeSlowNewcomer = cause.event === "outage" && history.plan.slots.length > smallNetworkMax;
   const isSlowed = mayBeSlowNewcomer || wasOverloaded(reachable, cause.at, endMs);
-  const pauseMs = cause.event === "outage" && cause.outage.do === "freeze" ? (subject.slot.maxPauseMs ?? 0) : 0;
+  // Only a port that stops accepting connections shows that a silence is no pause, and a NAT hides the port.
+  const looksPaused = subject.slot.isBehindNat || (cause.event === "outage" && cause.outage.do === "freeze");
+  const pauseMs = looksPaused ? pauseMsOf(history, subject, cause) : 0;
   // Timeouts follow the delay that was measured to the subject, so its last handlers stretch them at an idle observer.
   const wasBusy = wasOverloaded([subject], cause.at, cause.at);
   const stretchedMs = isSlowed

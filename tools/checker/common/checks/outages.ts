@@ -1,11 +1,12 @@
 /**
  * Which paths an outage affects, including those that its process may relay. It excuses errors, delays, gaps and false
  * deaths only on those paths, and until the end of its recovery. A bandwidth limit never excuses a false death. A freeze
- * within `maxPauseMs` is no outage: it explains only a delay of its own length.
+ * within a declared pause is no outage: it explains only a delay of its own length.
  */
 import type { History, LineOf, ProcessRecord } from "../history.js";
 import type { Outage, Plan } from "../plan.js";
 import { detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.js";
+import { pauseMsOf } from "./pauses.js";
 
 /** Whether an outage stops the processes of its slot. */
 export function isStop(outage: Outage): boolean {
@@ -32,25 +33,29 @@ export function affects({ slots }: Plan, outage: Outage, one: ProcessRecord, oth
 }
 
 /**
- * Whether an outage is a freeze within its slot's `maxPauseMs`. Several stops count as one long one if the process had
- * no time to refute its accusations in between.
+ * Whether an outage is a freeze within the pause of each process that it stops. Several stops count as one long one
+ * if the process had no time to refute its accusations in between.
  */
-export function isDeclaredPause({ plan, outages }: History, line: LineOf<"outage">): boolean {
-  const { maxPauseMs } = plan.slots[line.outage.slot]!;
-  if (line.outage.do !== "freeze" || maxPauseMs === undefined) return false;
-  let [startMs, endMs] = [0, Number.NEGATIVE_INFINITY];
-  for (const { at, outage, index } of outages) {
+export function isDeclaredPause(history: History, line: LineOf<"outage">): boolean {
+  if (line.outage.do !== "freeze") return false;
+  const { outages } = history;
+  let [first, endMs] = [line, Number.NEGATIVE_INFINITY];
+  for (const stop of outages) {
+    const { at, outage, index } = stop;
     if (outage.slot !== line.outage.slot || !isStop(outage)) continue;
     if (at > endMs + gossipMs) {
       if (index > line.index) break;
-      startMs = at;
+      first = stop;
     }
     endMs = Math.max(endMs, at + outage.forMs);
   }
-  // `maxPauseMs` applies only while the port accepts connections. Peers that can't reach it report a lost machine.
+  const startMs = first.at;
+  const stopped = runningDuring(history, startMs, endMs).filter(({ spawned }) => spawned.slot === line.outage.slot);
+  if (stopped.some((one) => pauseMsOf(history, one, first) < endMs - startMs)) return false;
+  // A pause applies only while the port accepts connections. Peers that can't reach it report a lost machine.
   const hidesPort = ({ at, outage }: LineOf<"outage">): boolean =>
     at <= endMs && at + outage.forMs >= startMs && dropsPackets(outage, line.outage.slot);
-  return endMs - startMs <= maxPauseMs && !outages.some(hidesPort);
+  return !outages.some(hidesPort);
 }
 
 function dropsPackets(outage: Outage, slot: number): boolean {
