@@ -17,6 +17,7 @@ export interface VirtualHostOptions
   extends Pick<VirtualPeerOptions, "self" | "config" | "makeClassic" | "beginning" | "onActivity" | "clockAheadMs"> {
   readonly dataDirectory?: VirtualPeerOptions["dataDirectory"];
   readonly hasContacts?: boolean;
+  readonly hasPauseOption?: boolean;
   /** The address at which the process listens. Default: the one that it advertises. */
   readonly machine?: Address;
   readonly library: Library;
