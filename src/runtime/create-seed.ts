@@ -19,7 +19,7 @@ import { warnOfFakeTimers } from "../net/platform/fake-timers.js";
 import { systemRandom } from "../net/platform/random.js";
 import { interfaceFor, isConfined } from "../net/security/exposure.js";
 import { createIdentity } from "../net/security/keys.js";
-import { isEncrypted } from "../net/security/options.js";
+import { hasCredentials } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
 import { EventJournal } from "../observe/journal.js";
@@ -154,7 +154,7 @@ export class Seed {
     const security = await nativeSecurity(options, identity, "server");
     if (security !== undefined) security.onTrouble = (event) => journal.event(event);
     const { insecure = false } = options;
-    const dialects = options.dialects ?? (isEncrypted(options) ? ["native"] : ["native", "classic"]);
+    const dialects = options.dialects ?? (hasCredentials(options) ? ["native"] : ["native", "classic"]);
     const make = (effects: Effects<AnyMessage, SeedEvent>, port: number) => {
       const contact = { id: identity.id, address: ownAddress(host, port) };
       const self = { contact, epoch: now(), network };

@@ -3,7 +3,7 @@
 import { abortError, HearsayError } from "../api/errors.js";
 import { secretDigits } from "../core/model/record.js";
 import { readVariable } from "../net/platform/read-variable.js";
-import { isEncrypted } from "../net/security/options.js";
+import { hasCredentials } from "../net/security/options.js";
 import { authorityOf, createSecret } from "../net/security/secret.js";
 import { readSecrets } from "../net/security/secret-texts.js";
 import { areInsecure, type ProcessEntry } from "../storage/data-directory/entries.js";
@@ -56,7 +56,7 @@ export async function openDirectory(
     throw new HearsayError("bad-option", "dataDir must be the path of a directory");
   const processes = new ProcessList(dataDir);
   const path = processes.directory;
-  const isLocal = !isEncrypted(given) && !given.insecure && !hasContacts(given);
+  const isLocal = !hasCredentials(given) && !given.insecure && !hasContacts(given);
   const { secret: file } = layoutOf(path);
   // Invalid options must not leave a directory behind.
   const { network: wanted } = settingsOf(isLocal ? { ...given, secret: { file } } : given);

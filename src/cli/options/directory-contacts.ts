@@ -2,7 +2,7 @@
 
 import { isLoopback, splitAddress } from "../../core/model/address.js";
 import { onSharedNetwork } from "../../net/addresses/shared-network.js";
-import { isEncrypted } from "../../net/security/options.js";
+import { hasCredentials } from "../../net/security/options.js";
 import { areInsecure } from "../../storage/data-directory/entries.js";
 import { directoryError, layoutOf, networkOfDirectory } from "../../storage/data-directory/layout.js";
 import { ProcessList } from "../../storage/data-directory/processes.js";
@@ -23,7 +23,7 @@ export type DirectoryContacts = Required<Pick<ContactOptions, "peer">> &
 export async function directoryContacts(path: string, options: NativeOptions): Promise<DirectoryContacts> {
   mustBeDataDirectory(path);
   const { secret } = layoutOf(path);
-  const hasSecret = isEncrypted(secretOf(options));
+  const hasSecret = hasCredentials(secretOf(options));
   try {
     const network = options.network ?? (await networkOfDirectory(path));
     const processes = new ProcessList(path);

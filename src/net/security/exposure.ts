@@ -5,7 +5,7 @@
 import { HearsayError } from "../../api/errors.js";
 import { type Address, isLoopback, splitAddress } from "../../core/model/address.js";
 import { ExposedError } from "../errors.js";
-import { isEncrypted } from "./options.js";
+import { hasCredentials } from "./options.js";
 import type { SecurityOptions } from "./security-options.js";
 
 /** Addresses that may belong to other machines, or can be reached from there. */
@@ -24,7 +24,7 @@ export interface Exposure {
  */
 export function isConfined(options: SecurityOptions): boolean {
   const { insecure = false } = options;
-  if (typeof insecure === "boolean") return !isEncrypted(options) && !insecure;
+  if (typeof insecure === "boolean") return !hasCredentials(options) && !insecure;
   // A string from the environment would be truthy, even "false".
   throw new HearsayError("bad-option", `insecure must be true or false, not ${JSON.stringify(insecure)}`);
 }

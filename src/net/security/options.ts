@@ -25,7 +25,7 @@ const validityWaitMaxMs = 5_000;
  *
  * @throws HearsayError `bad-option` if `secret` is given but undefined, or if environment variables are contradictory
  */
-export function isEncrypted(options: SecurityOptions): boolean {
+export function hasCredentials(options: SecurityOptions): boolean {
   if ("tls" in withVariables(options)) return true;
   if ("secret" in options && options.secret === undefined) {
     throw new HearsayError(
@@ -167,7 +167,7 @@ async function secretsOfVariables(options: SecurityOptions, warn?: Warn): Promis
 }
 
 async function secretsOf(options: SecurityOptions, place: string, warn?: Warn): Promise<readonly string[] | undefined> {
-  if (!isEncrypted(options)) return undefined;
+  if (!hasCredentials(options)) return undefined;
   const { secret } = options;
   warnOfUnknown("secret", secret, { file: true }, warn);
   if (typeof secret === "object" && secret !== null && "file" in secret) return readSecrets(secret.file, warn);

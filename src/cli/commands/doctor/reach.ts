@@ -5,6 +5,7 @@ import type { Hello } from "../../../core/model/message.js";
 import { secretDigits } from "../../../core/model/record.js";
 import { upgradePath } from "../../../net/connections/retired-releases.js";
 import { type Probed, probeAddress, resolveName } from "../../../net/diagnostics/address-probe.js";
+import { oneSecretAdvice } from "../../../net/security/security.js";
 import type { Fault } from "./findings.js";
 import type { Service } from "./service.js";
 
@@ -170,7 +171,7 @@ function trustFault(where: string, probed: Probed, { security }: Service): Fault
     return {
       cause: "secret-only-here",
       text: `${where} has no secret, and the service has ${own}`,
-      remedy: sameForAll,
+      remedy: oneSecretAdvice,
     };
   }
   if (probed.type !== "untrusted") {

@@ -1,7 +1,7 @@
 /** `hearsay peer --redis`. The server's code is loaded only if the flag is given. */
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { isEncrypted } from "../../../net/security/options.js";
+import { hasCredentials } from "../../../net/security/options.js";
 import type { RedisOptions, RedisServer } from "../../../redis/index.js";
 import { usageFailure } from "../../failure.js";
 import { flagOf } from "../../options/flags.js";
@@ -48,7 +48,7 @@ function optionsOf(flags: RedisFlags & SecretOptions): RedisOptions & { readonly
     throw usageFailure("--redis-tls-cert and --redis-tls-key must be given together");
   }
   // With a secret, --insecure only marks a migration to encryption. It must not also expose the Redis port.
-  const isOpenAnyway = flags.insecure === true && !isEncrypted(secretOf(flags));
+  const isOpenAnyway = flags.insecure === true && !hasCredentials(secretOf(flags));
   return {
     ...flags.redis,
     password: file === undefined ? undefined : { file },
