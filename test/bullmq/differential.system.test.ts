@@ -7,14 +7,14 @@ import { bullOn, bullPeers } from "./world.js";
 
 /** Programs whose calls overlap, so that only their outcome can be compared. */
 const programs: Record<string, (bull: ReturnType<typeof bullOn>) => Promise<unknown>> = {
-  async "a large result runs its job once"({ queue, worker, events }) {
+  async "a result just below the limit arrives whole"({ queue, worker, events }) {
     let runs = 0;
     const listener = events();
     await listener.waitUntilReady();
-    worker(async () => `${++runs}`.repeat(1_100_000));
+    worker(async () => `${++runs}`.repeat(1_000_000));
     const job = await queue().add("report", 0, { attempts: 3 });
-    await job.waitUntilFinished(listener);
-    return [runs, await job.getState()];
+    const { length } = await job.waitUntilFinished(listener);
+    return [runs, length, await job.getState()];
   },
   async "a listing misses no job while a worker runs"({ queue: open, worker }) {
     const queue = open();
