@@ -6,4 +6,11 @@
 import type { Accepted } from "./classes.js";
 
 /** A difference belongs to the first entry that matches it. */
-export const accepted: readonly Accepted[] = [];
+export const accepted: readonly Accepted[] = [
+  {
+    subject: "messages",
+    reason: "A loop that breaks reports the direct messages that have arrived while it ran, and that it leaves unread.",
+    programs: /take-one .*send-two/,
+    changes: ["unread message: FAULT lost in silence -> none"],
+  },
+];

@@ -57,6 +57,8 @@ export const messages: Subject<World> = {
   setups: { default: {} },
   steps: {
     send: { run: send },
+    // Only a loop that ends by itself can leave a message that has arrived while it ran.
+    "send-two": { mayFollow: (earlier) => earlier.includes("take-one") && !earlier.includes("send-two"), run: sendTwo },
     ...readerSteps,
     end: { mayFollow: (earlier) => openReaders(earlier) >= 1, run: (world) => end(world, -1) },
     "end-oldest": { mayFollow: (earlier) => openReaders(earlier) >= 2, run: (world) => end(world, 0) },
@@ -67,7 +69,8 @@ export const messages: Subject<World> = {
   sampleSize: 3_000,
   programsPerNetwork: 50,
   // Three readers in six steps would triple the number of programs.
-  isComplete: (steps) => steps.includes("send") && !isWait(steps.at(-1)) && (steps.length < 6 || readersIn(steps) < 3),
+  isComplete: (steps) =>
+    countOf(steps, "send", "send-two") > 0 && !isWait(steps.at(-1)) && (steps.length < 6 || readersIn(steps) < 3),
 
   begin(scene) {
     const receiver = scene.network.peers[1]!;
@@ -107,6 +110,10 @@ async function send({ scene: { network }, receiver, topic, sent, readers }: Worl
   const message: Sent = { at: network.now, readersBefore: readers.length };
   sent.set(label, message);
   await network.peers[0]!.send(receiver.id, topic, label).catch(({ code }) => (message.rejection = code));
+}
+
+async function sendTwo(world: World, label: string): Promise<void> {
+  await Promise.all([send(world, label), send(world, `${label} again`)]);
 }
 
 /** @param endsItself - such a reader counts as ended from its start, so that the names of facts depend on no build */
