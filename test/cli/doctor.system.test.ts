@@ -200,7 +200,9 @@ test("doctor reports a port that accepts connections and stays silent", async ()
 });
 
 test("doctor tells apart another network, another secret, and a secret on only one side", async () => {
-  const peers = await Promise.all([{ secret, network: "other" }, { secret: createSecret() }, {}].map(startPeer));
+  const peers = await Promise.all(
+    [{ secret, network: "other" }, { secret: createSecret() }, { insecure: true }].map(startPeer),
+  );
   const found = await doctor({ ...withSecret, HEARSAY_PEERS: peers.map(({ address }) => address).join() });
   expect(found.causes).toEqual(
     ["other-network", "other-secret", "secret-only-here"].map((cause) => `problem reach ${cause}`),

@@ -90,11 +90,12 @@ export class Actors {
     const crossing = crossings === undefined ? undefined : await Crossing.open(crossings, port);
     const { tell, kill, signal } =
       this.#kind === "as processes" ? this.#process(namespace, clockAheadMs) : this.#here();
-    const advertise = crossing === undefined ? {} : { advertise: crossing.address };
+    // A crossing reads the dialer's hello, so the links can't be encrypted.
+    const proxied = crossing === undefined ? {} : { advertise: crossing.address, insecure: true };
     const start: ActorStart = {
       ...rest,
       port,
-      peer: { peers, ...rest.peer, ...advertise },
+      peer: { peers, ...rest.peer, ...proxied },
     };
     const { id, address } = await tell<{ id: string; address: string }>("start", start);
     return {

@@ -4,6 +4,7 @@ import type { PeerTuning } from "../../src/core/config.js";
 import type { Address } from "../../src/core/model/address.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { createSeed, type Seed } from "../../src/runtime/create-seed.js";
+import { plain } from "../support/api/loopback.js";
 import { patienceMs, until } from "../support/patience.js";
 
 /** The topic on which only honest peers publish. */
@@ -35,9 +36,8 @@ export class PeerVictim {
   }
 
   static async start(config: PeerTuning = {}, peers: readonly Address[] = []): Promise<PeerVictim> {
-    const listen = { host: "127.0.0.1" };
-    const peer = await createPeer({ listen, config, peers });
-    const friend = await createPeer({ listen, config, peers: [peer.address] });
+    const peer = await createPeer({ ...plain, config, peers });
+    const friend = await createPeer({ ...plain, config, peers: [peer.address] });
     await until(() => friend.neighbors().length > 0, "they are linked");
     return new PeerVictim(peer, friend);
   }
@@ -78,14 +78,13 @@ export class SeedVictim {
   static async start(): Promise<SeedVictim> {
     const warnings: string[] = [];
     const onWarning = (line: string) => void warnings.push(line);
-    return new SeedVictim(await createSeed({ listen: { host: "127.0.0.1" }, onWarning }), warnings);
+    return new SeedVictim(await createSeed({ ...plain, onWarning }), warnings);
   }
 
   /** Checks that two peers can find each other through the seed. */
   async serves(): Promise<void> {
     const seeds = [this.address];
-    const listen = { host: "127.0.0.1" };
-    const peers = [await createPeer({ seeds, listen }), await createPeer({ seeds, listen })];
+    const peers = [await createPeer({ ...plain, seeds }), await createPeer({ ...plain, seeds })];
     try {
       const isFound = () => peers[0]!.neighbors().some(({ id }) => id === peers[1]!.id);
       await until(isFound, "they find each other");

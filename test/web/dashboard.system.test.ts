@@ -304,7 +304,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a peer with a secre
     try {
       const open = await start({ secret, insecure: true, listen: { host: "0.0.0.0" }, advertise: "127.0.0.1" });
       const nearby = { listen: { host: "127.0.0.1" }, peers: [open.peer.address] };
-      const [safe, plain] = [await start({ ...nearby, secret }), await start(nearby)];
+      const [safe, plain] = [await start({ ...nearby, secret }), await start({ ...nearby, insecure: true })];
       const words = `encrypted, secret ${open.peer.peers()[0]!.secrets[0]}…`;
       await show(open);
       await warning.waitFor();

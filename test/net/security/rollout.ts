@@ -103,7 +103,7 @@ export async function playFirstSecret(actors: Actors, peers: number): Promise<nu
   for (let index = 0; index < peers; index++) {
     const one = await actors.start(
       played.slice(0, 3).map(({ address }) => address),
-      { port: await freePort(), peer: mayStall },
+      { port: await freePort(), peer: { insecure: true, ...mayStall } },
     );
     await one.join();
     played.push(one);

@@ -156,8 +156,9 @@ function dialFault(where: string, code: string): Fault {
 
 function trustFault(where: string, probed: Probed, { security }: Service): Fault {
   const sameForAll = "give all seeds and peers the same secret, or certificates of the same authority";
-  if (security === undefined) {
-    const text = `${where} has a secret or certificate, and the service has none`;
+  const generated = security?.generatedFor && `the one generated for ${security.generatedFor}`;
+  if (security === undefined || (generated !== undefined && probed.type !== "plain")) {
+    const text = `${where} has a secret or certificate, and the service has ${generated ? `only ${generated}` : "none"}`;
     return {
       cause: "secret-only-there",
       text,
@@ -165,8 +166,7 @@ function trustFault(where: string, probed: Probed, { security }: Service): Fault
     };
   }
   const hasSecret = security.expiresAt === undefined;
-  const origin = security.generatedFor === undefined ? "" : `, which was generated for ${security.generatedFor}`;
-  const own = hasSecret ? `the secret ${security.secrets.join(", ")}${origin}` : "a certificate";
+  const own = hasSecret ? `the secret ${security.secrets.join(", ")}` : "a certificate";
   if (probed.type === "plain") {
     return {
       cause: "secret-only-here",
