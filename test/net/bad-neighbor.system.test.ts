@@ -23,7 +23,7 @@ beforeEach(() => {
 async function start(number: number, ip = "127.0.0.1"): Promise<Peer> {
   const identity = join(folder, `${number}.pem`);
   const others = peers.map(({ address }) => address);
-  const peer = await startTestPeer({ listen: { host: ip }, identity, peers: others });
+  const peer = await startTestPeer({ insecure: true, listen: { host: ip }, identity, peers: others });
   peers.push(peer);
   return peer;
 }

@@ -145,13 +145,13 @@ describe("a peer", () => {
     },
   );
 
-  test("a peer that is killed is reported to the seeds of both dialects, and the seed takes it off its list", async () => {
+  test("a bridge that is killed is reported to the seeds of both dialects, and the seed takes it off its list", async () => {
     const seed = await startSeed();
     const classic = await listenAsSeed([]);
     const seeds = [seed.address, classic.address];
-    const first = await start({ seeds });
-    const second = await start({ seeds });
-    const victim = await start({ seeds });
+    const first = await start({ seeds, classic: true });
+    const second = await start({ seeds, classic: true });
+    const victim = await start({ seeds, classic: true });
     await Promise.all([first, second, victim].map(({ peer }) => peer.ready({ atLeast: 3 })));
     await until(() => seed.seed.size === 3, "all are registered", patienceMs);
     const { address } = victim.peer;

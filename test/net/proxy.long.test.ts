@@ -11,7 +11,7 @@ const secret = "a secret for this test only";
 
 test.each([
   ["with", { secret }],
-  ["without", {}],
+  ["without", { insecure: true }],
 ])("%s a secret, a peer is declared dead although its proxy still accepts connections", async (_name, security) => {
   const port = await freePort();
   const pass = (front: Socket) => {
