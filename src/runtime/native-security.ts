@@ -8,7 +8,7 @@ import { checkRuntime } from "../net/security/runtime-support.js";
 import { authorityOf } from "../net/security/secret.js";
 import { trustSecrets } from "../net/security/secret-trust.js";
 import { Security } from "../net/security/security.js";
-import { userSecret } from "../storage/user-secret.js";
+import { currentUser, userSecret } from "../storage/user-secret.js";
 
 /** Like {@link securityOf}, but a program without credentials gets the user's secret. Only `insecure` gives none. */
 export const nativeSecurity: typeof securityOf = async (options, identity, ...more) =>
@@ -17,17 +17,33 @@ export const nativeSecurity: typeof securityOf = async (options, identity, ...mo
 async function userSecurity(identity: Identity): Promise<Security> {
   checkRuntime("secret");
   const trustOf = async (...secrets: string[]) => trustSecrets(identity, await Promise.all(secrets.map(authorityOf)));
+  const user = currentUser();
   const { secret, obstacle } = await userSecret();
   if (obstacle !== undefined) return new Security(await trustOf(secret), `this process alone, because ${obstacle}`);
   const security = new Security(await trustOf(secret), "this user");
+  // The former secret stays accepted, to keep existing links.
+  security.onClose = keepUserSecret(user, secret, async (...secrets) => security.replace(await trustOf(...secrets)));
+  return security;
+}
+
+/**
+ * Writes the user's secret back when it is deleted. Systems delete old files in /tmp, and a later process would then
+ * generate another secret. If such a process was faster, its secret wins.
+ *
+ * @param user - whose secret it is. After `setuid`, the process must neither give it to its new user, nor take theirs
+ * @returns a function that stops this
+ */
+export function keepUserSecret(
+  user: number | undefined,
+  secret: string,
+  onReplaced?: (next: string, former: string) => Promise<void>,
+): () => void {
   let current = secret;
-  // Systems delete old files in /tmp, and a later process would then generate another secret. So the file is written
-  // back. If such a process was faster, its secret wins, and the former one stays accepted to keep existing links.
-  security.onClose = pollPeriodically(async () => {
+  return pollPeriodically(async () => {
+    if (currentUser() !== user) return;
     const stored = await userSecret(current);
     if (stored.obstacle !== undefined || stored.secret === current) return;
-    security.replace(await trustOf(stored.secret, current));
+    await onReplaced?.(stored.secret, current);
     current = stored.secret;
   });
-  return security;
 }

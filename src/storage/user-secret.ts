@@ -40,6 +40,11 @@ export async function userSecret(inUse?: string, folderOf: () => string = userFo
   }
 }
 
+/** The ID of the user that this process runs as now. Undefined on Windows, and if the process may not ask. */
+export function currentUser(): number | undefined {
+  return mayReadUser() ? process.geteuid?.() : undefined;
+}
+
 function userFolder(): string {
   if (!mayReadUser()) throw new Error("this process may not ask who its user is");
   return process.platform === "win32" ? join(userInfo().homedir, ".hearsay") : `/tmp/hearsay-${process.geteuid!()}`;

@@ -1,15 +1,17 @@
 /** Peers and seeds that are given no secret, in real processes. */
 import { execFile, spawnSync } from "node:child_process";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import { createPeer, createSeed } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
-import { Workshop } from "../cli/running.js";
+import { until, Workshop } from "../cli/running.js";
 import { plain, startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
+import { freePort } from "../support/ports.js";
 
 const head = `import * as fs from "node:fs";
   import { createPeer } from "${pathToFileURL(resolve("lib/index.js"))}";
@@ -94,6 +96,28 @@ describe.skipIf(spawnSync("unshare", ["--mount", "true"]).status !== 0)("on a ma
     const { address } = await startTestPeer({});
     const printed = await outputOf(`${loaded} ${ownTmp} process.setuid(65534); ${join(address)}`, { through });
     expect(printed).toMatch(/^wrong-secret: .* generated for this user: give both the same HEARSAY_SECRET$/);
+  });
+
+  test("a process that drops its privileges does not give its secret to its new user", async () => {
+    // The second peer's check comes after that of the first, so the file that it writes back shows that both have run.
+    const code = `${loaded} ${ownTmp} await createPeer(); const roots = fs.readFileSync("/tmp/hearsay-0/secret", "utf8");
+      await new Promise((next) => setTimeout(next, 1_000));
+      process.setuid(65534); await createPeer(); const file = "/tmp/hearsay-65534/secret"; fs.rmSync(file);
+      while (!fs.existsSync(file)) await new Promise((next) => setTimeout(next, 100));
+      console.log(fs.readFileSync(file, "utf8") === roots ? "leaked" : "kept")`;
+    expect(await outputOf(code, { through })).toBe("kept");
+  });
+
+  test("a seed with a typed port writes its deleted secret back", async () => {
+    const inside = [...through, "sh", "-c", 'mount -t tmpfs none /tmp/hearsay-0 -o mode=700 && exec "$@"', "sh"];
+    await startTestPeer({}); // creates the folder that the seed's namespace covers
+    const seed = new Workshop().run(["seed", String(await freePort()), "--host", "127.0.0.1"], "", {}, inside);
+    await until(() => seed.stdout().includes("is listening"), "the seed listens", seed);
+    const file = `/proc/${seed.child.pid}/root/tmp/hearsay-0/secret`;
+    const secret = readFileSync(file, "utf8");
+    rmSync(file);
+    await until(() => existsSync(file), "the file is back", seed);
+    expect(readFileSync(file, "utf8")).toBe(secret);
   });
 
   test.each([

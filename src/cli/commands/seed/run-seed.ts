@@ -5,10 +5,11 @@ import { type Address, splitAddress } from "../../../core/model/address.js";
 import { isConfined } from "../../../net/security/exposure.js";
 import { Seed, sharedLogName } from "../../../runtime/create-seed.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
+import { keepUserSecret } from "../../../runtime/native-security.js";
 import { given } from "../../../runtime/option-checks.js";
 import type { SeedEvent } from "../../../seed/seed-core.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
-import { userSecret } from "../../../storage/user-secret.js";
+import { currentUser, userSecret } from "../../../storage/user-secret.js";
 import { exitFine } from "../../exit-codes.js";
 import { impliedConfig } from "../../options/contacts.js";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
@@ -48,7 +49,8 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
   // With a typed port and without a secret, the seed starts like the original program, and accepts anyone. It also
   // has the user's secret, because native peers that are given none talk to no seed without it.
   const isOriginals = isPortTyped && isConfined(secretOf(options));
-  const likeOriginal = isOriginals && { insecure: true, secret: (await userSecret()).secret, dialects: bothDialects };
+  const generated = isOriginals ? await userSecret() : undefined;
+  const likeOriginal = generated && { insecure: true, secret: generated.secret, dialects: bothDialects };
   const listed = list?.seeds ?? environment.seeds;
   const hostOf = (port: number) => place.host ?? (isOriginals && listed ? classicSeedHost(listed, port) : undefined);
   const log = printedLog(output, seedFields, "stdout");
@@ -72,6 +74,7 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
   const prompt = { owner: "seed", argument, options, input, output, shutdown } as const;
   const seed = await (isPortTyped ? startOnTypedPort(prompt, start).finally(() => input.close()) : start(setPort));
   if (seed === undefined) return exitFine;
+  const stopKeeping = generated && keepUserSecret(currentUser(), generated.secret);
   output.log(`Seed is listening on port ${seed.port}`);
   output.event("listening", { port: seed.port });
   if (isOriginals) printClassicReach(output, seed.port, hostOf(seed.port), place);
@@ -89,6 +92,7 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
   });
   printEndpoint(endpoint, output);
   await shutdown.requested;
+  stopKeeping?.();
   await endpoint?.close();
   await seed.close();
   output.event("left");
