@@ -136,12 +136,11 @@ function readPages(
       if (refusal !== undefined) settle(refusal.reason === "untrusted" ? distrusted(query) : wrongProtocol(address));
     });
     socket.once("error", (cause) => {
-      const isDistrust = downReasonOf(cause) === "untrusted";
-      settle(
-        isDistrust
-          ? distrusted(query, { why: "handshake-failed" })
-          : new HearsayError("alone", failureText(address, cause), { cause }),
-      );
+      const reason = downReasonOf(cause);
+      if (reason === "untrusted") settle(distrusted(query, { why: "handshake-failed" }));
+      // A classic program hangs up on the handshake, which TLS reports as a reset.
+      else if (reason === "reset" && security !== undefined && proof === undefined) settle(wrongProtocol(address));
+      else settle(new HearsayError("alone", failureText(address, cause), { cause }));
     });
     socket.once("close", () => settle());
     return () => {

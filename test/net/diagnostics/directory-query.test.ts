@@ -3,6 +3,9 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
 import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../../src/core/model/message.js";
 import { type DirectoryAnswer, queryDirectory } from "../../../src/net/diagnostics/directory-query.js";
+import { createIdentity } from "../../../src/net/security/keys.js";
+import { securityOf } from "../../../src/net/security/options.js";
+import { createSecret } from "../../../src/net/security/secret.js";
 import { createPeer } from "../../../src/runtime/create-peer.js";
 import { Seed } from "../../../src/runtime/create-seed.js";
 import { environment } from "../../../src/runtime/environment.js";
@@ -217,6 +220,15 @@ describe("a misbehaving server", () => {
     await expect(ask(greeting.address)).rejects.toMatchObject({
       code: "timeout",
       message: `${greeting.address} hung up without an answer`,
+    });
+  });
+
+  test("an encrypted query says that a server that hangs up on the handshake speaks another protocol", async () => {
+    const classic = await listener((socket) => socket.once("data", () => socket.end()));
+    const security = await securityOf({ secret: createSecret() }, createIdentity());
+    await expect(ask(classic, { security })).rejects.toMatchObject({
+      code: "alone",
+      message: `${classic} does not speak this protocol`,
     });
   });
 
