@@ -1,7 +1,7 @@
-# The command `hearsay` in an image. Its programs write no files unless told to, so the file system can be read-only.
+# The command `hearsay` in an image. Its programs need to write no files, so the file system can be read-only.
 #
 #   docker build -t hearsay .
-#   docker run --read-only -p 5001:5001 -v "$PWD/secret.txt:/run/secrets/hearsay:ro" \
+#   docker run --read-only -p 5001:5001 -v "$HOME/secret.txt:/run/secrets/hearsay:ro" \
 #     hearsay seed --port 5001 --secret-file /run/secrets/hearsay
 
 FROM node:24-slim AS build

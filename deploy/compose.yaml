@@ -2,8 +2,8 @@
 # Once before the first start:
 #
 #   docker build -t hearsay:2.0.0 .
-#   (umask 077; docker run --rm hearsay:2.0.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
-#   (umask 077; docker run --rm hearsay:2.0.0 secret > deploy/http-token.txt); sudo chown 1000 deploy/http-token.txt
+#   (umask 077; docker run --rm hearsay:2.0.0 secret > ~/compose-secret.txt); sudo chown 1000 ~/compose-secret.txt
+#   (umask 077; docker run --rm hearsay:2.0.0 secret > ~/compose-http-token.txt); sudo chown 1000 ~/compose-http-token.txt
 #   docker compose -f deploy/compose.yaml up
 x-hearsay: &hearsay
   image: hearsay:2.0.0
@@ -42,6 +42,6 @@ services:
 
 secrets:
   hearsay:
-    file: ./secret.txt
+    file: ${HOME}/compose-secret.txt
   http-token:
-    file: ./http-token.txt
+    file: ${HOME}/compose-http-token.txt

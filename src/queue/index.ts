@@ -54,7 +54,7 @@ export type {
  * Opens a queue whose jobs outlive the process that adds them. It reads the file, but waits for no other process.
  *
  * ```ts
- * const peer = await createPeer({ dataDir: "data" });
+ * const peer = await createPeer({ dataDir: "/var/lib/shop" });
  * const mail = await openQueue<{ to: string }>(peer, "mail");
  * mail.work((job) => send(job.data.to), { concurrency: 4 });
  * await mail.addJson({ to: "ann@example.com" });

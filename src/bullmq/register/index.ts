@@ -2,7 +2,7 @@
  * `hearsay/bullmq/register`: loading it makes an unchanged BullMQ 6 application keep its jobs in Hearsay.
  *
  * ```sh
- * HEARSAY_DATA_DIR=data node --import hearsay/bullmq/register app.js
+ * HEARSAY_DATA_DIR=/var/lib/shop node --import hearsay/bullmq/register app.js
  * ```
  *
  * `NODE_OPTIONS` also reaches npm and sandboxed processors, and dotenv may run later. So nothing starts, and no variable

@@ -159,7 +159,7 @@ several messages. If it prompts for its port, that is the first line.
 
 Examples:
   hearsay peer --seed 127.0.0.1:5001 --chat
-  hearsay peer --seed 10.0.0.1:5001 --secret-file secret.txt
+  hearsay peer --seed 10.0.0.1:5001 --secret-file ~/secret.txt
   hearsay peer --port 6001 --subscribe news   # reads config.txt, if it exists
   hearsay peer --peer 127.0.0.1:6001 --json   # joins without a seed
   hearsay peer --redis ./redis.sock           # serves local Redis clients

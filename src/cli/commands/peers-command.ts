@@ -45,5 +45,5 @@ fingerprints of their secrets. Use them to follow a rotation.
 
 Examples:
   hearsay peers 127.0.0.1:6001
-  hearsay peers --seed 10.0.0.1:5001 --secret-file secret.txt --watch
+  hearsay peers --seed 10.0.0.1:5001 --secret-file ~/secret.txt --watch
   hearsay peers 127.0.0.1:6001 --json | jq 'select(.status == "alive")'`;

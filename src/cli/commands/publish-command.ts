@@ -87,5 +87,5 @@ Invalid UTF-8 becomes U+FFFD. Ctrl-C waits for the messages in flight.
 
 Examples:
   hearsay publish news "all is well" --seed 127.0.0.1:5001
-  hearsay publish config - --data-dir data < config.json
+  hearsay publish config - --data-dir /var/lib/shop < config.json
   tail -f app.log | hearsay publish log --lines --peer 127.0.0.1:6001`;

@@ -92,7 +92,7 @@ with one copy.
 
 Examples:
   hearsay queue recover mail
-  hearsay queue recover --copies 1 --data-dir data`,
+  hearsay queue recover --copies 1 --data-dir /var/lib/shop`,
 
   retire: `
 Run it on that machine, with the application's variables. The application may be
@@ -105,8 +105,8 @@ retire. The directory is then as before. After the timeout (8) or Ctrl-C (130),
 it stays retiring: repeat the command, or undo it.
 
 Examples:
-  hearsay queue retire --data-dir data
-  hearsay queue retire --data-dir data --undo`,
+  hearsay queue retire --data-dir /var/lib/shop
+  hearsay queue retire --data-dir /var/lib/shop --undo`,
 
   replica: `
 Run three on different hosts, with the same --copies and limits, because the

@@ -38,6 +38,6 @@ digits of the fingerprint at startup, and hearsay peers shows which secrets each
 peer has.
 
 Examples:
-  hearsay secret > secret.txt
-  hearsay seed --port 5001 --secret-file secret.txt
-  hearsay peer --seed 10.0.0.1:5001 --secret-file secret.txt`;
+  hearsay secret > ~/secret.txt
+  hearsay seed --port 5001 --secret-file ~/secret.txt
+  hearsay peer --seed 10.0.0.1:5001 --secret-file ~/secret.txt`;

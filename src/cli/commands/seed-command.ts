@@ -65,5 +65,5 @@ causes a warning.
 
 Examples:
   hearsay seed --port 5001    # only this machine can reach it
-  hearsay seed --port 5001 --secret-file secret.txt
+  hearsay seed --port 5001 --secret-file ~/secret.txt
   hearsay seed 5001           # like the original program, after typing 5001`;
