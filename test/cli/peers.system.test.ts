@@ -52,11 +52,11 @@ describe("hearsay peers", () => {
     expect([stderr(), code]).toEqual(["", 0]);
     const [head, ...lines] = stdout().trimEnd().split("\n");
     expect(head).toMatch(/^ADDRESS +ID +STATUS +RTT +SEEN +TAGS$/);
-    expect(lines.at(-1)).toBe("2 alive");
+    expect(lines.slice(-2)).toEqual(["2 alive", expect.stringMatching(/^fingerprints: [0-9a-f]{8} at all 2 peers$/)]);
     const line = (port: number) => lines.find((text) => text.startsWith(`127.0.0.1:${port} `));
     expect(line(worker.port)).toMatch(/ {2}[0-9a-f]{8} {2}alive +– +itself {2}q=a b role=worker$/);
     expect(line(operator.port)).toMatch(/ {2}[0-9a-f]{8} {2}alive +\d+ ms +(now|\d+s ago) {2}name=\\x1b\[2J$/);
-    expect(lines).toHaveLength(3);
+    expect(lines).toHaveLength(4);
   });
 
   test("--json prints one object for each peer", async () => {
@@ -76,6 +76,7 @@ describe("hearsay peers", () => {
       since: expect.any(Number),
       isAsked: true,
       isDialable: true,
+      secrets: [expect.stringMatching(/^[0-9a-f]{8}$/)],
     });
     expect(asked!.since).toSatisfy((since: number) => since >= begunAt && since <= Date.now());
     expect(events().filter(({ isAsked }) => isAsked === false)).toMatchObject([{ rttMs: expect.any(Number) }]);
@@ -125,7 +126,7 @@ describe("hearsay peers", () => {
     await new Promise((resolve) => setTimeout(resolve, 600));
     // A kill in the middle of an answer causes a different warning first.
     expect(watch.stderr()).toMatch(/^(warning: .*\n)?warning: \S+ refuses connections\n$/);
-    expect(watch.events().every(({ event }) => event === "peer")).toBe(true);
+    expect(new Set(watch.events().map(({ event }) => event))).toEqual(new Set(["peer", "secrets"]));
     watch.child.kill("SIGTERM");
     expect(await watch.exit()).toBe(0);
   });
@@ -139,8 +140,14 @@ describe("hearsay peers", () => {
       /^error: \S+ belongs to the network "t\w+", and not to "staging"\n$/,
     ],
     [
-      "another protocol answers",
+      "the answer is not TLS",
       async () => [await serverThatSays("HTTP/1.1 400 Bad Request\r\n\r\n")],
+      9,
+      /^error: \S+ has no secret .* or it is not a Hearsay peer or seed\. .*\n$/,
+    ],
+    [
+      "another protocol answers without encryption",
+      async () => [await serverThatSays("HTTP/1.1 400 Bad Request\r\n\r\n"), "--insecure"],
       7,
       /^error: \S+ does not speak this protocol\n$/,
     ],

@@ -32,7 +32,7 @@ describe("a usage error prints one line on stderr, and has a documented exit cod
   /** The error for using other machines without a secret. It must name flags, and not the library's options. */
   const exposed = (cause: string) =>
     new RegExp(
-      `^error: ${cause}; without a secret, .* --secret-file \\("npx --no hearsay secret" prints one\\), or --insecure if `,
+      `^error: ${cause}, but no secret is set, .* --secret-file \\("npx --no hearsay secret" prints one\\), or --insecure if `,
     );
   // A case with an input, even an empty one, runs as a process. The others run in this one.
   const cases: readonly (readonly [args: string, code: number, line: RegExp, input?: string])[] = [
