@@ -3,7 +3,7 @@
 import { smallMaxBytes } from "../../core/session/reliable-sender.js";
 import { detailOf, HearsayError } from "../errors.js";
 import { type Note, noteOf, writeNote } from "../messages/message-note.js";
-import { joined, PayloadCopies, text } from "../messages/payload.js";
+import { joined, PayloadCopies, text, WithPayload } from "../messages/payload.js";
 import { redactPayload, withoutPasswords } from "../messages/redaction.js";
 import { errorCharactersMax, textOf } from "../messages/thrown.js";
 import { AnswerWait } from "../outbound/unicast.js";
@@ -89,8 +89,10 @@ export class ReplySender {
     const { request, handler } = run;
     const onError = (error: unknown): void => this.#report(run, error);
     const stream = streamOf(result, onError);
-    // A stream is invalid as a reply's payload, but must still be closed, or it leaks.
-    run.stream = stream ?? streamOf((result as Partial<Reply> | undefined)?.payload, onError);
+    // A stream is invalid as a reply's payload, but must still be closed, or it leaks. An answer of `dispatch` has none,
+    // and reading its payload may throw, which would fail a job that is done.
+    const payload = result instanceof WithPayload ? undefined : (result as Partial<Reply> | undefined)?.payload;
+    run.stream = stream ?? streamOf(payload, onError);
     // An aborted handler may return a partial result. A caller that was wrongly declared dead would take it as
     // complete.
     if (request.isCutShort) throw request.signal.reason;

@@ -129,6 +129,16 @@ test("a finished job does not run again because its result is invalid or too lar
   expect(runs).toEqual(["a", "b"]);
 });
 
+test("a job that returns the dropped result of another job succeeds, and has no result either", async () => {
+  const { world, peers } = await peersOf(2);
+  let runs = 0;
+  peers[1].work("inner", () => ++runs as never);
+  peers[1].work("outer", () => peers[1].dispatch("inner", ""));
+  const answer = await world.until(peers[0].dispatch("outer", ""));
+  expect(() => answer.text()).toThrow("the job is done, but its result can't be sent");
+  expect(runs).toBe(1);
+});
+
 test("a cancelled job leaves the queue or, if running, is aborted and keeps its slot until it ends", async () => {
   const { world, peers } = await peersOf(2);
   const jobs: Job[] = [];
