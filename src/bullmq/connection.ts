@@ -300,7 +300,11 @@ export class Connection {
   async #findQueue<Value>(owner: object, options: Search, call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
     const plain = this.#plain!;
     const search = DatabaseSearch.of(plain.endpoint, this.db);
-    if (options.isRead && search.found === undefined && (await search.isUnassigned(owner, options))) return call(plain);
+    if (options.isRead && search.found === undefined && (await search.isUnassigned(owner, options))) {
+      // A read assigns no database. But it must see the changes before it, unless they lack the replicas to proceed.
+      const followsChange = this.#searches > 0 && needs.change(plain.endpoint.group);
+      if (!followsChange && search.found === undefined) return call(plain);
+    }
     let queue: OpenQueue;
     this.#searches++;
     try {

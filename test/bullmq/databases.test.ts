@@ -85,6 +85,22 @@ test("calls keep their order while the queue is found, and a drain waits for the
   expect(await (await tenant(2)).names()).toEqual(["c", "b", "a"]);
 });
 
+test("the first read of a new queue sees an add that was not awaited", async () => {
+  const { until, start } = await virtualWorld();
+  const queue = (await start(alone)).queue();
+  const adding = queue.add("first", {}, { jobId: "one" });
+  const [job, count] = await until(Promise.all([queue.getJob("one"), queue.getWaitingCount(), adding]));
+  expect([job?.name, count]).toEqual(["first", 1]);
+});
+
+test("a new queue with too few replicas for a change can be read while an add waits", async () => {
+  const { start, network } = await virtualWorld();
+  const queue = (await start({ store: true, copies: 2 })).queue();
+  const adding = queue.add("first", {}).catch((error) => error.code);
+  expect(await network.until(queue.getWaitingCount(), { limitMs: 20_000 })).toBe(0);
+  expect(await network.until(adding, { limitMs: 60_000 })).toBe("timeout");
+});
+
 test("without a replica, the first call times out under its own name, and a worker closes at once", async () => {
   const { until, start, network } = await virtualWorld();
   const client = await start();
