@@ -60,7 +60,7 @@ class BackendBase extends EventEmitter {
     // A `FlowProducer` has no queue.
     if (this.#name === "") return;
     await this.#connection.ready();
-    await this.#stream.subscribing;
+    await this.#stream.ready();
   }
 
   close(isForced = false): Promise<void> {

@@ -52,12 +52,10 @@ export class Connection {
   readonly sendForJob: Send = (name, args, records) =>
     this.use(({ endpoint }) => endpoint.client.command(this, name, args, { records, waitMs: forever, lane: "work" }));
   /** For calls that BullMQ makes by itself. They wait for a leader, but must not hold up a close or a drain. */
-  readonly sendInBackground: Send = (name, args, records) => {
-    const options = { callName: callNameOf(name), records, waitMs: forever, signal: this.#background.signal };
-    return this.hold(() =>
-      this.#withQueue(this, options, ({ endpoint }) => endpoint.client.command(this, name, args, options)),
+  readonly sendInBackground: Send = (name, args, records) =>
+    this.useInBackground(callNameOf(name), ({ endpoint }, options) =>
+      endpoint.client.command(this, name, args, { ...options, records }),
     );
-  };
   /** Set while a drain lets the worker take awaited jobs: see `AwaitedWork`. */
   isResumed = false;
   readonly #background = new AbortController();
@@ -156,6 +154,22 @@ export class Connection {
   /** Like {@link hold}, for a call that gets the queue of this database, however long it takes to find that. */
   use<Value>(call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
     return this.hold(() => this.#withQueue(this, patiently, call));
+  }
+
+  /**
+   * Like {@link use}, for a call that BullMQ makes by itself. It must pass the options on, so that a close aborts it.
+   *
+   * @param queue - `plain` does not wait to find this database's queue, so the call may get another database's
+   */
+  useInBackground<Value>(
+    callName: string,
+    call: (queue: OpenQueue, options: CommandOptions) => Promise<Value>,
+    queue: "own" | "plain" = "own",
+  ): Promise<Value> {
+    const options = { callName, waitMs: forever, signal: this.#background.signal };
+    return this.hold(() =>
+      queue === "plain" ? call(this.#plain!, options) : this.#withQueue(this, options, (own) => call(own, options)),
+    );
   }
 
   /**

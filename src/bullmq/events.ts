@@ -1,13 +1,23 @@
 /** The queue's events as the entries of a Redis stream, which is what `QueueEvents` reads. */
 import type { StreamReadRaw } from "bullmq";
 import { HearsayError } from "../api/errors.js";
-import { type EventHead, type EventRecord, idsPerMs } from "../queue/internal.js";
+import { type CommandOptions, type EventHead, type EventRecord, idsPerMs } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError } from "./errors.js";
+import { isUnchangeable } from "./outage.js";
+import type { OpenQueue } from "./queues.js";
 import { clampedInteger, stateOf } from "./translate.js";
 
 type Fields = Record<string, string | number | undefined>;
 type Entry = [id: string, fields: string[]];
+
+/** The queue whose events a stream gets. */
+interface Source {
+  readonly queue: OpenQueue;
+  listening?: Promise<void>;
+  /** Set once it listens. */
+  stop?: () => void;
+}
 
 const streamIdOf = (id: number): string => `${Math.floor(id / idsPerMs)}-${id % idsPerMs}`;
 
@@ -92,6 +102,9 @@ export class EventStream {
   readonly #onError: (error: Error) => void;
   readonly #entries: Entry[] = [];
   #subscribing: Promise<void> | undefined;
+  /** The subscription to the queue with the plain name. */
+  #early: Promise<void> | undefined;
+  #source: Source | undefined;
   #wake: (() => void) | undefined;
 
   constructor(connection: Connection, onError: (error: Error) => void) {
@@ -100,9 +113,17 @@ export class EventStream {
     connection.onClose(() => this.#wake?.());
   }
 
-  /** Resolves once no event can be missed. Undefined before the first read. */
-  get subscribing(): Promise<void> | undefined {
-    return this.#subscribing;
+  /**
+   * Resolves once no event can be missed, and at once before the first read. It does not wait for missing replicas,
+   * because their machines may start only when this one is ready.
+   */
+  async ready(): Promise<void> {
+    const subscribing = this.#subscribing;
+    if (subscribing === undefined) return;
+    const { group } = (await this.#connection.ready()).endpoint;
+    // A failure is that of `subscribing` too.
+    const isBlocked = this.#early!.then(() => isUnchangeable(group)).catch(() => false);
+    await Promise.race([subscribing, isBlocked.then((blocked) => (blocked ? undefined : subscribing))]);
   }
 
   /** Waits for the next entries, or until the connection closes. Only the first call's ID counts, and `$` means now. */
@@ -117,29 +138,58 @@ export class EventStream {
     return [[this.#connection.plainName, this.#entries.splice(0)]];
   }
 
+  /**
+   * Finding the database's queue takes calls, and the replicas for them. Meanwhile, jobs may be added or start again. So
+   * the stream begins on the queue with the plain name, which most databases have, and is read only if that was right.
+   */
   async #subscribe(after: number | undefined): Promise<void> {
     const connection = this.#connection;
+    const listen = (queue: OpenQueue, options: CommandOptions): Promise<void> => this.#listen(queue, options, after);
     try {
-      const { value: lastId } = await connection.sendInBackground("subscribe", {});
-      // A reader that starts at an earlier ID must expect that old events were trimmed, so its first gap is not an
-      // error.
-      let expectsGap = after !== undefined;
-      const stop = connection.queue!.endpoint.listeners.add(after ?? lastId!, (events, hasGap) => {
-        if (hasGap && !expectsGap)
-          this.#onError(
-            new HearsayError(
-              "overflow",
-              `this process has missed events of the queue ${JSON.stringify(connection.name)}`,
-            ),
-          );
-        expectsGap = false;
-        for (const event of events) addEntries(this.#entries, event, after ?? 0);
-        if (this.#entries.length > 0) this.#wake?.();
-      });
-      connection.onClose(stop);
+      this.#early = connection.useInBackground("listen", listen, "plain");
+      await Promise.all([this.#early, connection.useInBackground("listen", listen)]);
     } catch (error) {
       this.#subscribing = undefined;
+      this.#leaveSource();
       if (!connection.isEnding) throw error;
     }
+  }
+
+  /** Makes a queue the source of the entries, unless it is that already. */
+  #listen(queue: OpenQueue, options: CommandOptions, after: number | undefined): Promise<void> {
+    if (this.#source?.queue !== queue) {
+      this.#leaveSource();
+      this.#source = { queue };
+    }
+    this.#source.listening ??= this.#follow(this.#source, options, after);
+    return this.#source.listening;
+  }
+
+  async #follow(source: Source, options: CommandOptions, after: number | undefined): Promise<void> {
+    const connection = this.#connection;
+    const { endpoint } = source.queue;
+    const { value: lastId } = await endpoint.client.command(connection, "subscribe", {}, options);
+    if (this.#source !== source) return;
+    // A reader that starts at an earlier ID must expect that old events were trimmed, so its first gap is not an error.
+    let expectsGap = after !== undefined;
+    source.stop = endpoint.listeners.add(after ?? lastId!, (events, hasGap) => {
+      if (hasGap && !expectsGap)
+        this.#onError(
+          new HearsayError(
+            "overflow",
+            `this process has missed events of the queue ${JSON.stringify(connection.name)}`,
+          ),
+        );
+      expectsGap = false;
+      for (const event of events) addEntries(this.#entries, event, after ?? 0);
+      if (this.#entries.length > 0) this.#wake?.();
+    });
+    connection.onClose(source.stop);
+  }
+
+  #leaveSource(): void {
+    this.#source?.stop?.();
+    this.#source = undefined;
+    this.#entries.length = 0;
   }
 }

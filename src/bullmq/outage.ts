@@ -13,6 +13,11 @@ export const needs = {
     leader !== undefined && leader.replica.shortage === undefined && replicas.length >= leader.replica.copies,
 } as const;
 
+/** Resolves with true if a queue can't be changed, and that lasts for longer than a failover. */
+export async function isUnchangeable(group: Group): Promise<boolean> {
+  return !(await group.changes.until(() => needs.change(group), outageMs));
+}
+
 /**
  * When calls fail during an outage. With `once-available`, they wait until the queue has been available once, as they
  * wait for the first connection to Redis. `skipWaitingForReady` turns that into `always`.

@@ -101,6 +101,47 @@ test("a new queue with too few replicas for a change can be read while an add wa
   expect(await network.until(adding, { limitMs: 60_000 })).toBe("timeout");
 });
 
+test("a listener that has only just been made hears of the first add", async () => {
+  const { until, start, network } = await virtualWorld();
+  const store = await start(alone);
+  const seen: string[] = [];
+  store.events().on("added", ({ name }) => seen.push(name));
+  await until(store.queue().add("first", {}));
+  await network.advance(1_000);
+  expect(seen).toEqual(["first"]);
+});
+
+test("a listener is ready on the first of several replicas, and hears of the jobs once the next has started", async () => {
+  const { until, start, network } = await virtualWorld();
+  const first = await start({ store: true, copies: 2 });
+  const seen: string[] = [];
+  const events = first.events().on("added", ({ name }) => seen.push(name));
+  await network.until(events.waitUntilReady(), { limitMs: 20_000 });
+  await until((await start({ store: true, copies: 2 })).queue().add("first", {}));
+  await network.advance(1_000);
+  expect(seen).toEqual(["first"]);
+});
+
+test("a listener that waits for its database's queue gets none of the events of the first database", async () => {
+  const { until, start, network } = await virtualWorld();
+  const options = { store: true, copies: 2 };
+  const [first, second] = [await start(options), await start(options)];
+  await until(Promise.all([first, second].map((one) => one.events().waitUntilReady())));
+  await until(first.queue().add("of 0", {}));
+  network.crash(second.peer);
+  await network.advance(10_000);
+  const [seen, connection] = [[] as string[], { db: 2 }];
+  const events = new QueueEvents("mail", { connection, lastEventId: "0" }, createBackendFactory(first.peer, options));
+  events.on("added", ({ name }) => seen.push(name));
+  await network.advance(5_000);
+  const queue = (await start(options)).queue("mail", { connection });
+  await until(queue.count());
+  await network.advance(5_000);
+  await until(queue.add("of 2", {}));
+  await network.advance(1_000);
+  expect(seen).toEqual(["of 2"]);
+});
+
 test("without a replica, the first call times out under its own name, and a worker closes at once", async () => {
   const { until, start, network } = await virtualWorld();
   const client = await start();
