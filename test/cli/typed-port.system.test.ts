@@ -55,14 +55,14 @@ function start(program: string, words: readonly string[]) {
 }
 
 describe("a port as an argument", () => {
-  test("opens all interfaces and writes the logs, without a prompt", async () => {
+  test("follows the seed list and writes the logs, without a prompt", async () => {
     const seed = await workshop.listening(["seed", `${seedPort}`], "");
     const peer = await workshop.listening([...classicPeer, `${peerPort}`], "");
     await hasLogged("seedlog.txt", `Received Connection -- 127.0.0.1:${peerPort}`);
     await hasLogged(`peerlog_${peerPort}.txt`, `127.0.0.1:${peerPort}`);
     expect(workshop.read("seedlog.txt")).toContain(`[seed ${seedPort}]`);
     for (const one of [seed, peer]) {
-      await expect.poll(one.stderr).toContain(`${openWarning} ${one.port}`);
+      await expect.poll(one.stderr).toContain("because its seed list names only loopback");
       expect(one.stdout()).not.toContain("Enter port");
     }
   });

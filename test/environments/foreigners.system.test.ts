@@ -112,7 +112,7 @@ describe.each(cases)("on %s, a peer with %s", (name, way) => {
   test("does not join through peers with wrong or missing credentials", async () => {
     for (const [options, message] of [
       [stranger, fault],
-      [{}, "has no secret or certificate, and this program has one"],
+      [{ insecure: true }, "has no secret or certificate, and this program has one"],
     ] as const) {
       await using other = await createPeer({ ...options, listen });
       const next = run(runtime, { peer: { ...insider, listen, peers: [other.address] }, greetings: 2 });
