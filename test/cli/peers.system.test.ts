@@ -142,8 +142,8 @@ describe("hearsay peers", () => {
     [
       "the answer is not TLS",
       async () => [await serverThatSays("HTTP/1.1 400 Bad Request\r\n\r\n")],
-      9,
-      /^error: \S+ has no secret .* or it is not a Hearsay peer or seed\. .*\n$/,
+      7,
+      /^error: \S+ does not speak this protocol\n$/,
     ],
     [
       "another protocol answers without encryption",

@@ -54,6 +54,8 @@ const entriesMax = 250_000;
 const busyMs = 250;
 /** The longest key that a request can carry, which is the wire format's limit for strings. */
 const keyMaxBytes = 255;
+/** OpenSSL's errors for an answer that is no TLS record. A peer without a secret sends one, which is an alert. */
+const notTls = new Set<string | undefined>(["ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_PACKET_LENGTH_TOO_LONG"]);
 
 /**
  * Reads the whole member list.
@@ -135,9 +137,10 @@ function readPages(
       for (const message of messages) onMessage(message);
       if (refusal !== undefined) settle(refusal.reason === "untrusted" ? distrusted(query) : wrongProtocol(address));
     });
-    socket.once("error", (cause) => {
+    socket.once("error", (cause: NodeJS.ErrnoException) => {
       const reason = downReasonOf(cause);
-      if (reason === "untrusted") settle(distrusted(query, { why: "handshake-failed" }));
+      if (notTls.has(cause.code)) settle(wrongProtocol(address));
+      else if (reason === "untrusted") settle(distrusted(query, { why: "handshake-failed" }));
       // A classic program hangs up on the handshake, which TLS reports as a reset.
       else if (reason === "reset" && security !== undefined && proof === undefined) settle(wrongProtocol(address));
       else settle(new HearsayError("alone", failureText(address, cause), { cause }));
