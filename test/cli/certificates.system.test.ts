@@ -23,5 +23,7 @@ test("a seed with certificates answers a client with certificates from flags or 
   expect(await ask(["--tls-cert", cert], keyAndAuthority)).toEqual(answered);
   const refused = await ask([]);
   expect(refused.code).toBe(9);
-  expect(refused.said).toContain("has a secret or certificate, and this program has none");
+  expect(refused.said).toContain(
+    "has another secret or certificate authority than this program, whose secret was generated",
+  );
 });

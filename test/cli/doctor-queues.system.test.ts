@@ -35,7 +35,7 @@ test("doctor reports a heap once if several queues fill it together", async () =
   onTestFinished(() => void Object.assign(heap, { heapBytes }));
   heap.heapBytes = 5_000_000;
   for (const queue of queues) await queue.add("x".repeat(0.3 * heap.ownBytes), { delayMs: 3_600_000 });
-  const doctor = new Workshop().run(["doctor", "--json", "--timeout", "30s", "--peer", peer.address]);
+  const doctor = new Workshop().run(["doctor", "--json", "--timeout", "30s", "--peer", peer.address, "--insecure"]);
   expect(await doctor.exit()).toBe(0);
   expect(doctor.events().filter(({ check }) => check === "queues")).toMatchObject([
     { status: "warning", cause: "nearly-full", text: expect.stringContaining("shares its capacity") },

@@ -45,8 +45,8 @@ test.runIf(hasRelease(lastRelease))(
       await expectAll(readers);
       return Math.round((publisher.counters().crossZoneBytes! - before) / (10 * bytes));
     };
-    // One copy is for the relay, and one for the old peer.
-    await expect.poll(copiesPerMessage, { interval: 500 }).toBe(2);
+    // Only the relay's copy counts, because the old peer names no zone.
+    await expect.poll(copiesPerMessage, { interval: 500 }).toBe(1);
 
     await publish(old, 20);
     await expectAll(readers);
