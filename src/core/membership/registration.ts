@@ -10,6 +10,7 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
+import type { HelloSelf } from "../links/hello.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import { type Address, isWildcard } from "../model/address.js";
 import type { Contact, PeerId } from "../model/identity.js";
@@ -110,8 +111,9 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
   readonly #isBridge: boolean;
   readonly #usesTls: boolean;
 
-  constructor(self: PeerSelf, io: ComponentContext<RegistrationEvent>) {
-    super("register-with-seeds", timeoutMs, { ...self, capabilities: self.isNativeOnly ? nativeOnlyBit : 0 }, io);
+  constructor(self: PeerSelf & HelloSelf, io: ComponentContext<RegistrationEvent>) {
+    const capabilities = (self.capabilities ?? 0) | (self.isNativeOnly ? nativeOnlyBit : 0);
+    super("register-with-seeds", timeoutMs, { ...self, capabilities }, io);
     this.#isBridge = !self.isNativeOnly;
     this.#usesTls = self.signatures?.isSigning === true;
   }
