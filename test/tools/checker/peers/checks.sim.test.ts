@@ -215,7 +215,7 @@ const bugs = [
   {
     bug: "a dispatcher does not ask a returning worker for its result",
     promise: "first result counts",
-    plan: planOf([0, 1], [{ waitMs: 7_000 }], [{ atMs: 5_000, do: "freeze", slot: 1, forMs: 10_000 }]),
+    plan: planOf([0, 1], [{ waitMs: 7_000 }], [{ atMs: 5_000, do: "freeze", slot: 1, forMs: 40_000 }]),
     plant: () => vi.spyOn(DispatchedJob.prototype, "workerReturned").mockReturnValue(false),
   },
   {
@@ -242,7 +242,7 @@ test.each(bugs)("the checker finds that $bug", async ({ plan, plant, promise }) 
 });
 
 test("the checker finds a peer that is declared dead while it computes", async () => {
-  const { violations } = await simulatePeers(planOf([0, 1, 1], [{ computeMs: 15_000, attempts: 1 }]));
+  const { violations } = await simulatePeers(planOf([0, 1, 1], [{ computeMs: 45_000, attempts: 1 }]));
   expect(violations.map(({ promise }) => promise)).toContain("alive means alive");
 });
 

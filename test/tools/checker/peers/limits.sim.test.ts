@@ -19,7 +19,9 @@ test("the same plan delays no message if no peer needs a relay", async () => {
 });
 
 /** Answers of up to 16 KiB bypass the uplink window: see `smallMaxBytes` in `src/core/session/reliable-sender.ts`. */
-const burst = planOf("small-answers-on-a-narrow-uplink");
+const saved = planOf("small-answers-on-a-narrow-uplink");
+// A worker's pause would hide the silence.
+const burst = { ...saved, slots: saved.slots.map((slot) => ({ maxPauseMs: 0, ...slot })) };
 
 test("small answers to many callers block a narrow uplink, and violate no other guarantee", async () => {
   const { violations } = await simulatePeers(burst);
