@@ -13,7 +13,11 @@ import { lackingOf, mayStall, untilAll, untilAllSay } from "../played.js";
 const stream = { rate: 200, forMs: 600_000, payloadBytes: 256 };
 
 /** Starts a peer, which waits until it is accepted or refused. */
-async function joinThrough(actors: Actors, { address }: Played, security: { secret?: string } = {}): Promise<void> {
+async function joinThrough(
+  actors: Actors,
+  { address }: Played,
+  security: { secret?: string; insecure?: boolean },
+): Promise<void> {
   await (await actors.start([address], { peer: { ...security, joinTimeoutMs: patienceMs } })).join();
 }
 
@@ -132,7 +136,7 @@ export async function playFirstSecret(actors: Actors, peers: number): Promise<nu
     suspicions += sayings.filter((saying) => saying.startsWith("suspect ") && !left.includes(saying.slice(8))).length;
     expect(sayings.filter((saying) => saying.startsWith("dead "))).toEqual([]);
   }
-  await joinThrough(actors, source);
-  await expect(joinThrough(actors, played[0]!)).rejects.toThrow(/secret/);
+  await joinThrough(actors, source, { insecure: true });
+  await expect(joinThrough(actors, played[0]!, { insecure: true })).rejects.toThrow(/secret/);
   return suspicions;
 }
