@@ -12,6 +12,7 @@ import { createPeer } from "../../src/index.js";
 import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs, until } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
+import { openWire } from "../support/sockets.js";
 import { projectWith } from "./project.js";
 
 const node = process.env.HEARSAY_WINDOWS_NODE;
@@ -171,8 +172,8 @@ describe.skipIf(!node)("under Wine", () => {
   test("the two processes of the page on service discovery reach each other", async () => {
     const [port] = await freePorts(1);
     const listener = start(programOf("docs/operate/network.md", "port: 7946", port));
-    const probe = await createPeer({ peers: [`127.0.0.1:${port}`] });
-    await probe.ready({ atLeast: 2 }).finally(() => probe.close());
+    // A peer of this process would have another user's secret.
+    await expect.poll(async () => (await openWire(port)).end()).toBeDefined();
     expect(await outputOf(programOf("docs/operate/network.md", "127.0.0.1:7946", port))).toBe("alive: 2\n");
     await expect.poll(listener.printed).toBe("forget user:42\n");
   });

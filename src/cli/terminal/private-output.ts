@@ -7,6 +7,8 @@ import type { Output } from "./output.js";
  * that has content keeps its mode, because its owner may have chosen it.
  */
 export function makeOutputPrivate(output: Output): void {
+  // On Windows, a file has no mode, and its folder decides who may read it.
+  if (process.platform === "win32") return;
   const file = fstatSync(process.stdout.fd);
   if (!file.isFile() || file.size > 0) return;
   try {
