@@ -1,6 +1,7 @@
 /** Peers and seeds that are given no secret, in real processes. */
 import { execFile, spawnSync } from "node:child_process";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
@@ -11,7 +12,7 @@ import { until, Workshop } from "../cli/running.js";
 import { plain, startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
-import { freePort } from "../support/ports.js";
+import { freePort, serve } from "../support/ports.js";
 
 const head = `import * as fs from "node:fs";
   import { createPeer } from "${pathToFileURL(resolve("lib/index.js"))}";
@@ -47,6 +48,19 @@ test("a peer without a secret is refused, with the step that admits it", async (
   await expect(createPeer({ peers: [insecure.address] })).rejects.toMatchObject(refusal);
   const options = { ...plain, peers: [generated.address] };
   await expect(createPeer(options)).rejects.toMatchObject(refusal);
+});
+
+test("a copy of the user's secret admits a peer beside those that were given none", async () => {
+  const { address } = await startTestPeer({});
+  const file = `${tempFolder()}/secret.txt`;
+  copyFileSync(`/tmp/hearsay-${process.geteuid()}/secret`, file);
+  const peer = await startTestPeer({ secret: { file }, listen: { host: "127.0.0.1" }, peers: [address] });
+  await expect.poll(() => peer.neighbors()).toMatchObject([{ address }]);
+});
+
+test("a peer whose only contact is a web server fails to start, and names the address", async () => {
+  const address = `127.0.0.1:${await serve(createServer())}`;
+  await expect(createPeer({ peers: [address] })).rejects.toThrow(new RegExp(`^${address} .* not a Hearsay peer`));
 });
 
 describe("a data directory that names a seed on loopback", () => {
