@@ -25,6 +25,8 @@ function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> 
 /** The modules that the CLI loads to print its help. */
 const beginning = new Set([...reach("src/cli/main.ts"), ...reach("src/cli/run-command.ts")]);
 const library = reach("src/index.ts");
+/** Every entry checks the names of its options, so this small package joins the first chunk, and the adapters too. */
+const isEditDistance = (id: string): boolean => /(?:^|[/\\])fastest-levenshtein(?:$|[/\\])/.test(id);
 /** The modules that scenarios load: the cores and the virtual network, which don't depend on Node.js. */
 const simulator = reach("src/sim/index.ts");
 
@@ -51,11 +53,17 @@ const adapters = Object.fromEntries(
  * release could stop Yarn from installing it, by asking for a newer Node.js.
  */
 const installed = [/^bullmq(?:\/|$)/];
-// On a busy machine, warnings about slow plugins mean nothing.
-const common = { platform: "node", external: /^node:/, checks: { pluginTimings: false } } as const;
+const common = {
+  platform: "node",
+  external: /^node:/,
+  // On a busy machine, warnings about slow plugins mean nothing.
+  checks: { pluginTimings: false },
+  // The package's main file is CommonJS, for which every entry would load one more chunk, with the bundler's helpers.
+  resolve: { alias: { "fastest-levenshtein": "fastest-levenshtein/esm/mod.js" } },
+} as const;
 const forAdapters = {
   ...common,
-  external: isPackage,
+  external: (id: string) => isPackage(id) && !isEditDistance(id),
   input: { ...adapters, "otel/index": "src/otel/index.ts" },
 } as const;
 const commonJs = {
@@ -102,7 +110,7 @@ export default [
         groups: [
           {
             name: "beginning",
-            test: (id) => library.has(id) && beginning.has(id),
+            test: (id) => (library.has(id) && beginning.has(id)) || isEditDistance(id),
             includeDependenciesRecursively: false,
           },
           {

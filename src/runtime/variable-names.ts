@@ -1,4 +1,5 @@
 /** The names of the environment variables that Hearsay reads, and of those that resemble them. */
+import { distance } from "fastest-levenshtein";
 
 /** The prefix of all of Hearsay's variables. */
 export const variablePrefix = "HEARSAY_";
@@ -62,17 +63,4 @@ export function closestVariable(given: string): string | undefined {
   if (rest === "PORT" || rest === "HOST") return "HEARSAY_LISTEN";
   if (/^DATA(?:_PATH|_FOLDER|_DIRECTORY)?$/.test(rest)) return "HEARSAY_DATA_DIR";
   return knownVariables.find((one) => name.startsWith(`${one}_`) || one.endsWith(`_${rest}`));
-}
-
-/** The Levenshtein distance. */
-function distance(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_none, index) => index);
-  for (const letter of one) {
-    const next = [row[0]! + 1];
-    for (let at = 0; at < other.length; at++) {
-      next.push(Math.min(next[at]! + 1, row[at + 1]! + 1, row[at]! + (letter === other[at] ? 0 : 1)));
-    }
-    row = next;
-  }
-  return row.at(-1)!;
 }

@@ -32,13 +32,21 @@ function loadedBy(entry: string): {
 
 const ofEndpoint = (name: string) => /^src\/http\/|^(?:@hono|hono|prom-client|zod)\b/.test(name);
 
-test('import "hearsay" loads no admin endpoint, no scenarios, and no package at all', () => {
-  const { sources, packages } = loadedBy("lib/index.js");
+test('import "hearsay" loads no admin endpoint and no scenarios', () => {
+  const { sources } = loadedBy("lib/index.js");
   expect(sources).toContain("src/core/peer-core.ts");
   expect(sources.length).toBeGreaterThan(50);
   expect(sources.filter(ofEndpoint)).toEqual([]);
   expect(sources.filter((path) => /^src\/(?:sim\/scenario|cli|local-network|adapters)\//.test(path))).toEqual([]);
-  expect(packages.filter((name) => !name.startsWith("node:"))).toEqual([]);
+});
+
+test('import "hearsay" loads under 8 KB of other packages, because every peer pays for them at its start', () => {
+  const code = loadedBy("lib/index.js").files.map((file) => readFileSync(file, "utf8"));
+  // Each part begins with the path of its source.
+  const parts = code.flatMap((text) => text.split(/^(?=\/\/\S* (?:src\/|\S*node_modules\/)\S+$)/m));
+  const bytes = parts.filter((part) => /^\/\/\S* \S*node_modules\//.test(part)).join("").length;
+  expect(bytes).toBeGreaterThan(0);
+  expect(bytes).toBeLessThan(8_000);
 });
 
 test("the library is bundled into few files, because each file slows startup", () => {
@@ -54,11 +62,11 @@ test.each([
   expect(stdout.trim().split(",")).toEqual(Object.keys(source).sort());
 });
 
-test('import "hearsay/sim" loads no Node.js module, and no package', () => {
+test('import "hearsay/sim" loads no Node.js module', () => {
   const { sources, packages } = loadedBy("lib/sim/index.js");
   expect(sources).toContain("src/core/peer-core.ts");
   expect(sources).toContain("src/sim/scenario/run.ts");
-  expect(packages).toEqual([]);
+  expect(packages.filter((name) => name !== "fastest-levenshtein")).toEqual([]);
 });
 
 test.each([
@@ -69,7 +77,7 @@ test.each([
   const { sources, packages } = loadedBy(`lib/${entry}/index.js`);
   expect(sources).toContain("src/bullmq/backend.ts");
   expect(sources.filter(ofEndpoint)).toEqual([]);
-  expect(packages.filter((name) => !name.startsWith("node:"))).toEqual(imported);
+  expect(packages.filter((name) => !/^node:|^fastest-levenshtein$/.test(name))).toEqual(imported);
 });
 
 test("the command line loads the endpoint only when there is one", () => {
