@@ -5,7 +5,7 @@ import { scenarioDefaults, workCosts } from "../../src/sim/index.js";
 import { type Declaration, publicDeclarations } from "./declarations.js";
 
 // Retired tunables are still in the types, so that old programs compile, but there is nothing to say about them.
-const declarations = publicDeclarations(process.cwd()).filter(({ file }) => file !== "src/core/retired-tunables.ts");
+const declarations = publicDeclarations(process.cwd());
 
 function placesOf(list: readonly Declaration[]): string[] {
   return [...new Set(list.map(({ file, owner, name }) => `${file}: ${owner === name ? name : `${owner}.${name}`}`))];

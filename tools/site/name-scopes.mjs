@@ -9,7 +9,7 @@ const messages = ["PublishOptions", "SubscribeOptions", "MessageListenOptions", 
 const requests = ["RequestOptions", "AnswerOptions", "DispatchOptions", "WorkOptions", "AskOptions", "Question"];
 const shards = ["shards/ShardsOptions", "shards/Shards", "shards/Shard", "shards/HostOptions", "shards/ShardContext"];
 const testNetwork = ["TestNetwork", "TestNetworkOptions", "TestPeerOptions"];
-const start = "PeerStartOptions";
+const start = "PeerOptions";
 
 /** The types of each page in docs/. A type of another entry point than `hearsay` has that as its prefix. */
 export const scopes = {
@@ -24,7 +24,7 @@ export const scopes = {
   "api/shards.md": [...shards, "shards/ShardQuestion"],
   "api/shared-maps.md": ["Latest", "Presence", "LatestOptions"],
   "api/test-network.md": testNetwork,
-  "api/tunables.md": ["CurrentPeerConfig", start],
+  "api/tunables.md": ["PeerConfig", start],
   "guides/development.md": ["Peer", start],
   "guides/membership.md": ["Peer", "ElectOptions", "OwnersOptions", start],
   "guides/migrating.md": ["Peer", ...messages],

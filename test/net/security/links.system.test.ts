@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test, vi } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
-import { sessionCapability } from "../../../src/core/model/message.js";
+import { heartbeatCapability, sessionCapability } from "../../../src/core/model/message.js";
 import { NativeConnection } from "../../../src/net/connections/native-connection.js";
 import type { DialectOptions } from "../../../src/net/driver/dialect-options.js";
 import { HandshakeDeadlines } from "../../../src/net/handshakes/handshake-deadlines.js";
@@ -30,7 +30,14 @@ async function trusted(
 
 function hello(id: string) {
   const self = { id, address: "127.0.0.1:1" };
-  return { type: "hello", version: 1, network: "n", capabilities: sessionCapability, self, epoch: 1 } as never;
+  return {
+    type: "hello",
+    version: 1,
+    network: "n",
+    capabilities: sessionCapability | heartbeatCapability,
+    self,
+    epoch: 1,
+  } as never;
 }
 
 /** Dials, and returns the final events of both sides. */

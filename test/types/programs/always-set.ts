@@ -1,4 +1,4 @@
-/** Members that a test double may omit, but that a peer always sets, are read without a check. */
+/** Members that a peer always sets are read without a check. */
 import type { Peer, StorageCode } from "hearsay";
 
 declare const peer: Peer;

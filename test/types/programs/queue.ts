@@ -8,7 +8,6 @@ import {
   type Queue,
   type QueueJob,
   recoverQueue,
-  type WithData,
 } from "hearsay/queue";
 
 interface Mail {
@@ -80,5 +79,5 @@ mail.work((job) => job.data.from);
 // @ts-expect-error
 (await resize.get(id))?.data.width;
 mail.work((job) => dataOf(job).to);
-export const sizeOf = (job: WithData<JobInfo<Mail>, Mail>): number => job.data.to.length;
+export const sizeOf = (job: JobInfo<Mail>): number => job.data.to.length;
 export const run = <Data>(queue: Queue<Data>, use: (data: Data) => void) => queue.work((job) => use(job.data));

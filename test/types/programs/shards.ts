@@ -1,4 +1,4 @@
-// Calls and test doubles that compiled with release 1.2, which added `closingSignal`.
+/** A shard that reads `closingSignal`, and a test of it. */
 import { once } from "node:events";
 import type { OpenShard, Shard, ShardContext } from "hearsay/shards";
 
