@@ -114,11 +114,6 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
         from: 'worker.peer.id, "job", content',
         to: 'worker.peer.id, "none", content',
       },
-      {
-        file: "src/api/calls/jobs/worker-slots.ts",
-        from: "jobs === undefined || mayBeStale",
-        to: "jobs === undefined",
-      },
     ],
   },
   reordering: {
