@@ -5,6 +5,7 @@ import { gapText } from "../api/events/gap-event.js";
 import type { PeerEventMap } from "../api/events/peer-events.js";
 import { storageText } from "../api/events/storage-event.js";
 import type { Peer } from "../api/peer.js";
+import { mismatchText } from "../core/membership/mismatch-text.js";
 import type { Address } from "../core/model/address.js";
 import type { PeerState, Tags } from "../core/model/record.js";
 import { framesOf } from "./error-details.js";
@@ -154,8 +155,4 @@ function memberLine(what: string, { address, isObserver }: PeerState, tags: Tags
   if (isObserver) return undefined;
   const text = tagsText(tags);
   return `${what} -- ${address}${text === "" ? "" : ` (${text})`}`;
-}
-
-function mismatchText({ address, theirs, ours }: PeerEventMap["mismatched"]): string {
-  return `${address} belongs to the network "${theirs}", and this peer to "${ours}"`;
 }

@@ -211,6 +211,22 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(seed.stderr()).toContain(`it belongs to the network "other", and this seed to "${environment.network}"`);
   });
 
+  test("in a network with directory neighbors, a command names the flag that it needs, and works with it", async () => {
+    await using member = await createPeer({ directory: "neighbors" });
+    const news = member.subscribe("news");
+    const refused = workshop.run(["publish", "news", "first", "--peer", member.address]);
+    expect(await refused.exit()).toBe(9);
+    expect(refused.stderr()).toMatch(/has directory: "neighbors", and this peer "full".* --directory\n$/);
+    const accepted = workshop.run(["publish", "news", "second", "--peer", member.address, "--directory", "neighbors"]);
+    expect(await accepted.exit()).toBe(0);
+    expect((await news.next()).value?.text()).toBe("second");
+    for (const command of ["peers", "doctor"]) {
+      const asking = workshop.run([command, "--peer", member.address]);
+      expect(await asking.exit(), asking.stderr()).toBe(0);
+      expect(asking.stdout()).not.toContain("has directory");
+    }
+  });
+
   test("a seed with --network serves that network", async () => {
     const own = await workshop.listening(["seed", "--port", "0", "--network", "own"]);
     const where = ["--seed", `127.0.0.1:${own.port}`, "--network", "own"];

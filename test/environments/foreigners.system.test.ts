@@ -9,7 +9,7 @@ import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
 import { splitAddress } from "../../src/core/model/address.js";
-import { type Hello, heartbeatCapability, sessionCapability } from "../../src/core/model/message.js";
+import { type Hello, heartbeatCapability, sessionCapability, topicsCapability } from "../../src/core/model/message.js";
 import { createPeer } from "../../src/index.js";
 import { createIdentity } from "../../src/net/security/keys.js";
 import { securityOf } from "../../src/net/security/options.js";
@@ -73,7 +73,7 @@ async function answerTo(options: SecurityOptions, address: string): Promise<Buff
     type: "hello",
     version: 1,
     network: environment.network,
-    capabilities: sessionCapability | heartbeatCapability,
+    capabilities: sessionCapability | heartbeatCapability | topicsCapability,
     self,
     epoch: 1,
   } as Hello;

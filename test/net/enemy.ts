@@ -3,7 +3,13 @@ import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
-import { type Hello, heartbeatCapability, type Message, sessionCapability } from "../../src/core/model/message.js";
+import {
+  type Hello,
+  heartbeatCapability,
+  type Message,
+  sessionCapability,
+  topicsCapability,
+} from "../../src/core/model/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { until } from "../support/patience.js";
@@ -73,7 +79,7 @@ export class Enemy {
       type: "hello",
       version: 1,
       network: environment.network,
-      capabilities: sessionCapability | heartbeatCapability,
+      capabilities: sessionCapability | heartbeatCapability | topicsCapability,
       self,
       epoch: 1,
     };

@@ -2,7 +2,12 @@ import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { PeerId } from "../../src/core/model/identity.js";
-import { heartbeatCapability, type Message, sessionCapability } from "../../src/core/model/message.js";
+import {
+  heartbeatCapability,
+  type Message,
+  sessionCapability,
+  topicsCapability,
+} from "../../src/core/model/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, nativePreamble } from "../../src/wire/native.js";
 import { until } from "../support/patience.js";
@@ -118,7 +123,7 @@ describe("a peer that speaks the native protocol", () => {
         type: "hello",
         version: 1,
         network: environment.network,
-        capabilities: sessionCapability | heartbeatCapability,
+        capabilities: sessionCapability | heartbeatCapability | topicsCapability,
         self: { id: "ab".repeat(16) as PeerId, address: deadAddress(1) },
         epoch: 1,
       },

@@ -11,11 +11,6 @@ export const streamEnded = "its stream has ended";
 
 /** The payload of a request on {@link controlTopic}. */
 export type Control =
-  /**
-   * A long poll, used only while some peers don't replicate the topic table. It is answered with an {@link OfferList}
-   * once the list's version differs from `version`. `isFirst` is reserved.
-   */
-  | { readonly type: "offers"; readonly version: number; readonly isFirst: false }
   /** A dispatcher reports how many jobs are waiting. Answered only if the worker drops that demand. */
   | { readonly type: "demand"; readonly topic: string; readonly jobs: number; readonly isIsolated: boolean }
   /** A worker grants slots. The dispatcher sends the jobs, and then answers with the number still waiting. */
@@ -41,15 +36,6 @@ export interface Credit {
   readonly isIsolated: boolean;
 }
 
-/** The responders and workers that a peer advertises. */
-export interface OfferList {
-  /** Increases with each change, starting at 1. */
-  readonly version: number;
-  /** The topics of the peer's responders, including prefixes such as `cache/*`. */
-  readonly answers: readonly string[];
-  readonly works: readonly (readonly [topic: string, concurrency: number])[];
-}
-
 /** Encodes a control request. */
 export function contentOf(control: Control): Content {
   return { topic: controlTopic, payload: json(control) };
@@ -62,16 +48,4 @@ export function readControl(payload: Uint8Array): unknown {
   } catch {
     return undefined;
   }
-}
-
-/** Validates another peer's offer list. */
-export function isOfferList(value: unknown): value is OfferList {
-  const { version, answers, works } = Object(value) as Record<keyof OfferList, unknown>;
-  return (
-    Number.isInteger(version) &&
-    Array.isArray(answers) &&
-    answers.every((topic) => typeof topic === "string") &&
-    Array.isArray(works) &&
-    works.every((work) => Array.isArray(work) && typeof work[0] === "string" && work[1] >= 1)
-  );
 }

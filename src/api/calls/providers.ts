@@ -9,7 +9,6 @@ import type { NoReplyReason } from "../outbound/unicast.js";
 import type { CallContext } from "./context.js";
 import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
-import { OfferWatch } from "./offer-watch.js";
 import type { OwnerBacklog } from "./owner-backlog.js";
 import { ResponderLoad } from "./responder-load.js";
 import { ZonePreference } from "./zone-preference.js";
@@ -31,10 +30,6 @@ export class Provider {
   readonly failures = new FailureAccrual();
   /** The process's advertised responders and workers. Undefined until this peer has learned them. */
   handlers: AdvertisedHandlers | undefined;
-  /**
-   * Polls for the process's responders and workers while the network has peers that don't replicate the topic table.
-   */
-  watch: OfferWatch | undefined;
   /** The keyed requests that wait for the process. Undefined until it has been sent one. */
   backlog: OwnerBacklog | undefined;
   #turn = 0;
@@ -103,8 +98,6 @@ export class Providers {
   readonly #byId = new Map<PeerId, Provider>();
   /** Processes that may still be running calls that this peer has given up on, as epochs by peer id. */
   readonly #abandoned = new Map<PeerId, number>();
-  /** Dead providers whose offer watches must still be ended, which is not allowed during a core input. */
-  readonly #replaced: Provider[] = [];
   readonly #byTopic = {
     answers: new Map<string, readonly Provider[]>(),
     works: new Map<string, readonly Provider[]>(),
@@ -129,9 +122,8 @@ export class Providers {
   get isAwaiting(): boolean {
     const { table } = this.#sources;
     if (!table.knowsPeers) return true;
-    for (const { peer, watch, handlers } of this.#byId.values()) {
-      if (peer.status === "alive" && (watch?.isAwaited ?? (handlers === undefined || table.isBehind(peer.id))))
-        return true;
+    for (const { peer, handlers } of this.#byId.values()) {
+      if (peer.status === "alive" && (handlers === undefined || table.isBehind(peer.id))) return true;
     }
     return false;
   }
@@ -161,17 +153,14 @@ export class Providers {
   invalidate(isOfPeers = false): void {
     if (this.#stale !== "peers") this.#stale = isOfPeers ? "peers" : "handlers";
     if (this.#phase === "unused") return;
-    const { isWaiting, table } = this.#sources;
-    if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#advanceSoon();
+    if (this.#sources.isWaiting() || (isOfPeers && this.#abandoned.size > 0)) this.#advanceSoon();
   }
 
   /** Removes a process that was declared dead. If it returns, it gets a new `Provider`. Safe during a core input. */
   died(id: PeerId, epoch: number): void {
-    const provider = this.#byId.get(id);
-    if (provider?.peer.epoch !== epoch) return;
+    if (this.#byId.get(id)?.peer.epoch !== epoch) return;
     this.#byId.delete(id);
     this.#stale = "peers";
-    this.#replaced.push(provider);
   }
 
   /** Cancels calls at a process. Must not be called during a core input. */
@@ -216,8 +205,7 @@ export class Providers {
   check(end: () => void): void {
     const { schedule } = this.#sources;
     const ended = (): void => {
-      // Ask peers directly only if no poll is pending. With overlapping polls, `isAwaiting` might never become false.
-      if (this.prepare() && !this.isAwaiting) for (const { watch } of this.#byId.values()) watch?.check();
+      this.prepare();
       end();
     };
     schedule.runner.call(({ topics }, now) => topics.poll(now, "read", () => schedule.soon(ended)));
@@ -248,12 +236,11 @@ export class Providers {
       if (peer.isSelf) this.#zone = peer.zone;
       if (peer.id === undefined || peer.isObserver || (peer.status !== "alive" && peer.status !== "suspect")) continue;
       const known = before.get(peer.id);
-      const provider = known?.peer.epoch === peer.epoch && before.delete(peer.id) ? known : new Provider(peer);
+      const provider = known?.peer.epoch === peer.epoch ? known : new Provider(peer);
       provider.peer = peer;
       this.#byId.set(peer.id, provider);
       if (this.#abandoned.size > 0) this.#cancelAbandoned(provider);
     }
-    for (const { watch } of [...before.values(), ...this.#replaced.splice(0)]) watch?.end();
   }
 
   #refreshHandlers(): void {
@@ -263,11 +250,10 @@ export class Providers {
     this.#byTopic.works.clear();
     for (const provider of this.#byId.values()) {
       const { id, epoch, isSelf } = provider.peer;
-      if (!isSelf) this.#watch(provider);
-      provider.handlers = isSelf ? ownHandlers : (provider.watch?.offers ?? table.of(id, epoch));
+      provider.handlers = isSelf ? ownHandlers : table.of(id, epoch);
     }
     if (this.#phase === "joining") this.#start();
-    if (this.#phase === "starting" && this.#isFresh && !(table.isMixed && this.isAwaiting)) this.#phase = "running";
+    if (this.#phase === "starting" && this.#isFresh) this.#phase = "running";
   }
 
   /** The first calls would all go to whichever peer advertised first, so they wait to hear from the others. */
@@ -295,16 +281,5 @@ export class Providers {
     const isBack = this.#abandoned.get(id) === epoch;
     this.#abandoned.delete(id);
     if (isBack) this.cancel(provider.peer, { except: this.#sources.returned(provider) });
-  }
-
-  #watch(provider: Provider): void {
-    const { schedule, unicast, table } = this.#sources;
-    if (table.isMixed) {
-      provider.watch ??= new OfferWatch(provider.peer.id, { schedule, unicast, invalidate: () => this.invalidate() });
-      provider.watch.renew();
-    } else {
-      provider.watch?.end();
-      provider.watch = undefined;
-    }
   }
 }

@@ -14,11 +14,10 @@ import { controlTopic, isBroad, isInternal } from "../topics/topic.js";
 import type { TopicState } from "../topics/topic-counts.js";
 import { pausedDispatcherMs } from "./absent-callers.js";
 import type { CallContext } from "./context.js";
-import { type Control, type Credit, contentOf, divertedTopic, type OfferList, readControl } from "./control.js";
+import { type Control, type Credit, contentOf, divertedTopic, readControl } from "./control.js";
 import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.js";
 import { Isolation } from "./jobs/isolation.js";
 import { WorkerSlots } from "./jobs/worker-slots.js";
-import { OwnOffers } from "./own-offers.js";
 import type { Handler } from "./run.js";
 import { HandlerCost } from "./run-queue.js";
 import { Runs } from "./runs.js";
@@ -54,7 +53,6 @@ const noBytes = new Uint8Array(0);
  */
 export class Server {
   readonly runs: Runs;
-  readonly #offers: OwnOffers;
   readonly #isolation: Isolation;
   readonly #sources: ServerSources;
   readonly #responders = new Map<string, Handler>();
@@ -83,18 +81,11 @@ export class Server {
       route: (request) => this.#route(request),
     });
     this.#isolation = new Isolation(sources.schedule);
-    this.#offers = new OwnOffers(
-      () => ({
-        answers: sources.table.own.entries(["answers"]).map(({ topic }) => topic),
-        works: sources.table.own.entries(["works"]).map(({ topic, value }) => [topic, value]),
-      }),
-      (request, list) => this.#answer(request, list),
-    );
   }
 
   /** Whether all callers have acknowledged {@link withdraw}, so that none of their calls is still in transit. */
   get isWithdrawalKnown(): boolean {
-    return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.needsDirectQuery(id));
+    return !this.#isPolling;
   }
 
   get isClosing(): boolean {
@@ -113,7 +104,7 @@ export class Server {
   }
 
   /** The local responders and workers. They stay listed during a drain, because a running handler may call another. */
-  list(): Omit<OfferList, "version"> {
+  list(): { readonly answers: string[]; readonly works: [topic: string, concurrency: number][] } {
     return {
       answers: [...this.#responders.values()].filter(({ kind }) => kind === "answer").map(({ topic }) => topic),
       works: Array.from(this.#workers.values(), ({ topic, concurrency }) => [topic, concurrency]),
@@ -163,7 +154,6 @@ export class Server {
       return;
     }
     for (const worker of this.#workers.values()) worker.dismiss((process) => !process.includes(this.#sources.id));
-    this.#offers.changed();
     this.#isPolling = phase === "draining";
     const known = (): void => {
       this.#isPolling = false;
@@ -188,7 +178,6 @@ export class Server {
     const { schedule } = this.#sources;
     const process = epochKey({ origin: id, epoch });
     const mayReturn = !hasLeft && this.#mayBePaused(id, epoch);
-    this.#offers.forget(id, epoch, !hasLeft);
     for (const worker of this.#workers.values()) worker.dismiss((one) => one === process, !hasLeft);
     this.#silent.get(process)?.();
     this.#silent.delete(process);
@@ -228,7 +217,6 @@ export class Server {
       if (handler instanceof WorkerSlots) table.own.setWorker(topic, step === 1 ? handler.concurrency : 0);
       else table.own.count("answers", topic, step);
       schedule.runner.call((_core, now) => table.announce(now));
-      if (this.#phase === "open") this.#offers.changed();
       this.#sources.changed();
     };
     handlers.set(topic, handler);
@@ -323,9 +311,6 @@ export class Server {
   #control(request: InboundCall): void {
     const control = Object(readControl(request.payload)) as Control;
     switch (control.type) {
-      case "offers":
-        this.#offers.asked(request, control.version);
-        break;
       case "demand":
         this.#demand(request, control.topic, countOf(control.jobs), control.isIsolated === true);
         break;

@@ -184,7 +184,7 @@ export class Election {
 
   #areTopicsKnown({ id, epoch, status, isSelf }: NativePeerState): boolean {
     const { table } = this.#sources;
-    return isSelf || status !== "alive" || table.isMixed || (table.of(id, epoch) !== undefined && !table.isBehind(id));
+    return isSelf || status !== "alive" || (table.of(id, epoch) !== undefined && !table.isBehind(id));
   }
 
   /** A process that may not run the task advertises no phase, or lower-ranked processes would wait for it. */

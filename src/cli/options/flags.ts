@@ -41,6 +41,12 @@ export function contactOptions(command: Command, dataDirText?: string): Command 
     .option("--peer <address>", "address of a peer to join through, as ip:port; can be repeated", addressValues)
     .option("--config <file>", configText)
     .addOption(networkOption())
+    .addOption(
+      new Option(
+        "--directory <kind>",
+        "the option directory of the network's peers, which refuse a peer with another value (default: full)",
+      ).choices(["full", "neighbors"]),
+    )
     .addOption(interfaceOption())
     .option(
       "--advertise <address>",

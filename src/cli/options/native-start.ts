@@ -17,6 +17,7 @@ export interface NativeOptions extends SecretOptions {
   readonly host?: string;
   readonly advertise?: string;
   readonly network?: string;
+  readonly directory?: "full" | "neighbors";
   readonly service?: string;
   readonly stableName?: string;
   readonly zone?: string;
@@ -43,13 +44,20 @@ export function startNative(
 /** The options of a command's peer. */
 export function peerOptionsOf(contacts: Omit<VisitorContacts, "placeholder">, options: NativeOptions): PeerOptions {
   const { port, lastPort, advertise, network, service, history, tag: tags, observer, identity, preset } = options;
-  const { maxPause: maxPauseMs = environment.maxPauseMs, stableName, zone = environment.zone, classic } = options;
+  const { maxPause: maxPauseMs = environment.maxPauseMs, stableName, zone = environment.zone } = options;
+  const { classic, directory } = options;
   // With a data directory, a peer listens on loopback by default, where the directory's processes in other containers
   // can't reach it. So a command takes the interface from HEARSAY_LISTEN, but not the port, which is the application's.
   const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
   const traits = given({ advertise, network, service, history, tags, observer, identity, preset, maxPauseMs });
-  return { ...given(contacts), listen, ...traits, ...given({ stableName, zone, classic }), ...secretOf(options) };
+  return {
+    ...given(contacts),
+    listen,
+    ...traits,
+    ...given({ stableName, zone, classic, directory }),
+    ...secretOf(options),
+  };
 }
 
 export { eventFields } from "../../observe/event-fields.js";

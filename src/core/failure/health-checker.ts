@@ -19,7 +19,7 @@ import type { DirectoryConfig, PeerConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { acceptMs, isChannel } from "../links/channel-mux.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
-import type { HelloSelf } from "../links/hello.js";
+import { type HelloSelf, isOfSameNetwork } from "../links/hello.js";
 import type { Keepalive } from "../links/keepalive.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Address } from "../model/address.js";
@@ -331,14 +331,14 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const check = this.on(link);
     if (check === undefined) return;
     const { record, state } = check;
-    if (message.type === "hello" && message.network === this.self.network) this.#dials.delete(record.address);
+    if (message.type === "hello" && isOfSameNetwork(this.self, message)) this.#dials.delete(record.address);
     if (state === "asked" || message.type !== "hello") {
       this.close(check);
       if (state === "asked" && message.type === "summary") {
         if (isChannel(link)) this.#slowDownSweep(now, message);
         this.io.emit(now, { type: "compared", record, theirs: message });
       }
-    } else if (message.self.id !== record.id || message.network !== this.self.network) {
+    } else if (message.self.id !== record.id || !isOfSameNetwork(this.self, message)) {
       this.close(check);
       this.#onCheckFailed(now, check, "replaced");
     } else {

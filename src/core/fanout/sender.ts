@@ -135,7 +135,7 @@ export class FanoutSender {
       },
       publishedAt: now,
       bytes,
-      trustsTable: !context.topics.isMixed && (isRetained || context.topics.isFresh),
+      trustsTable: context.topics.isReplicated && (isRetained || context.topics.isFresh),
       isAwaited,
       asked,
       readers: readers.length,

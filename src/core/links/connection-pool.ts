@@ -28,7 +28,7 @@ import type { Timing } from "../timing/timing.js";
 import type { Writable } from "../writable.js";
 import { acceptMs, ChannelMux, type Target } from "./channel-mux.js";
 import { Connection, type LinkEffects, lastProgressAt, type PooledConnection, transferPauseMs } from "./connection.js";
-import type { HelloSelf } from "./hello.js";
+import { type HelloSelf, isOfSameNetwork } from "./hello.js";
 import type { LinkOwner } from "./link-owner.js";
 import { PendingReverseDials } from "./pending-reverse-dials.js";
 import type { Backlog } from "./send-queue.js";
@@ -520,9 +520,10 @@ export class ConnectionPool {
     this.#owner.pooledChanged(now, connection as PooledConnection);
   }
 
-  #poolIfReady(connection: Connection, { network, self: { id } }: Hello): void {
+  #poolIfReady(connection: Connection, hello: Hello): void {
+    const { id } = hello.self;
     if (id === this.#self.contact.id) return;
-    const isAble = connection.capabilities.pooling && network === this.#self.network;
+    const isAble = connection.capabilities.pooling && isOfSameNetwork(this.#self, hello);
     if (!isAble || connection.isPooled || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.markPooled();
     this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);

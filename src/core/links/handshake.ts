@@ -4,7 +4,7 @@ import type { Address } from "../model/address.js";
 import type { Contact, PeerId } from "../model/identity.js";
 import { type Hello, type Message, seedCapability } from "../model/message.js";
 import { TokenBucket } from "../timing/rate-limits.js";
-import { type HelloSelf, helloOf } from "./hello.js";
+import { type HelloSelf, helloOf, isOfSameNetwork } from "./hello.js";
 import { type Exchange, PendingExchanges } from "./pending-exchanges.js";
 
 /** Long enough for TCP to recover from two lost packets. */
@@ -51,7 +51,7 @@ export interface Handshake extends Exchange {
   isPassed?: boolean;
 }
 
-/** Why a hello is rejected: it came from another network or version, from this peer itself, or from a seed. */
+/** Why a hello is rejected: it has another network, `directory` or version, or is from this peer itself or a seed. */
 export type HelloFailure = "mismatched" | "self" | "seed";
 
 /**
@@ -133,7 +133,7 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
   /** Handles the other side's hello. @returns why the link must be closed; undefined if it is fine */
   hello(now: number, handshake: Handshake, hello: Hello): HelloFailure | undefined {
     const isAccepted = handshake.purpose === "accepted";
-    const isMismatched = hello.network !== this.self.network || hello.version < 1;
+    const isMismatched = !isOfSameNetwork(this.self, hello) || hello.version < 1;
     if (!isMismatched && hello.self.id === this.self.contact.id) return "self";
     if (!isMismatched && !isAccepted && (hello.capabilities & seedCapability) !== 0) return "seed";
     // A peer of another network gets a hello, too, so that both sides can report the mismatch.

@@ -1,7 +1,8 @@
 import type { Handshake } from "../links/handshake.js";
-import type { HelloSelf } from "../links/hello.js";
+import { directoryOf, type HelloSelf } from "../links/hello.js";
 import type { Contact } from "../model/identity.js";
-import type { Hello, Message } from "../model/message.js";
+import { type Hello, type Message, observerBit } from "../model/message.js";
+import type { PeerEventOf } from "../peer-events.js";
 import { DuplicateIdentity } from "./duplicate-identity.js";
 import type { NeighborSearch } from "./neighbor-search.js";
 import { dialUnlessLinked, ipOf, type OverlayContext } from "./overlay-context.js";
@@ -27,6 +28,7 @@ export interface NeighborNegotiation {
  * Specification: docs/internals/protocol/connections.md, "Handshake".
  */
 export class InboundDispatcher {
+  readonly #self: HelloSelf;
   readonly #context: OverlayContext;
   readonly #search: NeighborSearch;
   readonly #shuffler: Shuffler;
@@ -40,6 +42,7 @@ export class InboundDispatcher {
     shuffler: Shuffler,
     negotiation: NeighborNegotiation,
   ) {
+    this.#self = self;
     this.#context = context;
     this.#search = search;
     this.#shuffler = shuffler;
@@ -88,12 +91,20 @@ export class InboundDispatcher {
       if (failure === "mismatched") {
         // A peer may advertise another address than the dialed one, which is the one that the user has configured.
         const address = purpose === "accepted" ? hello.self.address : handshake.address;
-        io.emit(now, { type: "mismatched", address, theirs: hello.network });
+        io.emit(now, { type: "mismatched", address, theirs: hello.network, ...this.#otherDirectoryOf(hello) });
       }
       handshakes.fail(now, handshake, failure);
     } else if (expected !== undefined && this.#isUnexpectedPeer(handshake, expected)) this.#hangUp(now, handshake);
     else if (purpose === "shuffle") handshakes.say(now, handshake, "asked", this.#shuffler.createShuffle());
     else if (purpose !== "accepted") this.#negotiation.onCandidate(now, handshake, hello.self);
+  }
+
+  /** The fields of `mismatched` for a peer that differs in the option `directory` only. */
+  #otherDirectoryOf(hello: Hello): Pick<PeerEventOf<"mismatched">, "directory" | "isObserver"> {
+    const directory = directoryOf(hello);
+    if (hello.network !== this.#self.network || directory === undefined || directory === directoryOf(this.#self))
+      return {};
+    return { directory, isObserver: (hello.capabilities & observerBit) !== 0 };
   }
 
   /**

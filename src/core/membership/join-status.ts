@@ -3,6 +3,8 @@ import type { Address } from "../model/address.js";
 import type { Contact } from "../model/identity.js";
 import type { PeerRecord } from "../model/record.js";
 import { isObserver } from "../model/reserved-tags.js";
+import type { PeerEventOf } from "../peer-events.js";
+import { mismatchText } from "./mismatch-text.js";
 import { failures, type Registration } from "./registration.js";
 
 /** Records when this peer began to join, whether it has found its network, and if not, why. */
@@ -46,8 +48,8 @@ export class JoinStatus {
     this.#addressFailure = `; ${address} ${failures[reason]}`;
   }
 
-  onNetworkMismatch(address: Address, network: string): void {
-    this.#addressFailure = `; ${address} belongs to the network ${JSON.stringify(network)}`;
+  onMismatch(event: PeerEventOf<"mismatched">): void {
+    this.#addressFailure = `; ${mismatchText(event)}`;
   }
 
   onNeighborUp(): void {

@@ -43,8 +43,8 @@ export type OverlayEvent =
   | { readonly type: "joined"; readonly alone: boolean }
   /** A seed answered at an address where a peer was expected. The search waits for `Overlay.search`. */
   | { readonly type: "seed-found"; readonly address: Address }
-  /** The peer at this address belongs to another network. */
-  | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
+  /** The peer at this address belongs to another network, or has another `directory`. */
+  | Omit<PeerEventOf<"mismatched">, "ours">
   /** A peer that is not a neighbor sent an unexpected message. Its link is closed. */
   | PeerEventOf<"turned-away">;
 

@@ -133,11 +133,4 @@ export class InterestExchange {
     this.#outdatedBelow = Math.max(this.#outdatedBelow, version);
     this.request(now);
   }
-
-  /** Stops the exchange, because the topic table covers this process again. */
-  end(): void {
-    this.#writable.theirs = undefined;
-    this.#writable.isWatching = this.#writable.isAsking = false;
-    this.#outdatedBelow = 0;
-  }
 }

@@ -1,4 +1,4 @@
-/** Converts between subscriptions and the `interest` frames that replace the topic table in a mixed network. */
+/** Converts between subscriptions and the `interest` frames that stand in for the topic table. */
 
 import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.js";
 import { advertisedMax, type OwnTopics } from "../topics/own-topics.js";

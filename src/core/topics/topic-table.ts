@@ -60,17 +60,10 @@ export class TopicTable {
   readonly versions = new DigestIndex();
   readonly #members: Members;
   readonly #logs = new Map<PeerId, Log>();
-  /** Present processes that say that they have a neighbor without the topic table. */
-  readonly #withTablelessNeighbor = new Set<PeerId>();
   #bytes = 0;
 
   constructor(members: Members) {
     this.#members = members;
-  }
-
-  /** Whether a peer without the topic table is in the network. Such a peer passes no pages on, so logs may be stale. */
-  get isMixed(): boolean {
-    return this.#withTablelessNeighbor.size > 0;
   }
 
   get(id: PeerId): Readonly<Log> | undefined {
@@ -165,10 +158,8 @@ export class TopicTable {
   #setInDigest(id: PeerId, log: Log, isInDigest: boolean): void {
     if (log.isInDigest === isInDigest) return;
     log.isInDigest = isInDigest;
-    const { version, hasTablelessNeighbor } = log.pages.at(-1)!;
+    const { version } = log.pages.at(-1)!;
     this.versions.tally(id, hashOf(id, log.epoch, [version]), isInDigest ? 1 : -1);
-    if (isInDigest && hasTablelessNeighbor) this.#withTablelessNeighbor.add(id);
-    else this.#withTablelessNeighbor.delete(id);
   }
 }
 

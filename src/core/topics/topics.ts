@@ -16,7 +16,7 @@ import { smallNetworkMax } from "../model/members.js";
 import type { PollKind, TopicEntry, TopicHead, TopicNews, TopicPage } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";
 import { Throttle } from "../timing/rate-limits.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
+import { never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { OwnTopics } from "./own-topics.js";
 import { type PollEnd, type PollSources, Polls } from "./polls.js";
@@ -26,10 +26,7 @@ import { scannedMax, type TopicSet } from "./topic-set.js";
 import { memoryOf, TopicTable } from "./topic-table.js";
 
 /** Events of the topic table. */
-export type TopicsEvent =
-  | { readonly type: "topics-changed"; readonly id: PeerId }
-  /** See {@link Topics.isMixed}. */
-  | { readonly type: "mixed-changed" };
+export type TopicsEvent = { readonly type: "topics-changed"; readonly id: PeerId };
 
 /** What the topic table needs from the other components. */
 export interface TopicsSources
@@ -47,14 +44,11 @@ const pausePerPeerMs = 4;
 const firstPageMs = 20;
 /** The minimum time allowed for gossip to reach all peers. It covers batching delays and garbage collection pauses. */
 const spreadMinMs = 250;
-/** How long `hasTablelessNeighbor` stays set after that neighbor has gone, because it may just be switching neighbors. */
-const mixedLingerMs = 10_000;
 
 /**
  * The entry point of the topic table: writes this process's log, verifies incoming pages, and answers lookups.
  *
- * The table becomes *fresh* once, at its first use. While the network is *mixed*, it is not authoritative, and peers
- * query each other directly.
+ * The table becomes *fresh* once, at its first use.
  *
  * Invariants:
  * - Only this process appends to its own log.
@@ -85,11 +79,9 @@ export class Topics implements ReplicatedSet {
   readonly #writeTimer: Timer;
   /** Polls that wait for the member list. */
   readonly #early: [PollKind, PollEnd][] = [];
-  #mixedUntil = longAgo;
   /** The size at which this process's log is compacted into a new snapshot. */
   #ownMaxBytes = 0;
   #snapshotSize = 0;
-  #wasMixed: boolean;
   #endsSincePrune = 0;
   #isHeld = false;
   #isWriteDue = false;
@@ -103,7 +95,6 @@ export class Topics implements ReplicatedSet {
     this.#table = new TopicTable(this.#members);
     this.#feed = new TopicFeed(this.#table, io);
     this.#fetch = new TopicFetch(this.#table, this.#feed, (now, id) => this.#logChanged(now, id), io);
-    this.#wasMixed = this.isMixed;
     this.#writeTimer = io.timers.add("write-topics", (now) => {
       this.#isWriteDue = this.#isHeld;
       if (!this.#isHeld) this.#write(now);
@@ -182,7 +173,7 @@ export class Topics implements ReplicatedSet {
 
   /** Whether the table is authoritative, with no log known to be behind. */
   get isCurrent(): boolean {
-    return this.isFresh && !this.isMixed && this.#fetch.isIdle;
+    return this.isFresh && this.isReplicated && this.#fetch.isIdle;
   }
 
   /** Whether a change of a process is known to be on its way. */
@@ -190,17 +181,22 @@ export class Topics implements ReplicatedSet {
     return this.#fetch.isFetching(id) || this.#table.get(id)?.pages.at(-1)?.isLast === false;
   }
 
-  /** Whether some peer knows only its neighbors, and so has no topic table. Peers then query each other directly. */
+  /** False with `directory: "neighbors"`: a log is accepted only with its owner's record, so the table stays empty. */
+  get isReplicated(): boolean {
+    return this.#config.directory === "full";
+  }
+
+  /** Whether peers lack the table. */
   get isMixed(): boolean {
-    return this.#table.isMixed || this.#config.directory !== "full";
+    return !this.isReplicated;
   }
 
   /**
-   * Whether a peer must be asked directly for its topics. This applies to all peers while {@link isMixed}, and
-   * otherwise to observers without a log.
+   * Whether a peer must be asked directly for its subscriptions. This applies to observers without a log, and to all
+   * peers unless the table {@link isReplicated}.
    */
   needsDirectQuery(id: PeerId): boolean {
-    if (this.isMixed) return true;
+    if (!this.isReplicated) return true;
     return this.#table.get(id) === undefined && isObserver(this.#members.get(id) ?? { tags: {} });
   }
 
@@ -240,7 +236,7 @@ export class Topics implements ReplicatedSet {
 
   /** Schedules a page with this process's pending changes. */
   announce(now: number): void {
-    if (this.#config.directory !== "full") this.own.takeChanges();
+    if (!this.isReplicated) this.own.takeChanges();
     else if (this.own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
   }
 
@@ -261,7 +257,7 @@ export class Topics implements ReplicatedSet {
   // Inputs
 
   joined(now: number): void {
-    if (this.#config.directory === "full") this.#writeTimer.setBy(now + firstPageMs);
+    if (this.isReplicated) this.#writeTimer.setBy(now + firstPageMs);
     this.#peersChanged(now);
   }
 
@@ -281,21 +277,6 @@ export class Topics implements ReplicatedSet {
   /** The link to a neighbor is no longer congested. */
   onCapacity(now: number): void {
     this.#feed.sendSoon(now);
-  }
-
-  /** The neighbors have changed, or one of their records has. */
-  checkNeighbors(now: number): void {
-    const isTableless = (neighbor: Neighbor): boolean => {
-      const record = capabilitiesOf(neighbor).topicTable ? undefined : this.#members.get(neighbor.contact.id);
-      return record !== undefined && !isObserver(record);
-    };
-    if (this.#io.neighbors.some(isTableless)) {
-      this.#mixedUntil = never;
-      if (this.#ownLast?.hasTablelessNeighbor !== true) this.#write(now);
-    } else if (this.#mixedUntil === never) {
-      this.#mixedUntil = now + mixedLingerMs;
-      this.#writeTimer.setBy(this.#mixedUntil);
-    }
   }
 
   /** The member list has changed for one peer. */
@@ -337,8 +318,7 @@ export class Topics implements ReplicatedSet {
 
   /** See {@link ReplicatedSet}. */
   digestsFor(neighbor: Neighbor): DigestSource | undefined {
-    const isShared = this.#config.directory === "full" && capabilitiesOf(neighbor).topicTable;
-    return isShared ? this.#table.versions : undefined;
+    return this.isReplicated && capabilitiesOf(neighbor).topicTable ? this.#table.versions : undefined;
   }
 
   /** See {@link ReplicatedSet}. */
@@ -381,10 +361,8 @@ export class Topics implements ReplicatedSet {
   /** Turns the changes of this process into pages. */
   #write(now: number): void {
     const { contact, epoch } = this.#self;
-    const hasTablelessNeighbor = now < this.#mixedUntil;
-    this.#writeTimer.set(hasTablelessNeighbor ? this.#mixedUntil : never);
-    if (this.#config.directory !== "full") return;
-    if (!this.own.hasChanged && hasTablelessNeighbor === this.#ownLast?.hasTablelessNeighbor) return;
+    this.#writeTimer.set(never);
+    if (!this.isReplicated || (!this.own.hasChanged && this.#ownLast !== undefined)) return;
     this.#throttle.passed(now, this.#pauseMs);
     const changes = this.own.takeChanges();
     const { size } = this.own;
@@ -403,7 +381,7 @@ export class Topics implements ReplicatedSet {
         epoch,
         ...place,
         isLast: index === chunks.length - 1,
-        hasTablelessNeighbor,
+        hasTablelessNeighbor: false,
         entries,
       };
       this.#append(now, this.#self.signatures.sign<TopicPage>(page));
@@ -418,28 +396,17 @@ export class Topics implements ReplicatedSet {
     this.#feed.spreadPage(now, page, from);
     this.#fetch.onProgress(now, page.id);
     if (isWhole) this.#logChanged(now, page.id);
-    else this.#checkMixed(now);
   }
 
   #logChanged(now: number, id: PeerId): void {
     this.#polls.changed(now, id);
     this.#io.emit(now, { type: "topics-changed", id });
     this.#onChange(false);
-    this.#checkMixed(now);
   }
 
   #peersChanged(now: number): void {
     if (this.knowsPeers) for (const [kind, end] of this.#early.splice(0)) this.#polls.begin(now, kind, end);
     this.#onChange(true);
-    this.#checkMixed(now);
-  }
-
-  #checkMixed(now: number): void {
-    if (this.#wasMixed === this.isMixed) return;
-    this.#wasMixed = this.isMixed;
-    this.#onChange(true);
-    this.#polls.review(now);
-    this.#io.emit(now, { type: "mixed-changed" });
   }
 }
 

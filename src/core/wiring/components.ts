@@ -36,7 +36,13 @@ import type { Address } from "../model/address.js";
 import type { Batch } from "../model/batch.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
-import { type Message, peerCapabilities, topicsCapability, zoneRelaysCapability } from "../model/message.js";
+import {
+  type Message,
+  observerBit,
+  peerCapabilities,
+  topicsCapability,
+  zoneRelaysCapability,
+} from "../model/message.js";
 import { isObserver, isUndialable, zoneOf } from "../model/reserved-tags.js";
 import { noSignatures } from "../model/signatures.js";
 import { Dialability, type DialabilityEvent } from "../nat/dialability.js";
@@ -168,15 +174,17 @@ export class Components {
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
     const { timers, neighbors, idleDetector } = this;
     const signatures = given.signatures ?? noSignatures;
-    const self = { ...given, contact: { ...given.contact }, signatures };
-    this.self = self;
     this.config = config;
     this.effects = effects;
     // A topic log is accepted only with its owner's record, so forwarding logs requires the full member list.
     // A zone relay needs it too, to find the peers of its zone.
-    const ofZone = zoneOf({ tags: self.tags ?? {} }) === undefined ? 0 : zoneRelaysCapability;
-    const capabilities = this.hasFullDirectory ? peerCapabilities | ofZone : peerCapabilities & ~topicsCapability;
-    const links = new ConnectionPool({ ...self, capabilities }, effects, this.timing);
+    const record = { tags: given.tags ?? {} };
+    const ofZone = zoneOf(record) === undefined ? 0 : zoneRelaysCapability;
+    const supported = this.hasFullDirectory ? peerCapabilities | ofZone : peerCapabilities & ~topicsCapability;
+    const capabilities = supported | (isObserver(record) ? observerBit : 0);
+    const self = { ...given, contact: { ...given.contact }, signatures, capabilities };
+    this.self = self;
+    const links = new ConnectionPool(self, effects, this.timing);
     this.links = links;
     this.history = new History(
       config.history,

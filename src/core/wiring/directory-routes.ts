@@ -57,7 +57,6 @@ export class DirectoryRoutes {
     sessions.resume(now, record);
     // A peer that reappears after the member list was invalidated causes no `changed` event, so tell the topics here.
     if (event.before === undefined) topics.memberChanged(now, record.id);
-    topics.checkNeighbors(now);
     this.#components.duplicateAddresses.onRecord(now, record);
   }
 

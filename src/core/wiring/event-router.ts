@@ -292,9 +292,6 @@ export class EventRouter {
       case "topics-changed":
         components.fanout.onTopicsChanged(now, event.id);
         break;
-      case "mixed-changed":
-        components.fanout.onMixedChanged(now);
-        break;
 
       // Shared maps
       case "state-known":

@@ -68,8 +68,9 @@ export class JoinRoutes {
 
   onNetworkMismatch(event: EventOf<"mismatched">): void {
     const { joinStatus, effects, self } = this.#components;
-    joinStatus.onNetworkMismatch(event.address, event.theirs);
-    effects.notify({ ...event, ours: self.network });
+    const mismatch = { ...event, ours: self.network };
+    joinStatus.onMismatch(mismatch);
+    effects.notify(mismatch);
   }
 
   onContactsNeeded(now: number): void {

@@ -65,7 +65,6 @@ export class NeighborRoutes {
     effects.notify({ type: "link", neighbor: keepalive.stateOf(neighbor) });
     publisher.neighborUp(now);
     directory.neighborUp(now, neighbor);
-    topics.checkNeighbors(now);
     maps.neighborUp(now, neighbor);
     const goesFirst = gaps.isSkippingBacklog || !maps.isKnown || self.contact.id < neighbor.contact.id;
     antiEntropy.neighborUp(now, neighbor, goesFirst);
@@ -94,7 +93,6 @@ export class NeighborRoutes {
     antiEntropy.neighborDown(neighbor);
     catchUp.neighborDown(neighbor);
     topics.neighborDown(now, neighbor);
-    topics.checkNeighbors(now);
     maps.neighborDown(now, neighbor);
     effects.notify({ type: "unlink", neighbor: lastState, reason });
     publisher.neighborDown(now, neighbor);

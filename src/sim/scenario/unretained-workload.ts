@@ -189,7 +189,7 @@ function isAliveTo({ core }: SimulatedPeer, { id, epoch }: SimulatedPeer): boole
  * Whether the first peer's topic table lists a subscription of the second peer. Always true if the table is not in use.
  */
 function knowsOf({ core: { topics } }: SimulatedPeer, { id, epoch }: SimulatedPeer, pattern: string): boolean {
-  return topics.isMixed || (topics.of(id, epoch)?.match("subscribes", pattern) ?? 0) > 0;
+  return !topics.isReplicated || (topics.of(id, epoch)?.match("subscribes", pattern) ?? 0) > 0;
 }
 
 function lostIn(gaps: readonly Gap[]): number {

@@ -1,7 +1,6 @@
 /** How the logs of topics reach all peers, and what that costs. */
 import { describe, expect, test } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
-import type { PeerTuning } from "../../../src/core/config.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { workersMax } from "../../../src/core/topics/own-topics.js";
 import { forgeryMarker } from "../../../src/sim/scenario/forgeries.js";
@@ -193,40 +192,4 @@ describe("many topics of one peer", () => {
     expect(worksFor(world, late, peers[0], "t2099")).toBe(1);
     expect(world.entriesTo(late)).toBeLessThanOrEqual(200);
   });
-});
-
-seededRuns("calls and subscriptions work as a peer without a topic table joins and leaves", 2, async (randomSeed) => {
-  const tuning: { directory?: PeerTuning["directory"] } = {};
-  const { world, peers } = await settled(5, { randomSeed, tuning });
-  const [caller, server] = peers;
-  let round = 0;
-  const check = async (by: Peer, at: Peer) => {
-    const topic = `t${++round}`;
-    const subscription = at.subscribe(topic);
-    await world.until(subscription.ready());
-    void by.publish(topic, topic, { retain: false, ack: false });
-    expect((await world.until(subscription.next())).value?.text()).toBe(topic);
-    at.answer(topic, nothing);
-    expect(await world.until(codeOf(by.request(topic)))).toBe("resolved");
-    expect(idsOf(await world.until(by.findPeers({ answers: topic })))).toEqual([at.id]);
-    expect(await world.until(codeOf(by.request("absent")))).toBe("no-responder");
-  };
-  const mixed = () => peers.map((peer) => world.of(peer).process.core.topics.isMixed);
-  await check(caller, server);
-  // It passes no pages on.
-  tuning.directory = { directory: "neighbors" };
-  const old = world.add();
-  await world.run(1_000);
-  expect(mixed()).toEqual(peers.map(() => true));
-  await check(caller, server);
-  await check(caller, old);
-  await old.close();
-  for (let i = 0; i < 24; i++) {
-    await check(caller, server);
-    await world.run(500);
-  }
-  expect(mixed()).toEqual(peers.map(() => false));
-  world.frames = [];
-  await check(caller, server);
-  expect(world.addressed).toEqual([caller.address, server.address].sort());
 });

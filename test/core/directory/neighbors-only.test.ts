@@ -27,3 +27,14 @@ test("with a neighbors-only member list, a peer knows only linked peers, and det
   await network.advance(30_000);
   expect(known()).toEqual(linked());
 });
+
+test("without a topic table, findPeers and ask find the responders among the neighbors", async () => {
+  await using network = await createTestNetwork({ peers: 3, config: { directory: { directory: "neighbors" } } });
+  await network.advance(2_000);
+  const [caller, responder] = network.peers;
+  responder!.answer("time", () => "noon");
+  const found = await network.until(caller!.findPeers({ answers: "time" }));
+  expect(found.map(({ id }) => id)).toEqual([responder!.id]);
+  const { answers } = await network.until(caller!.ask("time"));
+  expect(answers.map((answer) => answer.text())).toEqual(["noon"]);
+});

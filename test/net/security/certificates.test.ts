@@ -6,7 +6,13 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
-import { type Hello, heartbeatCapability, type Message, sessionCapability } from "../../../src/core/model/message.js";
+import {
+  type Hello,
+  heartbeatCapability,
+  type Message,
+  sessionCapability,
+  topicsCapability,
+} from "../../../src/core/model/message.js";
 import { readCertificates } from "../../../src/net/security/certificate-files.js";
 import { helloProof, isHelloProven, trustCertificates } from "../../../src/net/security/certificate-trust.js";
 import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../src/net/security/keys.js";
@@ -42,7 +48,7 @@ function hello({ id }: { readonly id: string }, more: object = {}): Message {
     type: "hello",
     version: 1,
     network: "n",
-    capabilities: sessionCapability | heartbeatCapability,
+    capabilities: sessionCapability | heartbeatCapability | topicsCapability,
     self,
     epoch: 1,
     ...more,

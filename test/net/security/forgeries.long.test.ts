@@ -4,7 +4,13 @@ import { readFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
 import { type Batch, type BatchHead, NewBatch } from "../../../src/core/model/batch.js";
 import type { PeerId } from "../../../src/core/model/identity.js";
-import { heartbeatCapability, type Message, type News, sessionCapability } from "../../../src/core/model/message.js";
+import {
+  heartbeatCapability,
+  type Message,
+  type News,
+  sessionCapability,
+  topicsCapability,
+} from "../../../src/core/model/message.js";
 import type { PeerRecord } from "../../../src/core/model/record.js";
 import type { Statement } from "../../../src/core/model/signatures.js";
 import type { Peer } from "../../../src/index.js";
@@ -46,7 +52,7 @@ async function isCutFor(message: Message): Promise<boolean> {
     type: "hello",
     version: 1,
     network: environment.network,
-    capabilities: sessionCapability | heartbeatCapability,
+    capabilities: sessionCapability | heartbeatCapability | topicsCapability,
     self,
     epoch: 1,
   } as const;

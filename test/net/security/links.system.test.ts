@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test, vi } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
-import { heartbeatCapability, sessionCapability } from "../../../src/core/model/message.js";
+import { heartbeatCapability, sessionCapability, topicsCapability } from "../../../src/core/model/message.js";
 import { NativeConnection } from "../../../src/net/connections/native-connection.js";
 import type { DialectOptions } from "../../../src/net/driver/dialect-options.js";
 import { HandshakeDeadlines } from "../../../src/net/handshakes/handshake-deadlines.js";
@@ -34,7 +34,7 @@ function hello(id: string) {
     type: "hello",
     version: 1,
     network: "n",
-    capabilities: sessionCapability | heartbeatCapability,
+    capabilities: sessionCapability | heartbeatCapability | topicsCapability,
     self,
     epoch: 1,
   } as never;

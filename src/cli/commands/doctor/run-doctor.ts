@@ -6,6 +6,7 @@
  */
 
 import { HearsayError } from "../../../api/errors.js";
+import { directoryOf } from "../../../core/links/hello.js";
 import { type Address, splitAddress } from "../../../core/model/address.js";
 import type { Contact } from "../../../core/model/identity.js";
 import { given } from "../../../runtime/option-checks.js";
@@ -89,7 +90,8 @@ async function examineNetwork(
   const advertise =
     mayWork && far !== undefined ? (advertisedHost(running, service) ?? host ?? far.localIp) : undefined;
   const place = { listen: given({ host: mayWork ? host : undefined }), ...given({ advertise }) };
-  const traits = { observer: true, history: "none", joinTimeoutMs: timeoutMs } as const;
+  const directory = directoryOf(entry.hello) ?? options.directory ?? "full";
+  const traits = { observer: true, history: "none", directory, joinTimeoutMs: timeoutMs } as const;
   const started = await startPeer({ peers: [entry.address], network, ...place, ...traits, ...secretOf(options) });
   holder.started = started;
   // Two processes with one id keep replacing each other in the member list, so each `join` may show the other address.
