@@ -7,6 +7,7 @@ import type { Address } from "../model/address.js";
 import { capabilitiesOf } from "../model/capabilities.js";
 import type { Contact, Neighbor } from "../model/identity.js";
 import type { Message } from "../model/message.js";
+import type { PeerRecord } from "../model/record.js";
 import { sample } from "../random.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { DiscoveredAddresses } from "./discovered-addresses.js";
@@ -312,9 +313,19 @@ export class Overlay {
     return true;
   }
 
-  /** Says goodbye to all neighbors, and stops. */
-  leave(now: number): void {
+  /**
+   * Says goodbye to all neighbors, and stops.
+   *
+   * @param last - this peer's last record, which its neighbors were sent. A peer that was asked to become a neighbor may
+   * already count as one, and gets it too. It would otherwise take the closed link for a crash
+   */
+  leave(now: number, last?: PeerRecord): void {
     this.#isRunning = false;
+    for (const { link, state } of this.#handshakes.searches()) {
+      if (state !== "asked" || last === undefined) continue;
+      this.#io.send(link, { type: "news", records: [last], ended: [], accusations: [] });
+      this.#io.send(link, disconnect);
+    }
     for (const neighbor of [...this.neighbors]) this.#dismiss(now, neighbor, "left");
     this.#handshakes.closeAll();
     this.#reconnect.leave();

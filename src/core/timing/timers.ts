@@ -90,6 +90,9 @@ const timerNames = [
   "check-readers",
   "check-changed-readers",
 
+  // handover/
+  "hand-over",
+
   // alarms.ts
   "ring-alarms",
 

@@ -16,6 +16,7 @@ import { UntestedPeers } from "../failure/untested-peers.js";
 import { DirectFanout } from "../fanout/direct-fanout.js";
 import type { FanoutEvent } from "../fanout/events.js";
 import type { FanoutSources } from "../fanout/route-selector.js";
+import { Handover } from "../handover/handover.js";
 import { CatchUp, type CatchUpEvent } from "../history/catch-up.js";
 import { FinalSync } from "../history/final-sync.js";
 import { Gaps, type GapsEvent, type IsRunning } from "../history/gaps.js";
@@ -142,6 +143,7 @@ export class Components {
   readonly inventory: Inventory;
   readonly catchUp: CatchUp;
   readonly finalSync: FinalSync;
+  readonly handover: Handover;
   readonly watermarks: Watermarks;
   readonly repairSender: RepairSender;
   readonly gaps: Gaps;
@@ -329,6 +331,10 @@ export class Components {
     const hasSilentSuspect = () => this.suspicion.hasSilentSuspect;
     const publishing = { ...shared, own, history, plumtree, fanout, isAlone, listsOthers, hasSilentSuspect };
     this.publisher = new Publisher(config.publish, publishing, io);
+    const { sessions, directory, gaps, repairSender } = this;
+    const forceNeighbor = (now: number, other: Contact) => this.overlay.forceNeighbor(now, other);
+    const leaving = { ...shared, sessions, history, directory, fanout, gaps, repairSender, forceNeighbor };
+    this.handover = new Handover(leaving, io);
     this.registration = new Registration(self, io);
     this.joinStatus = new JoinStatus(this.registration);
     this.overlay = new Overlay(

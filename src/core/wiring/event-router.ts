@@ -1,3 +1,4 @@
+import { heirQuestion } from "../handover/heir.js";
 import { broken } from "../invariant.js";
 import type { DropReason } from "../membership/overlay-context.js";
 import type { Neighbor } from "../model/identity.js";
@@ -300,7 +301,8 @@ export class EventRouter {
 
       // Direct messages
       case "direct":
-        components.effects.notify(event);
+        if (event.message.batch.topics[0] !== heirQuestion.topic) components.effects.notify(event);
+        else components.handover.onAsked(now, event.message.batch.origin);
         break;
       case "fanout-relayed":
         components.fanout.receiver.receiveRelayed(now, event.subject, event.message);

@@ -104,6 +104,7 @@ export class FrameDispatcher {
           components.repairSender.onInventory(neighbor, message);
           components.fanout.onInventory(neighbor, message);
           components.publisher.onInventory(now, message);
+          components.handover.onInventory(now, neighbor, message);
         } else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":

@@ -2,7 +2,7 @@
  * A leaving peer tells its neighbors, and they tell everyone else. But after a pause or an outage, its neighbors may
  * have dropped it, so that no peer would learn that it has left. It would be declared dead, and if a new process
  * replaced it, the others would have to report a loss of unknown size. So such a peer says goodbye on all of its
- * connections.
+ * connections. Its neighbors may also be closing, so every peer says goodbye to its heir (`handover/handover.ts`).
  *
  * A peer that has lost contact with a process suspects that it has missed messages. Hearing from that process normally
  * clears the suspicion, because the messages can then be requested from it. A leaving process can no longer serve such
@@ -11,22 +11,32 @@
  * Specification: docs/internals/protocol/directory.md#leaving-without-a-neighbor
  */
 
+import { spreadMs } from "../handover/estate.js";
 import type { PooledConnection } from "../links/connection.js";
-import type { Goodbye, Hello } from "../model/message.js";
+import type { Goodbye, Hello, Watermark } from "../model/message.js";
 import type { Components } from "./components.js";
 
-type Parts = Pick<Components, "directory" | "keepalive" | "links" | "neighbors" | "sessions" | "watermarks">;
+type Parts = Pick<
+  Components,
+  "directory" | "handover" | "keepalive" | "links" | "neighbors" | "self" | "sessions" | "watermarks"
+>;
 
 /** @returns a function that gives the `goodbye` for a connected process, or undefined if it gets none */
 export function prepareGoodbye(now: number, parts: Parts): (to: Hello) => Goodbye | undefined {
-  const { directory, keepalive, sessions, watermarks } = parts;
-  if (keepalive.hasSureNeighbor(now)) return () => undefined;
-  let goodbye: Goodbye | undefined;
+  const { directory, handover, keepalive, sessions, watermarks } = parts;
+  const hasSureNeighbor = keepalive.hasSureNeighbor(now);
+  // When many peers close together, each has messages that the heir is yet to get from their own publishers.
+  const isComing = ({ origin, ageMs, last }: Watermark): boolean =>
+    last > 0 && ageMs < spreadMs && origin !== parts.self.contact.id && directory.table.statusOf(origin) !== "dead";
+  let marks: Watermark[] | undefined;
   return ({ self, epoch }) => {
+    const isHeir = handover.hasAsked(self.id);
+    if (hasSureNeighbor && !isHeir) return undefined;
     // Watermarks do not cover unretained messages.
     if (sessions.table.find(self.id, epoch)?.broadcastOut.mayHaveUnreportedLoss) return undefined;
-    goodbye ??= { type: "goodbye", record: directory.issueLastRecord(), marks: watermarks.lastKnown(now) };
-    return goodbye;
+    marks ??= watermarks.lastKnown(now);
+    const record = directory.issueLastRecord();
+    return { type: "goodbye", record, marks: isHeir ? marks.filter((mark) => !isComing(mark)) : marks };
   };
 }
 

@@ -1,0 +1,208 @@
+/**
+ * Gossip needs running peers. A batch on a tree is confirmed by one neighbor, and a departure is told only to the
+ * neighbors. If those close at the same time, the message is lost, and the peer that has left is declared dead.
+ *
+ * So a closing peer first finds an *heir*: a peer that has its recent batches, and is not closing. The heir also gets
+ * the news of the departure. If the heir closes soon after, it hands over what it has inherited in the same way.
+ */
+
+import type { ComponentContext } from "../component.js";
+import type { Batch, EpochId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { InventoryList } from "../model/message.js";
+import type { PeerRecord } from "../model/record.js";
+import { isObserver } from "../model/reserved-tags.js";
+import { queuedBytesOf } from "../session/broadcast-receiver.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import { longAgo, type Timer } from "../timing/timers.js";
+import { drainingMark } from "../topics/topic-set.js";
+import { recentBatchesOf, spreadMs } from "./estate.js";
+import { type Estate, Heir, type HeirSources } from "./heir.js";
+
+/** How long a peer looks for an heir, unless {@link searchTrips} round trips take longer. */
+const searchMs = 1_000;
+const searchTrips = 12;
+/** Once a peer has answered that it stays, the handover is given up only after this long without progress. */
+const transferMs = 3_000;
+/** The longest wait for one peer, before others are asked as well. */
+const patienceMaxMs = 250;
+/** How often the transfers and timeouts are checked. */
+const stepMs = 10;
+/** Limit for batches that are sent to a peer without asking which of them it has. */
+const unaskedMaxBytes = 1_048_576;
+/** Rate limit for questions. Each may need a dial, and if all peers close at once, all would dial each other. */
+const questionsPerSecond = 32;
+const questionsBurst = 15;
+
+/** What the handover needs from the other components. */
+export interface HandoverSources extends HeirSources {
+  readonly fanout: HeirSources["fanout"] & { readonly gossipedAt: number };
+  isDirectoryKnown(): boolean;
+}
+
+/**
+ * Finds the heir of a closing peer, and remembers whose heir this peer is.
+ *
+ * It asks one peer, and twice as many whenever those have refused or are late. It ends with the first {@link Heir} that
+ * is done, when no peer is left to ask, or at a timeout.
+ *
+ * Invariant: a peer accepts an inheritance only before its own handover begins. So no two peers wait for each other.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#handover
+ */
+export class Handover {
+  readonly #sources: HandoverSources;
+  readonly #io: ComponentContext<never>;
+  readonly #timer: Timer;
+  /** The peers that have lately asked this one to be their heir, and when. The latest comes last. */
+  readonly #testators = new Map<PeerId, number>();
+  readonly #asked = new Map<PeerId, Heir>();
+  readonly #questions = new TokenBucket(questionsPerSecond, questionsBurst);
+  #estate: Estate | undefined;
+  #beganAt = longAgo;
+  #isSearching = false;
+  /** Whether the topic table says that this peer is leaving. */
+  #isMarked = false;
+  /** The number of present peers at the last step, and when it last fell. */
+  #present = 0;
+  #shrankAt = longAgo;
+
+  constructor(sources: HandoverSources, io: ComponentContext<never>) {
+    this.#sources = sources;
+    this.#io = io;
+    this.#timer = io.timers.add("hand-over", (now) => this.#step(now));
+  }
+
+  /** Whether this peer may leave. */
+  get isDone(): boolean {
+    return !this.#isSearching;
+  }
+
+  /** Whether a peer was asked to be the heir. It must be told of the departure, because it may wait for that. */
+  hasAsked(id: PeerId): boolean {
+    return this.#asked.has(id);
+  }
+
+  /** This peer has told a closing one that it stays. */
+  onAsked(now: number, id: PeerId): void {
+    this.#testators.delete(id);
+    this.#testators.set(id, now);
+    for (const [oldest, at] of this.#testators) {
+      if (now - at < spreadMs) break;
+      this.#testators.delete(oldest);
+    }
+  }
+
+  /** Begins the handover. The peer must already refuse direct messages, and publish nothing more. */
+  begin(now: number): void {
+    const { members } = this.#sources.sessions.context;
+    const hasDistantPeers = members.present > this.#io.neighbors.length + 1;
+    this.#isSearching = hasDistantPeers || this.#hasGossiped(now) || this.#hasInherited(now);
+    this.#beganAt = now;
+    this.#step(now);
+  }
+
+  onInventory(now: number, neighbor: Neighbor, inventory: InventoryList): void {
+    if (this.#isSearching) this.#asked.get(neighbor.contact.id)?.onInventory(now, neighbor, inventory);
+  }
+
+  #hasGossiped(now: number): boolean {
+    return now - this.#sources.fanout.gossipedAt < spreadMs;
+  }
+
+  #hasInherited(now: number): boolean {
+    return [...this.#testators.values()].some((at) => now - at < spreadMs);
+  }
+
+  #step(now: number): void {
+    this.#isSearching &&= this.#search(now);
+    if (this.#isSearching) this.#timer.set(now + stepMs);
+  }
+
+  /** @returns false if the handover has ended */
+  #search(now: number): boolean {
+    const { members, topics } = this.#sources.sessions.context;
+    const patienceMs = this.#io.delays.gossipMs(patienceMaxMs);
+    // A peer that has just been answered is about to leave, and its departure is a part of the inheritance.
+    if ([...this.#testators].some(([id, at]) => now < at + patienceMs && members.isPresent(id))) return true;
+    this.#estate ??= this.#gather(now);
+    const all = [...this.#asked.values()];
+    if (all.some(({ state }) => state === "done")) return false;
+    // Many peers may be closing. If they all say so, those that stay are found without asking each one.
+    if (!this.#isMarked && all.some(({ state }) => state === "refused")) {
+      this.#isMarked = true;
+      topics.own.setMark(drainingMark, 1);
+      topics.announce(now);
+    }
+    const open = all.filter(({ isOpen }) => isOpen);
+    const isLate = ({ progressAt }: Heir): boolean => now >= progressAt + patienceMs;
+    for (const heir of open) heir.step(now, isLate(heir));
+    if (now >= this.#deadline(now, open)) return false;
+    if (!open.every(isLate)) return true;
+    const candidates = this.#candidates(this.#estate);
+    for (const record of candidates.slice(0, all.length + 1)) {
+      if (!this.#questions.take(now, 1)) break;
+      const session = this.#sources.sessions.table.open(record);
+      const changed = (then: number): void => this.#timer.setBy(then);
+      this.#asked.set(record.id, new Heir(now, session, this.#estate, this.#sources, this.#io, changed));
+    }
+    return open.length + candidates.length > 0 || !this.#sources.isDirectoryKnown();
+  }
+
+  /** When to give up. While other peers leave, an heir has a queue of them, so that counts as progress. */
+  #deadline(now: number, open: readonly Heir[]): number {
+    const { present } = this.#sources.sessions.context.members;
+    if (present < this.#present) this.#shrankAt = now;
+    this.#present = present;
+    const ends = open
+      .filter(({ hasAccepted }) => hasAccepted)
+      .map(({ progressAt }) => Math.max(progressAt, this.#shrankAt) + transferMs);
+    return Math.max(this.#beganAt + this.#io.delays.pathTimeoutMs(searchMs, searchTrips), ...ends);
+  }
+
+  #gather(now: number): Estate {
+    const { members, topics } = this.#sources.sessions.context;
+    const ownId = this.#sources.sessions.context.self.contact.id;
+    // A publisher that stays serves its messages itself.
+    const includes = ({ origin, epoch }: EpochId): boolean =>
+      origin === ownId ||
+      !members.isPresent(origin) ||
+      members.get(origin)?.epoch !== epoch ||
+      topics.isDraining(origin, epoch) ||
+      this.#testators.has(origin);
+    return { includes, batches: this.#hasInherited(this.#beganAt) ? undefined : this.#ownBatches(now) };
+  }
+
+  /** This peer's recent batches if any of them took a tree. Undefined if they are too large to send unasked. */
+  #ownBatches(now: number): Batch[] | undefined {
+    const { history, sessions } = this.#sources;
+    const log = history.epoch(sessions.context.self.contact.id, sessions.context.self.epoch);
+    if (log === undefined || !this.#hasGossiped(now)) return [];
+    const batches = [...recentBatchesOf(now, history, log)];
+    if (batches.reduce((sum, batch) => sum + queuedBytesOf(batch), 0) > unaskedMaxBytes) return undefined;
+    // The history may drop them before they are sent. This process is about to end, so they are never released.
+    for (const batch of batches) batch.hold?.();
+    return batches;
+  }
+
+  /**
+   * The peers that may stay and were not asked yet, the best first. Observers leave at any moment. A subscriber needs
+   * the batches anyway, and a neighbor needs no dial. Among the rest, the oldest is the least likely to be a script.
+   */
+  #candidates({ batches = [] }: Estate): PeerRecord[] {
+    const { members, topics, self } = this.#sources.sessions.context;
+    const names = [...new Set(batches.flatMap((batch) => batch.topics))];
+    const rankOf = (record: PeerRecord): number => {
+      const theirs = topics.of(record.id, record.epoch);
+      const isSubscriber = names.some((name) => theirs?.match("subscribes", name));
+      const isNeighbor = this.#io.neighbors.some(({ contact }) => contact.id === record.id);
+      return (isObserver(record) ? 4 : 0) + (isSubscriber ? 0 : 2) + (isNeighbor ? 0 : 1);
+    };
+    return [...members.records()]
+      .filter(({ id }) => id !== self.contact.id && !this.#asked.has(id) && members.statusOf(id) === "alive")
+      .filter(({ id, epoch }) => !topics.isDraining(id, epoch))
+      .map((record) => ({ record, rank: rankOf(record) }))
+      .sort((one, other) => one.rank - other.rank || one.record.epoch - other.record.epoch)
+      .map(({ record }) => record);
+  }
+}
