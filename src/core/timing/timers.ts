@@ -89,8 +89,6 @@ const timerNames = [
   "admit-dials",
   "check-readers",
   "check-changed-readers",
-
-  // handover/
   "hand-over",
 
   // alarms.ts

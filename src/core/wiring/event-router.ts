@@ -1,4 +1,4 @@
-import { heirQuestion } from "../handover/heir.js";
+import { heirQuestion } from "../fanout/heir.js";
 import { broken } from "../invariant.js";
 import type { DropReason } from "../membership/overlay-context.js";
 import type { Neighbor } from "../model/identity.js";

@@ -2,7 +2,7 @@
  * A leaving peer tells its neighbors, and they tell everyone else. But after a pause or an outage, its neighbors may
  * have dropped it, so that no peer would learn that it has left. It would be declared dead, and if a new process
  * replaced it, the others would have to report a loss of unknown size. So such a peer says goodbye on all of its
- * connections. Its neighbors may also be closing, so every peer says goodbye to its heir (`handover/handover.ts`).
+ * connections. Its neighbors may also be closing, so every peer says goodbye to its heir (`fanout/handover.ts`).
  *
  * A peer that has lost contact with a process suspects that it has missed messages. Hearing from that process normally
  * clears the suspicion, because the messages can then be requested from it. A leaving process can no longer serve such
@@ -11,7 +11,7 @@
  * Specification: docs/internals/protocol/directory.md#leaving-without-a-neighbor
  */
 
-import { spreadMs } from "../handover/estate.js";
+import { spreadMs } from "../fanout/estate.js";
 import type { PooledConnection } from "../links/connection.js";
 import type { Goodbye, Hello, Watermark } from "../model/message.js";
 import type { Components } from "./components.js";

@@ -1,7 +1,6 @@
 import { intersect, noRanges, subtract } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import type { Directory } from "../directory/directory.js";
-import type { DirectFanout } from "../fanout/direct-fanout.js";
 import type { Gaps } from "../history/gaps.js";
 import type { RepairSender } from "../history/repair-sender.js";
 import type { Batch, Content, EpochId } from "../model/batch.js";
@@ -10,6 +9,7 @@ import { epochKey, type InventoryList, type Want } from "../model/message.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 import { longAgo } from "../timing/timers.js";
+import type { DirectFanout } from "./direct-fanout.js";
 import { type EstateHistory, recentDepartures, recentMessages } from "./estate.js";
 
 /**
