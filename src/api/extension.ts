@@ -7,7 +7,7 @@ import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./events/call-events.js";
 import type { HandlerWarnings } from "./events/handler-warnings.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
-import type { CodedStorageEvent } from "./events/storage-event.js";
+import type { StorageEvent } from "./events/storage-event.js";
 import type { Interceptors } from "./interceptors.js";
 import type { Bytes } from "./messages/payload.js";
 import type { PeerServices } from "./peer-services.js";
@@ -146,7 +146,7 @@ export class ExtensionHooks {
    * Emits an event of the peer. Without a listener, these become warnings: `storage`, a new `queue-trouble`, and a
    * `handler-error` that repeats no `attempt-failed`.
    */
-  emit(event: CodedStorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
+  emit(event: StorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
     if (event.type === "handler-error" && event.jobId === undefined) this.handlerWarnings.unheard(event);
     if (event.type === "storage") this.#services.emitLoss(event);
     else if (event.type === "queue-trouble") this.#services.emitLoss(event, !event.isResolved);
@@ -163,7 +163,10 @@ export class ExtensionHooks {
     return this.#services.events.has(type);
   }
 
-  /** Writes to the peer's logger, or else emits a process warning. @param frames - the stack of an error that it is about */
+  /**
+   * Writes to the peer's logger, or else emits a process warning. @param frames - the stack of an error that it is
+   * about
+   */
   warn(message: string, frames?: readonly string[]): void {
     this.#services.warn(message, frames);
   }

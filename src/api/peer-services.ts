@@ -15,7 +15,7 @@ import type { DuplicateNameEvent } from "./events/membership-events.js";
 import { type ApplicationEvent, type PeerEventMap, senderOf } from "./events/peer-events.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
 import type { UnsentEvent } from "./events/send-events.js";
-import { type CodedStorageEvent, storageText } from "./events/storage-event.js";
+import { type StorageEvent, storageText } from "./events/storage-event.js";
 import { Interceptors } from "./interceptors.js";
 import { SharedMaps } from "./maps/shared-maps.js";
 import { Membership } from "./membership/membership.js";
@@ -226,7 +226,7 @@ export class PeerServices {
   /**
    * Emits an event. If it reports lost data, a stuck queue or a duplicate name and has no listener, prints a warning too.
    */
-  emitLoss(event: CodedStorageEvent | UnsentEvent | QueueTroubleEvent | DuplicateNameEvent, isLoss = true): void {
+  emitLoss(event: StorageEvent | UnsentEvent | QueueTroubleEvent | DuplicateNameEvent, isLoss = true): void {
     if (isLoss && !this.events.has(event.type))
       this.warn(event.type === "storage" ? storageText(event) : event.message);
     this.emit(event);

@@ -236,8 +236,7 @@ export class Connection {
         (entry) => entry.key.startsWith(presencePrefix) && (entry.json<{ db?: number }>().db ?? this.db) === this.db,
       )
       .map((entry) => {
-        // Release 0.6 does not send `since`.
-        const { client, since = now } = entry.json<{ client: string; since?: number }>();
+        const { client, since } = entry.json<{ client: string; since: number }>();
         const ageS = Math.max(0, Math.floor((now - since) / 1_000));
         return { id: `${entry.peer.id}/${entry.key}`, address: entry.peer.address, client, ageS };
       });

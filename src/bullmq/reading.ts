@@ -48,9 +48,9 @@ export interface MoveReads {
   /** Whether the job exists, and was added without an ID. */
   hasGeneratedId(jobId: string): Promise<boolean>;
   /** The share of the queue's capacity that is in use, and the share that its average job takes. */
-  getUsage?(): Promise<{ usage: number; perJob: number }>;
-  /** Whether all of these jobs would fit together. A leader of release 1.0 or earlier can't tell, which counts as no. */
-  hasSpaceFor?(batches: AsyncIterable<readonly (NewJob & { readonly id: string })[]>): Promise<boolean>;
+  getUsage(): Promise<{ usage: number; perJob: number }>;
+  /** Whether all of these jobs would fit together. */
+  hasSpaceFor(batches: AsyncIterable<readonly (NewJob & { readonly id: string })[]>): Promise<boolean>;
 }
 
 /** Redis keeps these states as lists with the newest job first, and BullMQ reverses them itself for ascending order. */
@@ -119,7 +119,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
     },
 
     async getUsage() {
-      const { usage = 0, ownUsage = 0, maxJobs, counts } = (await send("status", {})).value!.status;
+      const { usage, ownUsage, maxJobs, counts } = (await send("status", {})).value!.status;
       const jobs = counts.waiting + counts.delayed + counts.running;
       return { usage, perJob: jobs === 0 ? 1 / maxJobs : ownUsage / jobs };
     },

@@ -149,8 +149,8 @@ export interface Core<Message> {
   /** A link has ended, or could not be made. */
   linkDown(now: number, link: LinkId, reason: DownReason): void;
   receive(now: number, link: LinkId, message: Message): void;
-  /** See {@link FragmentEffects}. Releases up to 0.5 send no `timing`. */
-  fragmentAcked?(now: number, link: LinkId, timing?: AckTiming): void;
+  /** See {@link FragmentEffects}. */
+  fragmentAcked?(now: number, link: LinkId, timing: AckTiming): void;
   /** Reports read progress: part of a message, or another {@link progressBytes}. A fast link skips some reports. */
   receiving?(now: number, link: LinkId): void;
   /**

@@ -4,7 +4,6 @@
  */
 import { type Aggregator, Counter, Gauge, type Metric } from "prom-client";
 import type { LocalQueue, QueueStatus, QueueTotals, VotingStatus } from "../queue/index.js";
-import { usageOf } from "../queue-admin/survey.js";
 import { missingVoters } from "../queue-admin/voters.js";
 
 const totals: Readonly<Record<keyof QueueTotals, string>> = {
@@ -20,14 +19,14 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
     "How long the oldest waiting job has been due.",
     (status) => status.oldestWaitingMs / 1_000,
   ],
-  ["usage_ratio", "The share of the capacity that no eviction can free, including what other queues take.", usageOf],
   [
-    "own_usage_ratio",
-    "The share of the capacity that this queue alone takes.",
-    (status) => status.ownUsage ?? usageOf(status),
+    "usage_ratio",
+    "The share of the capacity that no eviction can free, including what other queues take.",
+    (status) => status.usage,
   ],
+  ["own_usage_ratio", "The share of the capacity that this queue alone takes.", (status) => status.ownUsage],
   // Completed jobs have their own metric. As a state of `jobs`, they would count as backlog in existing sums.
-  ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs = 0 }) => completedJobs],
+  ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs }) => completedJobs],
   ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],
   ["workers", "Processes that can be given jobs.", ({ workers }) => workers],
   ["replicas", "Running replicas, including standbys.", ({ replicas }) => replicas.length],

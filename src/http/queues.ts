@@ -15,7 +15,6 @@ import {
   surveyedTroubles,
   surveyQueue,
   unopenedQueues,
-  usageOf,
   withQueue,
 } from "../queue-admin/survey.js";
 import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.js";
@@ -200,7 +199,7 @@ export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSampl
     failedPerS: perS("failed"),
     hasRetried: status.totals.retried > 0,
     bytes,
-    usage: usageOf(status),
+    usage: status.usage,
     copies,
     missingCopies,
     voting: status.voting,

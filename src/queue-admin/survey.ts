@@ -24,8 +24,6 @@ import {
 } from "../queue/internal.js";
 import { missingVoterOf } from "./voters.js";
 
-export { usageOf } from "../queue/internal.js";
-
 /**
  * A problem is shown only once it has lasted this long. This is shorter than the log's delay, because a user is
  * waiting.

@@ -59,7 +59,6 @@ export {
   storedJobsOf,
   type Trouble,
   troublesOf,
-  usageOf,
 } from "./health/troubles.js";
 export { DirectoryStorage } from "./host/directory-storage.js";
 export type { StoragePolicy } from "./host/storage-policy.js";

@@ -67,8 +67,8 @@ export const environment = {
     return variable("HEARSAY_DATA_DIR", (text) => text, "the path of a directory");
   },
   /**
-   * `HEARSAY_SERVICE`: the service's name. Before release 0.9, an application could use this variable for anything, so a
-   * value that is not a name only warns. The value is not printed, because it may be a credential.
+   * `HEARSAY_SERVICE`: the service's name. An application may use so common a variable for its own purposes, so a value
+   * that is not a name only warns. The value is not printed, because it may be a credential.
    */
   get service(): string | undefined {
     const text = readVariable("HEARSAY_SERVICE")?.trim() ?? "";
@@ -89,8 +89,8 @@ export const environment = {
     return variable("HEARSAY_STABLE_NAME", read, `a name of at most ${tagTextMaxBytes} bytes`);
   },
   /**
-   * `HEARSAY_ZONE`: the availability zone of the process. Before release 1.1, an application could use this variable for
-   * anything, so a value that is not a zone only warns. The value is not printed, because it may be a credential.
+   * `HEARSAY_ZONE`: the availability zone of the process. As with the service, a value that is not a zone only warns.
+   * The value is not printed, because it may be a credential.
    */
   get zone(): string | undefined {
     const text = readVariable("HEARSAY_ZONE")?.trim() ?? "";

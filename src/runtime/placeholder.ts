@@ -51,7 +51,7 @@ export class Placeholder {
     const identity = await createIdentity();
     const security = await securityOf(options, identity);
     security?.onClose?.();
-    // A process of release 0.7 or 0.8 would take an entry without credentials as a reason to use no secret itself.
+    // An entry without credentials would stand for a process with `insecure`.
     const credentials = security?.expiresAt === undefined ? (security?.secrets ?? ["generated"]) : ["tls"];
     const placeholder = new Placeholder(dataDir);
     try {

@@ -265,11 +265,11 @@ export class SeedCore implements Core<Message | ClassicMessage> {
     this.#tellRegistered(outcome, peer.address, "native");
     const isDoubted = (other: Address) => this.#removals.checks.has(other);
     // Include the address of any other process with this id, so that the peer can check whether that process still
-    // runs. Older releases ignore a contact with their own id.
+    // runs.
     const address = outcome.type === "moved" ? outcome.from : this.#displaced.get(peer.id);
     this.#displaced.delete(peer.id);
     const replaced = address === undefined ? [] : [{ id: peer.id, address }];
-    // Include other live peers at this address too, so that the peer can warn. Older releases only dial themselves.
+    // Include other live peers at this address too, so that the peer can warn.
     if (holder !== undefined && holder !== peer.id) this.#sharedAddresses.onReplaced(peer.address);
     const rivals = this.#sharedAddresses.onRegistered(now, peer, epoch, visitor.isDialable ?? true);
     const conflicts = [...replaced, ...rivals.slice(0, rivalsMax).map((id) => ({ id, address: peer.address }))];

@@ -107,8 +107,6 @@ export class Custody {
         return new Uint8Array(0);
       case "compare":
         return json(this.#duplicates.compare(control.copies));
-      case "discard":
-        return json(this.#duplicates.discard(control.shards));
       default:
         throw new Error(refusals.unknownRequest);
     }
@@ -138,7 +136,7 @@ export class Custody {
       if (blocker !== undefined) return { isAudited: false, blocker };
       if (!isCurrent() || alike.length < atLeast - 1) return { isAudited: false, blocker: `${atLeast} hosts` };
       const isAudited = !alike.some((report) => this.#mayHideDuplicate(report));
-      const hasWitness = alike.some(({ canKeep }) => canKeep === true);
+      const hasWitness = alike.some(({ canKeep }) => canKeep);
       return { isAudited, hasWitness, blocker: await this.#takeFree(shards, alike, isCurrent) };
     } finally {
       this.#surveyed.clear();

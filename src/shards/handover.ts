@@ -90,7 +90,7 @@ export class Handover {
     const { contacts, roster, nextVersion } = this.#sources;
     const { owners } = roster.view;
     const live = contacts.all;
-    const keepers = missing === undefined ? [] : reports.filter(({ canKeep }) => canKeep === true);
+    const keepers = missing === undefined ? [] : reports.filter(({ canKeep }) => canKeep);
     const claims = new Map(reports.map(({ peer, claimed }) => [processOf(peer), new Set(claimed)]));
     const offers = new Map<Report, Parked[]>(keepers.map((keeper) => [keeper, []]));
     for (const [shard, copy] of this.#copies) {

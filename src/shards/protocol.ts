@@ -39,8 +39,7 @@ export type Control =
     }
   | { readonly type: "release"; readonly shard: number; readonly version: number }
   | { readonly type: "keep"; readonly parked: readonly Parked[] }
-  | { readonly type: "compare"; readonly copies: readonly UsedCopy[] }
-  | { readonly type: "discard"; readonly shards: readonly number[] };
+  | { readonly type: "compare"; readonly copies: readonly UsedCopy[] };
 
 /** The messages with which a host refuses a request. Unlike other failures, they prove that it has had no effect. */
 export const refusals = {
@@ -68,13 +67,13 @@ export interface Holdings extends Memory {
   readonly count: number;
   /** The processes that must answer the survey too. */
   readonly contacts: readonly string[];
-  /** Whether the host accepts the offers of a leaving one. Release 1.1 omits it. */
-  readonly canKeep?: boolean;
+  /** Whether the host accepts the offers of a leaving one. */
+  readonly canKeep: boolean;
   readonly claimed: readonly number[];
   readonly running: readonly number[];
   readonly parked: readonly Parked[];
-  /** The used copies that are idle. Release 1.1 omits them. */
-  readonly idle?: readonly UsedCopy[];
+  /** The used copies that are idle. */
+  readonly idle: readonly UsedCopy[];
 }
 
 /** The shards of which a host has reported a copy. */

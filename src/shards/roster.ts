@@ -9,7 +9,7 @@ interface Entry {
   readonly count: number;
   /** Orders the counts by the time since when they have been hosted. */
   readonly since: number;
-  /** Also set while the host stands back, so that processes of release 1.1 compute the same owners. */
+  /** Whether the host takes no shards, because it drains or stands back. */
   readonly isLeaving: boolean;
   /** See `Health.isFailing`. */
   readonly isFailing?: boolean | undefined;

@@ -421,7 +421,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
       const timing = { sentAt: this.now, delayMs: this.stalledMs };
       this.socketCall(() => tcp.sendRaw(this, end.id, "fragment-ack", fragmentAckBytes, timing));
       this.core.receiving?.(this.now, end.id);
-    } else if (event.kind === "fragment-ack") this.core.fragmentAcked?.(this.now, end.id, event.timing);
+    } else if (event.kind === "fragment-ack") this.core.fragmentAcked?.(this.now, end.id, event.timing!);
     else if (event.kind === "up") {
       end.seen = "up";
       trace.add(at, this.#number, traceUp, end.id);

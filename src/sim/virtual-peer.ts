@@ -50,7 +50,7 @@ export interface VirtualPeerOptions {
   readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
 
-/** The key of an internal option of `TestNetwork.addPeer`, with which the checker starts peers of an earlier release. */
+/** The key of an internal option of `TestNetwork.addPeer`, with which the checker starts peers of the last release. */
 export const startKey: unique symbol = Symbol("start");
 
 /** Starts a virtual peer. */

@@ -49,7 +49,7 @@ export function newBody(writer: Uint8Array): Body {
 }
 
 /**
- * Encodes a page, and adds it to the body's totals. Release 0.2 requires `isAll` on the last page, and any page may end
+ * Encodes a page, and adds it to the body's totals. The format requires `isAll` on the last page, and any page may end
  * up last, so all have it.
  */
 export function frameOf(body: Body, entries: readonly Entry[]): Uint8Array {

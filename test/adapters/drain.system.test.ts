@@ -464,21 +464,3 @@ describe("node-cron", () => {
     await expect(peer.drain(unlimited)).resolves.toBeUndefined();
   });
 });
-
-test("adapters work with a wrapper of a peer that has only the members of release 0.4", async () => {
-  const [own, other] = await pair();
-  const listen: Peer["listen"] = (...parameters) => {
-    const end = own.listen(...parameters);
-    return Object.assign(() => end(), { ready: end.ready });
-  };
-  const wrapper = new Proxy(own, {
-    get(peer, name) {
-      const member = name === "listen" ? listen : name === "onDrain" ? undefined : Reflect.get(peer, name);
-      return typeof member === "function" ? member.bind(peer) : member;
-    },
-  });
-  const { server, client } = await nest(wrapper, other, () => "answer");
-  expect(await firstValueFrom(client.send("call", ""))).toBe("answer");
-  await server.close();
-  await own.drain(unlimited);
-});

@@ -59,7 +59,7 @@ async function expectTogether(files: readonly [string, string], execPath = proce
       // Moleculer's nodes find each other a moment after their start.
       const greet = () => !from.order({ library, label: `hello-${name}`, bytes: 0 });
       await until(() => to.after(`heard ${library} hello-${name}`).length > 0 || greet(), `${library} greets`);
-      // Around the size of a part. NestJS' events had a limit of 1 MiB in 0.2.
+      // Around the size of a part.
       for (const bytes of [100, 899_990, 1_000_000, ...(library === "nestjs" ? [] : [2_000_000])]) {
         from.order({ library, label: `${name}-${bytes}`, bytes });
       }

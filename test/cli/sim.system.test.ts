@@ -140,12 +140,12 @@ describe("hearsay sim", () => {
     expect(run.events().at(-1)).toMatchObject({ event: "swarm", runs: 1, failed: 0 });
   });
 
-  test("--swarm keeps the flags and fields that scripts for release 0.7 use", async () => {
-    const run = workshop.run(["sim", "--swarm", "1", "--random-seed", "8", "--without", "calls", "--json"]);
+  test("--swarm prints an event for each run, and a summary", async () => {
+    const run = workshop.run(["sim", "--swarm", "1", "--random-seed", "8", "--json"]);
     expect(await run.exit()).toBe(0);
     expect(run.events()).toMatchObject([
       { event: "run", violations: [] },
-      { event: "swarm", runs: 1, failed: 0, withCalls: 0 },
+      { event: "swarm", runs: 1, failed: 0 },
     ]);
     const fieldsOfEveryRun = ["peers", "events", "flooded", "delivered", "duplicates", "coverage", "hash", "lastedMs"];
     expect(Object.keys(run.events()[0]!)).toEqual(expect.arrayContaining(fieldsOfEveryRun));

@@ -29,7 +29,7 @@ export interface Role {
   readonly queue?: string;
   /** The time between two of its jobs. */
   readonly pauseMs?: number;
-  /** The entry of an earlier release that it runs. */
+  /** The entry of the last release that it runs. */
   readonly release?: string | undefined;
   readonly options?: object;
   /** The container in which the process runs, with its own PID namespace. */

@@ -80,7 +80,7 @@ describe.runIf(process.platform === "linux")("busy workers", () => {
     expect(losses()).toHaveLength(1);
   });
 
-  test("fail the drain if one of them may discard its unread data, as release 0.8 does", async () => {
+  test("fail the drain if one of them may discard its unread data", async () => {
     const { dataDir, api } = await startWithBusyWorkers(2);
     const list = new ProcessList(dataDir);
     const { readsToEnd: _, ...entry } = list.entries().find(({ id }) => id !== api.id)!;

@@ -19,7 +19,6 @@ function project(): string {
       pages.flatMap((page) => ["index.html", "db.ts"].map((name) => [`${page}/${name}`, "PRIVATE"])),
     ),
     "package.json": JSON.stringify({ name: "shop", type: "module" }),
-    "dist/lab/main.js": 'console.log("PRIVATE")',
     "server.mjs": `
       import { createPeer } from ${JSON.stringify(resolve("lib/index.js"))};
       import { createAdmin } from ${JSON.stringify(resolve("lib/admin/index.js"))};
@@ -68,11 +67,8 @@ test("without a bundle, it serves the dashboard", async () => {
   expect(JSON.parse(stdout)[0]).toMatchObject({ status: 200, text: expect.stringContaining("./assets/") });
 });
 
-test("a bundled command line neither serves nor runs files of the application", async () => {
+test("a bundled command line serves no files of the application", async () => {
   const main = await bundle("lib/cli/main.js", join(project(), "lib/cli/main.mjs"));
   const refusal = (text: string) => ({ stdout: "", stderr: expect.stringContaining(text) });
   await expect(run(main, "playground")).rejects.toMatchObject(refusal("the playground is not in this installation"));
-  await expect(run(main, "sim", "experiment")).rejects.toMatchObject(
-    refusal("experiments are not in this installation"),
-  );
 });

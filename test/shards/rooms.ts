@@ -30,7 +30,7 @@ export interface HostPlan extends Partial<ShardsOptions>, HostOptions {
   /** A peer that is already running. */
   readonly peer?: Peer;
   readonly maxPauseMs?: number;
-  /** Makes it a process of an earlier release. */
+  /** Makes it a process of the last release. */
   readonly release?: ShardRelease;
 }
 

@@ -106,7 +106,7 @@ test.each([
   expect(after!.filter((name, shard) => name !== before![shard]).length).toBeLessThan((2 * count) / (hosts + 1));
 });
 
-test("keys and shards are placed as in release 1.1", () => {
+test("the placement of keys and shards is fixed, so that releases agree on it", () => {
   expect(["", "room-7", "größe 🎲"].map((key) => shardOfKey(key, 1_000))).toMatchInlineSnapshot(`
     [
       923,

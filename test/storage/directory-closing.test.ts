@@ -47,13 +47,13 @@ function longFolder(): string {
   return folder;
 }
 
-const endOf = (folder: string, name: string) => new Promise((onClose) => connectTo([folder], name, { onClose }));
+const endOf = (folder: string, name: string) => new Promise((onClose) => connectTo(folder, name, { onClose }));
 const hasSockets = process.platform !== "win32";
 
 test.runIf(hasSockets)("an undeletable link to a socket fails neither listening nor connecting", async () => {
   const folder = longFolder();
   system.keepsLinks = true;
-  await closedAtEnd(new ProcessSocket({ isHolder: () => false, onAsk() {} })).listen([folder], "self");
+  await closedAtEnd(new ProcessSocket({ isHolder: () => false, onAsk() {} })).listen(folder, "self");
   expect([await endOf(folder, "self"), await endOf(folder, "other")]).toEqual(["closed", "missing"]);
   expect(system.links.filter(existsSync)).toHaveLength(3);
 });

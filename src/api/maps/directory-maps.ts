@@ -5,7 +5,7 @@ import type { Neighbor } from "../../core/model/identity.js";
 import type { Entry } from "../../core/model/message.js";
 import { type DataDirectory, processName } from "../data-directory.js";
 import { closedError, HearsayError } from "../errors.js";
-import type { CodedStorageEvent, StorageReport } from "../events/storage-event.js";
+import type { StorageEvent, StorageReport } from "../events/storage-event.js";
 import type { PeerRequests } from "../runner.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import type { MapFolder } from "./map-folder.js";
@@ -28,7 +28,7 @@ type Changes = Map<string, StoredEntry>;
 
 /**
  * Every process of a directory stores each entry that it learns, whether or not its application has opened that map. So
- * no write depends on another process, which may be stalled or of an older release. Each also reads what the others
+ * no write depends on another process, which may be stalled. Each also reads what the others
  * have stored, because a script may write and end without having reached them.
  *
  * Specification: docs/internals/protocol/maps.md, "Storage".
@@ -59,7 +59,7 @@ export class DirectoryMaps {
     directory: DataDirectory,
     { isObserver = false, hasContacts = false }: DirectoryTraits,
     schedule: Schedule,
-    emit: (event: CodedStorageEvent) => void,
+    emit: (event: StorageEvent) => void,
   ) {
     this.isLone = !hasContacts;
     this.#directory = directory;

@@ -10,7 +10,7 @@ import { type Entry, valueMaxBytes } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
 import type { DataDirectory } from "../data-directory.js";
 import { closedError, HearsayError } from "../errors.js";
-import type { CodedStorageEvent } from "../events/storage-event.js";
+import type { StorageEvent } from "../events/storage-event.js";
 import { PayloadCopies } from "../messages/payload.js";
 import type { PeerRequests, SavedMap, Snapshot } from "../runner.js";
 import type { Schedule } from "../scheduling/schedule.js";
@@ -83,13 +83,13 @@ export class SharedMaps implements MapSource, MapsWatcher {
   /** One check for each pending `ready()`. It resolves the promise if its map has been synced and loaded. */
   readonly #readyChecks = new Set<() => void>();
   readonly #schedule: Schedule;
-  readonly #report: (event: CodedStorageEvent) => void;
+  readonly #report: (event: StorageEvent) => void;
   /** The core's maps, for direct reads only. Writes must go through `PeerRunner.call`. */
   #state!: PeerRequests["maps"];
   #directory: DirectoryMaps | undefined;
   #refusesWrites = false;
 
-  constructor(schedule: Schedule, report: (event: CodedStorageEvent) => void) {
+  constructor(schedule: Schedule, report: (event: StorageEvent) => void) {
     this.#schedule = schedule;
     this.#report = report;
   }
@@ -105,7 +105,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   }
 
   /** Keeps all `latest` maps in a data directory. Call it right after {@link start}. */
-  storeIn(directory: DataDirectory, traits: DirectoryTraits, emit: (event: CodedStorageEvent) => void): void {
+  storeIn(directory: DataDirectory, traits: DirectoryTraits, emit: (event: StorageEvent) => void): void {
     this.#directory = new DirectoryMaps(directory, traits, this.#schedule, emit);
   }
 

@@ -26,8 +26,8 @@ export interface ElectOptions {
    * doesn't run the task: it aborts it within 5 s, not counting its own stalls up to `maxPauseMs`. After any peer's
    * death, a successor waits 5 s. With `atLeast: 2` of two candidates, the task stops when the standby stops or stalls.
    *
-   * The process that runs the task asks others for an answer each second. Processes of 1.0 count, but ignore the
-   * option. Default: 1, so a process that is alone runs the task.
+   * The process that runs the task asks others for an answer each second. Default: 1, so a process that is alone runs
+   * the task.
    */
   readonly atLeast?: number | undefined;
 }

@@ -1,6 +1,6 @@
 /**
  * Decides which of two runs of an elected task stays when their processes meet. Each run advertises a mark, and the
- * higher mark wins. Release 1.0 compares the marks in the same way, and gives each run the mark of a `successor`.
+ * higher mark wins.
  *
  * Specification: docs/internals/protocol/topics.md, "Marks".
  */

@@ -1,6 +1,6 @@
 /**
  * Makes messages and jobs readable in logs. Both methods are on the prototype, so they cost nothing until an object is
- * printed. They are not part of the types, which test doubles of earlier releases must still satisfy.
+ * printed.
  */
 
 import { readJson, readText } from "./payload.js";
@@ -45,7 +45,7 @@ function idIn(object: Printable): { id?: string } {
   }
 }
 
-/** Keeps every field, because programs store or forward what earlier releases have serialized. */
+/** Keeps every field, because programs store or forward serialized messages. */
 function toJSON(this: Printable): object {
   const fields = { ...this };
   return { ...idIn(this), ...fields, ...readableOf(this.payload), ...fields };

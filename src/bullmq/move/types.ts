@@ -72,18 +72,20 @@ export interface DeduplicatedJob {
 export interface MoveReport {
   /**
    * Whether the source has nothing left to run: only completed and failed jobs, and schedulers that have ended. It
-   * can't know of producers that still run. It is always set, and optional only so that existing test doubles compile.
-   * The same goes for `deduplicated`.
+   * can't know of producers that still run.
    */
-  readonly isComplete?: boolean;
+  readonly isComplete: boolean;
   /**
    * When to call again. It is set if the target is full, or if jobs have arrived during the move or are active. By
    * then, the locks of stopped workers have expired.
    */
   readonly retryAfterMs?: number;
   /** The jobs that this call has deleted as duplicates, in either queue. */
-  readonly deduplicated?: readonly DeduplicatedJob[];
-  /** The IDs that Redis still listed after it had evicted their jobs. This call has removed them. Unset if there were none. */
+  readonly deduplicated: readonly DeduplicatedJob[];
+  /**
+   * The IDs that Redis still listed after it had evicted their jobs. This call has removed them. Unset if there were
+   * none.
+   */
   readonly evicted?: readonly string[];
   /** What this call has moved. A scheduler's next run moves with it, and is not counted as a job. */
   readonly moved: { readonly jobs: number; readonly schedulers: number };

@@ -1,20 +1,21 @@
 /**
- * Tags that Hearsay itself puts into a peer's record. Older releases cannot verify a record with a new field, but they
- * verify and forward any tag. So properties that were added later travel as tags, which are hidden from applications.
+ * Tags that Hearsay itself puts into a peer's record. A peer can't verify the signature of a record with a field that
+ * it doesn't know, but it verifies and forwards any tag. So these properties travel as tags, which are hidden from
+ * applications.
  */
 import { type Address, parseWireAddress, splitAddress } from "./address.js";
 import { type PeerProfile, type Tags, tagsFault } from "./record.js";
 
 /**
  * The reserved tags. Applications can neither set nor see them. Each key but `relays` is the option of `createPeer`
- * that sets the tag. Released programs may use any other name, also with our prefix, so choose a new one with care.
+ * that sets the tag. Applications may use any other name, also with our prefix, so choose a new one with care.
  */
 export const reservedTags = {
   /** How long a process may stall, as in a long computation, in milliseconds. */
   maxPauseMs: "hearsay.maxPauseMs",
   /** Applications see `PeerState.stableName`. */
   stableName: "hearsay.stableName",
-  /** Applications see `PeerState.zone`. Programs written for release 1.0 may use `hearsay.zone` as an ordinary tag. */
+  /** Applications see `PeerState.zone`. */
   zone: "hearsay.zoneName",
   /** `true` for a peer that never owns a key, such as a tool. Applications see `PeerState.isObserver`. */
   observer: "hearsay.observer",
@@ -26,8 +27,8 @@ export const reservedTags = {
 export type ReservedTag = keyof typeof reservedTags;
 
 /**
- * Tags that only the answer to a member list query has: peers learn these facts from the topic table. Released programs
- * may use the names, so they are not reserved.
+ * Tags that only the answer to a member list query has: peers learn these facts from the topic table. Applications may
+ * use the names, so they are not reserved.
  */
 const queryTags = { isDraining: "hearsay.isDraining", tasks: "hearsay.tasks" } as const;
 
@@ -144,7 +145,7 @@ export function withDrainingTag(tags: Tags): Tags {
 
 /**
  * Shows the elected tasks of a peer in the answer to a member list query, as far as the limits for tags allow it, such as
- * `backup,report,+3`. Release 1.0 left this tag to applications, so an application's own value stays.
+ * `backup,report,+3`. The tag is not reserved, so an application's own value stays.
  */
 export function withTasksTag(tags: Tags, tasks: readonly string[]): Tags {
   if (tasks.length === 0 || Object.hasOwn(tags, queryTags.tasks)) return tags;

@@ -33,7 +33,7 @@ export function isTaskMark({ role, topic }: TopicEntry): boolean {
 
 /** What one process says about its elections. Tasks are identified by the hashes of their names. */
 export class TaskMarks {
-  /** The names of the tasks that the process asks for. Release 1.0 advertises none. */
+  /** The names of the tasks that the process asks for. */
   readonly names = new Map<string, string>();
   readonly running = new Set<string>();
 

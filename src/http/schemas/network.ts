@@ -97,12 +97,10 @@ export const networkSchema = z
     links: z.array(networkLinkSchema),
     seedLists: z
       .array(z.object({ seed: z.string(), peers: z.array(z.string()) }))
-      .optional()
-      .describe("each seed's list in order of arrival: names, or else addresses; missing before release 1.0"),
+      .describe("each seed's list in order of arrival: names, or else addresses"),
     misses: z
       .array(z.object({ peer: z.string(), observer: z.string(), count }))
-      .optional()
-      .describe("`peer` has missed the last `count` tests of its classic neighbor; missing before release 1.0"),
+      .describe("`peer` has missed the last `count` tests of its classic neighbor"),
     cuts: z.array(z.object({ a: z.string(), b: z.string() })).describe("paths that were cut one by one"),
     isPartitioned: z.boolean(),
     sendsStraight: z

@@ -48,7 +48,7 @@ export const selfSchema = z
     actions: z
       .array(z.enum(actionNames))
       .describe("the POST requests that this endpoint accepts, apart from those for queues"),
-    hasPlayground: z.boolean().optional().describe("true: it serves /playground/; missing before release 1.0"),
+    hasPlayground: z.boolean().describe("true: it serves /playground/"),
   })
   .meta({ id: "Self" });
 
@@ -67,10 +67,7 @@ export const directoryEntrySchema = z
     seenAt: time.nullable().describe("last contact of the observer itself; null if there was none"),
     rttMs: milliseconds.nullable().describe("the last round trip from the observer"),
     isSelf: z.boolean(),
-    isObserver: z
-      .boolean()
-      .optional()
-      .describe("a tool that owns no keys, and is `alive` or has `left`; missing in release 0.2"),
+    isObserver: z.boolean().describe("a tool that owns no keys, and is `alive` or has `left`"),
     zone: z.string().optional().describe("its availability zone; missing if it has none"),
     tasks: z
       .array(z.string())
@@ -177,9 +174,9 @@ const peerCounters = z.object({
   published: count,
   duplicates: count.describe("payloads that arrived again"),
   gaps: count.describe("lost messages"),
-  dials: count.optional().describe("connections dialed; missing before release 0.4"),
-  checks: count.optional().describe("checks begun of whether a peer is alive; missing before release 0.4"),
-  repairs: count.optional().describe("repair frames received; missing before release 0.4"),
+  dials: count.describe("connections dialed"),
+  checks: count.describe("checks begun of whether a peer is alive"),
+  repairs: count.describe("repair frames received"),
   crossZoneBytes: count.optional().describe("bytes sent to peers of other zones; missing without a zone"),
 });
 
@@ -205,7 +202,7 @@ export const countersSchema = z
       directory: statusCounts,
       historyMessages: count,
       historyBytes: count,
-      custom: z.array(customMetricSchema).optional().describe("what addMetrics has added; missing in release 0.2"),
+      custom: z.array(customMetricSchema).describe("what addMetrics has added"),
     }),
     z.object({
       kind: z.literal("seed"),

@@ -38,11 +38,11 @@ export interface Voter {
 /** Keeps a list binding while fewer than three of its voters are data directories. */
 export interface BindingMark {
   /**
-   * The `since` of the marked list. Release 0.8 takes such a list as open, and copies the mark into its own lists. Those
-   * have a later `since`, as has the list from a recovery, so the mark does not apply to them.
+   * The `since` of the marked list. Files of release 0.8 can have this mark in open lists too. Those have a later
+   * `since`, as has the list from a recovery, so the mark does not apply to them.
    */
   readonly since?: number | undefined;
-  /** Replaces `since` in a provisional list (see `small-services.ts`), so that release 0.9 takes that list as open. */
+  /** Replaces `since` in a provisional list (see `small-services.ts`). */
   readonly provisionalSince?: number | undefined;
   /** In a provisional list: the ID of the voter of the queue's own service that has most recently lost its seat. */
   readonly unseated?: string | undefined;
@@ -54,7 +54,7 @@ export interface BindingMark {
 
 /** The parts of a voter list that a leader may change. */
 export interface Membership {
-  /** Empty before the first election, and after a replica of release 0.7 has led or stored the queue. */
+  /** Empty before the first election, and in a file of release 0.7. */
   readonly voters: readonly Voter[];
   readonly copies: number;
   /** Who has chosen `copies`, unless it is a default. An operator does so in a recovery. */

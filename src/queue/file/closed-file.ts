@@ -18,7 +18,7 @@ export interface CopySummary {
   readonly horizon: number;
   /** See {@link isNeeded}. */
   readonly isNeeded: boolean;
-  /** When the copy was last obliterated. Releases up to 1.0 leave it out. */
+  /** When the copy was last obliterated. */
   readonly erasedAt?: number | undefined;
 }
 

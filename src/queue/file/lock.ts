@@ -87,14 +87,14 @@ export function isLocked(file: string): boolean {
 
 function runningOwnerOf(path: string): number | undefined {
   try {
-    const { pid, host, start, lockedAt, isRenewed, descriptor } = JSON.parse(readFileSync(path, "utf8"));
+    const { pid, host, start, lockedAt, descriptor } = JSON.parse(readFileSync(path, "utf8"));
     const ageS = (Date.now() - lockedAt) / 1_000;
     if (host !== hostName() || start !== startOf(pid)) return undefined;
     // A restarted container reuses its process ids, and a sandbox may hide their start times.
     if (pid === process.pid) return ageS < process.uptime() && isHeldByThread(path, descriptor) ? pid : undefined;
     if (process.platform === "linux" && Number(start) === 0) return undefined;
     // Without a start time, as on Windows and macOS, only a renewal tells the owner from a process that reuses its id.
-    if (start === "" && isRenewed && Date.now() - statSync(path).mtimeMs > abandonedMs) return undefined;
+    if (start === "" && Date.now() - statSync(path).mtimeMs > abandonedMs) return undefined;
     // Signal 0 only checks that the process exists.
     return ageS < uptime() && process.kill(pid, 0) ? pid : undefined;
   } catch {
@@ -112,19 +112,16 @@ export class LockWatch {
   }
 
   /**
-   * Whether the lock is gone, or has not been renewed for a while. Only repeated calls can see the latter. Release 0.5
-   * renews no lock, so its locks never count as abandoned.
+   * Whether the lock is gone, or has not been renewed for a while. Only repeated calls can see the latter.
    */
   isFree(): boolean {
     try {
       const { ino, mtimeMs } = statSync(this.#path);
       const renewal = `${ino} ${mtimeMs}`;
       if (this.#last?.renewal !== renewal) this.#last = { renewal, seenAt: performance.now() };
-      if (performance.now() - this.#last.seenAt < abandonedMs) return false;
-      return JSON.parse(readFileSync(this.#path, "utf8")).isRenewed === true;
+      return performance.now() - this.#last.seenAt >= abandonedMs;
     } catch (error) {
-      // A full disk leaves a lock empty or incomplete. Its owner would still renew it.
-      return error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT";
+      return (error as NodeJS.ErrnoException).code === "ENOENT";
     }
   }
 }

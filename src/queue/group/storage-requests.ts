@@ -70,13 +70,13 @@ export interface ProcessTraits {
   readonly isSettled: boolean;
   /** Whether the process drains, or stores nothing. */
   readonly isLeaving: boolean;
-  /** Whether the process has last seen its directory as retiring. Releases before 1.0 leave it out. */
+  /** Whether the process has last seen its directory as retiring. */
   readonly isRetiring?: boolean | undefined;
   /** The holder from which the process has last taken the lock, because that holder had ended or stalled. */
   readonly replaced?: string | undefined;
 }
 
-/** What a factory that stores jobs publishes about itself. Releases before 0.9 publish nothing. */
+/** What a factory that stores jobs publishes about itself. */
 export interface FactoryTraits {
   /** The services that it belongs to. */
   readonly services?: readonly string[] | undefined;

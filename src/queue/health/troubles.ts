@@ -23,17 +23,8 @@ export interface Trouble<Cause extends string = QueueTroubleCause> {
 }
 
 /** The jobs that count toward `maxJobs`, apart from completed ones, which give way to new jobs. */
-export function storedJobsOf({ counts, doubtfulJobs = 0 }: QueueStatus): number {
+export function storedJobsOf({ counts, doubtfulJobs }: QueueStatus): number {
   return counts.waiting + counts.delayed + counts.running + counts.failed + doubtfulJobs;
-}
-
-/** The share of the capacity that no eviction can free. At 1, `add` rejects with `busy`. */
-export function usageOf(status: QueueStatus): number {
-  if (status.usage !== undefined) return status.usage;
-  return Math.max(
-    storedJobsOf(status) / status.maxJobs,
-    (status.bytes - (status.completedBytes ?? 0)) / status.maxBytes,
-  );
 }
 
 /**
@@ -57,7 +48,7 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
   // the jobs back.
   if (troubles.length === 0 && (counts.waiting > 0 || status.oldestWaitingMs > 0) && workers === 0)
     troubles.push(lackOfWorkers(status, hasTopicWorker));
-  if (usageOf(status) >= nearlyFull) troubles.push(fullness(status));
+  if (status.usage >= nearlyFull) troubles.push(fullness(status));
   return troubles;
 }
 
@@ -139,8 +130,8 @@ function unsynced({ copies, missingCopies }: QueueStatus): Trouble {
 }
 
 function fullness(status: QueueStatus): Trouble {
-  const { name, counts, maxJobs, maxBytes, sharesHeap, limitedBy, ownUsage = usageOf(status) } = status;
-  const tenths = Math.floor(10 * usageOf(status));
+  const { name, counts, maxJobs, maxBytes, sharesHeap, limitedBy, ownUsage } = status;
+  const tenths = Math.floor(10 * status.usage);
   if (ownUsage < nearlyFull) {
     return {
       cause: "nearly-full",

@@ -40,7 +40,7 @@ export class DirectoryCopies implements ReplicaDirectory {
 
   votersChanged(queue: string, list: VoterList): void {
     const hasNoBinding = (): boolean => !this.#view.lists().some(bindsForGood);
-    // Release 0.7 has had the directory since, and may have shrunk it to one machine without a recovery.
+    // A file of release 0.7 has no voters, and its queue may have shrunk to one machine without a recovery.
     const isFromOlder = list.voters.length === 0 && list.since > 0 && !this.#hooks.hasContacts;
     if (bindsForGood(list)) {
       this.#remember(2);

@@ -100,7 +100,6 @@ export class DirectoryStorage implements StoragePolicy {
       keeps: (queue) => this.#keeps(queue),
       errorOf: (queue) => this.errorOf(queue),
       hasPeer: (id) => this.#hasPeer(id),
-      siblings: () => this.#siblings(),
       markChanged: () => {
         this.publishTraits();
         for (const replica of this.#queues.replicas) replica.votingChanged();

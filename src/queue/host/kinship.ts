@@ -7,7 +7,7 @@
  */
 export type Kinship = "same" | "other" | "unknown";
 
-/** The traits of a replica or a factory. Releases before 0.9 publish no names. */
+/** The traits of a replica or a factory. */
 export interface Named {
   readonly services?: readonly string[] | undefined;
 }

@@ -11,7 +11,7 @@ import { Tombstones } from "./tombstones.js";
 /** The limit for the remembered names. Forgetting one leaves at most a file without jobs behind. */
 const namesMax = 1_000;
 
-/** The prefix of a stored tombstone. Tombstones share the list with the names, so older releases keep them too. */
+/** The prefix of a stored tombstone. Tombstones share one file with the names. */
 const tombstoneMark = "\u0001ending ";
 const isTombstone = (entry: string): boolean => entry.startsWith(tombstoneMark);
 
@@ -60,7 +60,6 @@ export class Obliterations {
     if (this.#names.delete(queue)) this.#write();
   }
 
-  /** The names come last, because release 0.8 keeps only the last 1,000 entries. */
   #write(): void {
     this.#list?.write([
       ...this.tombstones.all.map((tombstone) => tombstoneMark + JSON.stringify(tombstone)),

@@ -10,7 +10,6 @@ import { abortable } from "../../api/scheduling/waiting.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { type Condition, repeatDelayMs } from "../group/condition.js";
 import { memberOf, queuePrefix } from "../group/members.js";
-import type { ProcessTraits, Published } from "../group/storage-requests.js";
 import type { VoterStatus } from "../types.js";
 import { type LeavingDirectory, SeatMove } from "./seat-move.js";
 
@@ -29,8 +28,6 @@ export interface RetiringStorage extends LeavingDirectory {
   changes(): Condition;
   /** The queues that have a file. */
   queues(): string[];
-  /** The other processes of the directory. */
-  siblings(): Published<ProcessTraits>[];
   /** Called when this process finds that the mark has changed. */
   markChanged(): void;
 }
@@ -123,17 +120,11 @@ export class Retirement {
     return { queues: names.map((name) => ({ name, voters: moved.get(name)! })) };
   }
 
-  /** @throws HearsayError `closed`, or `failed` if the seats could return to the directory */
+  /** @throws HearsayError `closed`, or `failed` if the retirement was undone */
   #mayContinue(): true {
     if (this.#storage.changes().isEnded) throw closedError();
     if (!this.check()) throw new HearsayError("failed", "another call has undone its retirement");
-    // An earlier release ignores the mark, and would take the seats back as soon as it became the holder.
-    const older = this.#storage.siblings().find(({ isRetiring, isLeaving }) => isRetiring === undefined && !isLeaving);
-    if (older === undefined) return true;
-    throw new HearsayError(
-      "failed",
-      `its process at ${this.#hooks.peer(older.id)?.address} runs a release before 1.0. Upgrade that process, or let all processes of the directory drain, which passes the seats on too`,
-    );
+    return true;
   }
 
   async #mark(isRetiring: boolean): Promise<void> {

@@ -187,7 +187,7 @@ export class Capacity {
     if (store.idleProducers <= kept) return unlimited;
     const merged = 1 + links.filter(({ isReconciled }) => isReconciled).length;
     const isComplete = merged > links.length && merged >= store.replicaCount;
-    const isEarly = isComplete || (this.status.usage! > absenceShare && !missingJobsOf(store, merged, term.copies));
+    const isEarly = isComplete || (this.status.usage > absenceShare && !missingJobsOf(store, merged, term.copies));
     const ageMs = isEarly ? resendMaxMs : completionsMaxAgeMs;
     for (const record of store.expirations(now, { kept, ageMs })) term.write(record);
     return store.idleProducers > kept ? store.idleSince + ageMs : unlimited;

@@ -5,7 +5,6 @@
 
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
-import { formatOf } from "../group/members.js";
 import type { CopyLog } from "../model/deletion.js";
 import { containsAll, type History } from "../model/history.js";
 import { type MissingJobs, missingJobsOf } from "../model/missing-jobs.js";
@@ -310,7 +309,7 @@ export class Leader implements Term {
     return {
       name: this.group.queue,
       leader: replicas[0]!.id,
-      format: Math.min(...this.group.replicas.map(formatOf)),
+      format: Math.min(...this.group.replicas.map(({ format }) => format!)),
       isPaused: store.pause.isPaused,
       counts: store.index.counts,
       doubtfulJobs: store.index.doubtful.size,

@@ -16,7 +16,10 @@ export interface Deletion {
   readonly lineage: string;
   readonly term: number;
   readonly position: number;
-  /** When the queue was obliterated, by its own clock. The file may have gone much later. Release 0.9 leaves it out. */
+  /**
+   * When the queue was obliterated, by its own clock. The file may have gone much later. A tombstone of release 0.9 has
+   * none.
+   */
   readonly at?: number | undefined;
 }
 
@@ -78,7 +81,7 @@ export function deletionOf({ voters: { lineage }, history }: CopyLog): Deletion 
 }
 
 /**
- * The latest deletion in a lineage. Release 0.9 records no time for a deletion, so of two at the same log position the
+ * The latest deletion in a lineage. A tombstone of release 0.9 has no time, so of two at the same log position the
  * one with a time is preferred: it can tell the deleted jobs from those that were added afterwards.
  */
 export function lastDeletion(deletions: readonly Deletion[], lineage: string | undefined): Deletion | undefined {

@@ -44,8 +44,8 @@ export interface EventHead {
   /** For `completed`: why the job's result could not be stored. */
   readonly lostResult?: string | undefined;
   /**
-   * The job's `dedupeKey`, or for `deduplicated` the key that has caused the event. Release 0.8 sets it only for
-   * `deduplicated`.
+   * The job's `dedupeKey`, or for `deduplicated` the key that has caused the event. Files of release 0.8 have it only
+   * for `deduplicated`.
    */
   readonly dedupeKey?: string;
   /** For `deduplicated`: the names of the job that stays and of the one that is dropped. */

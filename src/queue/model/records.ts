@@ -57,7 +57,7 @@ export interface JobSettings {
   readonly backoff?: Backoff | undefined;
   readonly timeoutMs?: number | undefined;
   readonly headers?: MessageHeaders | undefined;
-  /** How long the job is kept once it is completed. Release 0.8 stores it, but ignores it. */
+  /** How long the job is kept once it is completed. */
   readonly keepResultMs?: number | undefined;
   /** The job takes the place of one with the same key. */
   readonly replace?: boolean | undefined;
@@ -98,8 +98,7 @@ export const phases = ["waiting", "running", "failed", "completed", "doubtful", 
 export const doubtfulError = "restored from an outdated replica, and may already have run: retry or remove it";
 
 /**
- * Marks a job of BullMQ that was delayed by no time at all, and so is overdue from the start. Release 0.8 ignores the
- * mark, and lists the job as waiting.
+ * Marks a job of BullMQ that was delayed by no time at all, and so is overdue from the start.
  */
 export const overdueDetail = "overdue";
 
@@ -281,7 +280,7 @@ export interface VoteRecord {
   /** The highest term that the replica has voted for, and that term's leader. */
   readonly term: number;
   readonly leader: string;
-  /** The ID of this copy. Empty if it needs a new one. Undefined if release 0.7 has cast the vote. */
+  /** The ID of this copy. Empty if it needs a new one. Undefined in a file of release 0.7. */
   readonly copyId?: string | undefined;
 }
 

@@ -26,7 +26,10 @@ export type Span = readonly [first: number, last: number];
 
 /** What a cron schedule remembers in case the machine's clock is set. */
 export interface CronHistory {
-  /** The `nextAt` for which this history was written. Release 0.6 advances an entry without updating its history. */
+  /**
+   * The `nextAt` for which this history was written. In a file that release 0.6 has continued, the entry can be
+   * further.
+   */
   readonly nextAt: number;
   /** The times whose runs have started or were removed, in ascending order. */
   readonly taken: readonly Span[];
@@ -43,7 +46,7 @@ export interface ScheduleEntry {
   readonly run: JobKey & Pick<JobRecord, "addedAt" | "dueAt">;
   /** When the next run is due, on the clock that the schedule's timing uses. This time is part of the run's key. */
   readonly nextAt: number;
-  /** Only for cron. Release 0.6 writes none, and an export has none. */
+  /** Only for cron. Exports and the files of release 0.6 have none. */
   readonly history?: CronHistory | undefined;
   /** Whatever else an adapter must remember. */
   readonly adapter?: unknown;

@@ -273,7 +273,7 @@ export class Store {
         this.#writable.replicaCount = record.count;
         return true;
       case "vote":
-        // This vote is for a leader of release 0.7, which ignores the voters. The list then no longer says which copies
+        // Release 0.7 has written this vote, and has ignored the voters. The list then no longer says which copies
         // have the confirmed changes, so it is emptied.
         if (record.copyId === undefined && record.term > this.voters.term)
           this.#writable.voters = overruled(this.voters, record.term, { voters: [] });

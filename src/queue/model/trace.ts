@@ -1,9 +1,8 @@
 /**
  * The `trace` attribute: a JSON array with the stacks of a job's failed attempts.
  *
- * The code and data of an `AnswerError` are stored as one more string in that array, and not as an attribute of their
- * own. Release 0.8 can't import an unknown attribute, and would keep it after a retry, when it is outdated. That
- * release does replace `trace`.
+ * The code and data of an `AnswerError` are stored as one more string in that array, so a retry replaces them together
+ * with the stacks.
  */
 
 const detailPrefix = "AnswerError detail: ";

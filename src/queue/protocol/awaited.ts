@@ -7,7 +7,7 @@ export interface AwaitedNames {
   readonly names: readonly string[];
   /**
    * The numbers of two of the process's own jobs, which delimit the siblings: the first one since its drain began, and
-   * the last one before its latest wait began. Release 1.1 neither sends nor reads them.
+   * the last one before its latest wait began.
    */
   readonly added?: { readonly first: number; readonly last: number } | undefined;
 }

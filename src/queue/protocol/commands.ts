@@ -195,7 +195,6 @@ interface Signatures {
 
   /**
    * `now`: the queue's clock. `gap` is sent only if `withGap` asks for it. `fits`: whether the queue has space for `more`.
-   * Releases up to 1.0 leave that out.
    */
   status: [
     { withGap?: boolean; more?: Footprint },
@@ -325,8 +324,7 @@ interface Signatures {
   /**
    * Replies with a job's view. If there is no job, the worker is woken when one can start, unless it must wait for
    * `limitedMs`. With `only` and `added`, a stopped worker asks for one of the jobs with these names, or for a sibling.
-   * An empty list stands for the worker's `AwaitedJobs`, and is sent only to a leader with `knowsSiblings`. Releases up
-   * to 1.0 ignore `only`, and refuse a stopped worker.
+   * An empty list stands for the worker's `AwaitedJobs`, once the leader has confirmed those with `knowsSiblings`.
    */
   claim: [
     { session: string; terms: ClaimTerms; only?: readonly string[] | undefined; added?: AwaitedNames["added"] },

@@ -8,7 +8,7 @@
  * A leader founds a queue if no merged copy has ever had a job or a founding. A merge may be interrupted, so it marks
  * the other copy's foundings as partial before it fetches a job, and unites the two lists at its end.
  *
- * Release 0.7 records no foundings. A copy that it has written is unrelated to a founding only if its history reaches
+ * A file of release 0.7 has no foundings. Such a copy is unrelated to a founding only if its history reaches
  * back to that term and lacks it. In any other case, the horizon applies to it in full.
  */
 import { type History, isPartial } from "../model/history.js";
@@ -25,7 +25,7 @@ export interface Origin {
 const foundingsMax = 16;
 
 /**
- * A placeholder for foundings that were not recorded. Release 0.7 records none, and drops them when it compacts a file.
+ * A placeholder for foundings that were not recorded. A file of release 0.7 has none.
  */
 const unnamed: Founding = { term: 0, leader: "", at: 0 };
 

@@ -26,8 +26,8 @@ type Question =
 interface Page {
   readonly names: readonly Binary[];
   readonly isLast: boolean;
-  /** Whether a name was omitted because it is too long. Releases up to 0.4 don't send this field. */
-  readonly isPartial?: boolean;
+  /** Whether a name was omitted because it is too long. */
+  readonly isPartial: boolean;
 }
 
 /**

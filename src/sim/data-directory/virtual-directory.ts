@@ -156,7 +156,7 @@ export class VirtualDirectory implements DataDirectory {
 
   openPipe(holder: string, take: PipeTaker): void {
     const [socket, entry] = [this.#volume.sockets.get(holder), this.#volume.processes.get(holder)];
-    if (socket?.acceptPipe === undefined || entry === undefined) return;
+    if (socket === undefined || entry === undefined) return;
     const pipe = this.#newPipe(entry.contact);
     socket.acceptPipe(pipe, this.#entry.contact);
     pipe.arrive(() => {

@@ -44,8 +44,7 @@ export interface SocketClient {
 /** The socket of a process that runs. */
 export interface ProcessSocket {
   accept(client: SocketClient): void;
-  /** Missing in a process of release 0.8. */
-  acceptPipe?(dialed: VirtualPipe, from: Contact): void;
+  acceptPipe(dialed: VirtualPipe, from: Contact): void;
 }
 
 /** The content of a file. A process that has it open keeps it after it was deleted or replaced. */

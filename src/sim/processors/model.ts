@@ -45,7 +45,7 @@ export interface ProcessorModel {
  * that has warmed up under load is several times faster.
  */
 export const workCosts: WorkCosts = {
-  // Measured with X25519 and a certificate that is parsed once. Release 0.3 needs 8.8 ms.
+  // Measured with X25519 and a certificate that is parsed once.
   handshakeMs: 2.7,
   // Ed25519 of `node:crypto`: a check takes a tenth of a millisecond, and signing less than half of that.
   signMs: 0.04,
@@ -53,7 +53,7 @@ export const workCosts: WorkCosts = {
   // A bare TLS mesh of 16 to 128 processes spends 0.31 to 0.38 ms on a message: a write, a wake-up and a read.
   wakeMs: 0.15,
   socketCallMs: 0.08,
-  // Calibrated so that 16 peers of release 0.3 use 31 % of a core under the fleet workload, as real processes do.
+  // Calibrated so that 16 peers use as much of a core under the fleet workload as real processes were measured to.
   frameMs: 0.1,
   // AES-256-GCM of `node:crypto`, into a new buffer.
   megabyteMs: 2,

@@ -58,7 +58,7 @@ export class SkewedCore implements Core<AnyMessage> {
     else this.core.receive(now + this.aheadMs, link, message);
   }
 
-  fragmentAcked(now: number, link: LinkId, timing?: AckTiming): void {
+  fragmentAcked(now: number, link: LinkId, timing: AckTiming): void {
     this.core.fragmentAcked(now + this.aheadMs, link, timing);
   }
 

@@ -2,7 +2,7 @@
  * The files in which the processes of a data directory describe themselves.
  *
  * nodemon restarts an application whenever a JSON file appears, unless it is hidden. So an entry's name begins with a
- * dot. Release 0.7 knows only entries without one: see `Listing`.
+ * dot. A directory of release 0.7 can still have entries without one.
  */
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,18 +22,18 @@ export interface ProcessEntry extends Contact {
   readonly hasGeneratedSecret: boolean;
   /** Identifies its network namespace. Empty where the system has none, or hides it. */
   readonly namespace: string;
-  /** See `machineId`. Only release 0.7 leaves it out. */
+  /** See `machineId`. An entry of release 0.7 has none. */
   readonly machine?: string;
   /**
    * All IPs at which the process listens, if its address is a guess among them. If that address is on none of a
    * dialer's subnets, the dialer uses one of these that is.
    */
   readonly ips?: readonly string[];
-  /** Whether the process is a tool, such as a CLI command. Release 0.7 leaves this out. */
+  /** Whether the process is a tool, such as a CLI command. */
   readonly isObserver?: boolean;
   /** Whether the entry stands in for a tool that has no peer yet: see `Placeholder`. */
   readonly isPlaceholder?: boolean;
-  /** Whether it reads what a process has sent before it ended: see `readToEnd`. Releases up to 0.8 may lose that. */
+  /** Whether it reads what a process has sent before it ended: see `readToEnd`. */
   readonly readsToEnd?: boolean;
 }
 
@@ -50,7 +50,6 @@ export function listProcesses(folder: string): string[] {
 
 /** @returns undefined if the process is not listed, or if a power loss has damaged its entry */
 export function readEntry(folder: string, name: string): ProcessEntry | undefined {
-  // A process writes its plain entry before it removes the hidden one, so this order can't miss both.
   for (const file of [hiddenNameOf(name), name].map(entryFileOf)) {
     try {
       const entry: ProcessEntry = JSON.parse(readFileSync(join(folder, file), "utf8"));

@@ -53,7 +53,7 @@ export function passLock(directory: string, lock: DirectoryLock, holder: string 
  * A backup that is restored over the directory adds a second lock. All processes then use the first by name, and
  * remove the others. A listing during a rename may show both names, so only other generations are removed.
  *
- * A holder of release 0.9 passes the lock to any text that reaches its socket. Such a name counts if there is no proper
+ * In a directory of release 0.9, any text may stand for the holder. Such a name counts if there is no proper
  * one. No process answers to it, so the lock is then taken like that of a holder that has ended.
  */
 function findLock(directory: string): DirectoryLock | undefined {

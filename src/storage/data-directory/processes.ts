@@ -1,7 +1,7 @@
 /** The list of the processes that use a data directory, and the decision which of them still run. */
 import { readdirSync, statSync } from "node:fs";
 import { uptime } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PipeTaker, ProcessListener } from "../../api/data-directory.js";
 import { isolated } from "../../net/platform/async-context.js";
@@ -35,18 +35,10 @@ export class ProcessList {
   /** The directory's real path. It is resolved only once, because a deployment may remove a link that leads to it. */
   readonly directory: string;
   readonly folder: string;
-  /**
-   * The folders after which sockets are named. On Windows, release 0.7 names its pipes after the path as it was given,
-   * so that spelling is used too.
-   */
-  readonly socketFolders: readonly string[];
 
   constructor(dataDir: string) {
     this.directory = realPathOf(dataDir);
     this.folder = layoutOf(this.directory).processes;
-    const spelled = layoutOf(resolve(dataDir)).processes;
-    const differs = process.platform === "win32" && spelled.toLowerCase() !== this.folder.toLowerCase();
-    this.socketFolders = differs ? [this.folder, spelled] : [this.folder];
   }
 
   /** @throws the errors of Node.js */
@@ -93,8 +85,7 @@ export class ProcessList {
    * look like those of another machine. Only a new heartbeat tells the two cases apart, so this waits for one if the
    * last heartbeat is recent. If none comes, the entry is removed.
    *
-   * This misses a machine whose processes all stall for 10 s, whose runtime hides /proc, as Deno does, or that runs
-   * release 0.7.
+   * This misses a machine whose processes all stall for 10 s, or whose runtime hides /proc, as Deno does.
    *
    * @throws Error as a rejection, if another machine uses the directory; the errors of Node.js
    */
@@ -137,7 +128,7 @@ export class ProcessList {
     let timer: NodeJS.Timeout | undefined;
     let disconnect: () => void;
     const attempt = (): void => {
-      disconnect = connectTo(this.socketFolders, name, {
+      disconnect = connectTo(this.folder, name, {
         asker,
         onAnswer: () => listener.onAnswer?.(),
         onClose: (end) => {
@@ -157,7 +148,7 @@ export class ProcessList {
 
   /** See `DataDirectory.openPipe`. The pipe begins after the byte with which the process accepts the connection. */
   openPipe(name: string, take: PipeTaker): void {
-    isolated(() => connectTo(this.socketFolders, name, { onAnswer: (socket) => pipeOver(socket, take), onClose() {} }));
+    isolated(() => connectTo(this.folder, name, { onAnswer: (socket) => pipeOver(socket, take), onClose() {} }));
   }
 
   #probe(name: string): Promise<Verdict> {
@@ -172,7 +163,7 @@ export class ProcessList {
       let timer = setTimeout(() => {
         timer = setTimeout(() => finish("stalled"), watchStepMs);
       }, refusalMaxMs);
-      const disconnect = connectTo(this.socketFolders, name, {
+      const disconnect = connectTo(this.folder, name, {
         onConnect: () => finish("running"),
         onClose: (end) => finish(this.#verdictOn(name, end)),
       });

@@ -1,6 +1,6 @@
 /**
  * Encodes notes as extra entries in a batch's topic list, which no message refers to. Broadcasts and signed frames use
- * this form, because it is the only one in which peers of 0.4 to 0.6 read and verify a signature.
+ * this form, because a signature covers the topic list, and has no field for notes.
  */
 import { maxTextBytes } from "./byte-writer.js";
 

@@ -1,7 +1,6 @@
 /** Demands and credits around large jobs: no job may wait next to an idle worker. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { Job } from "../../../src/api/calls/inbound-call.js";
-import { Unicast } from "../../../src/api/outbound/unicast.js";
 import { stateOf } from "../../support/api/api-world.js";
 import { codeOf, peersOf } from "../calls/scene.js";
 
@@ -15,19 +14,6 @@ test("a job that is dispatched during an upload follows it without a pause", asy
   const jobs = [peers[0].dispatch("t", large), world.sleep(300).then(() => peers[0].dispatch("t"))];
   await world.until(Promise.all(jobs));
   expect(begunAt[1]! - begunAt[0]!).toBeLessThan(50);
-});
-
-test("a worker serves a dispatcher whose demand overtakes its upload, as in release 0.4", async () => {
-  const { world, peers } = await peersOf(2, slowLinks);
-  const { question } = Unicast.prototype;
-  const unordered = vi.spyOn(Unicast.prototype, "question").mockImplementation(function (this: Unicast, ...all) {
-    if (all[2].topic !== "t") all[1] = "none";
-    return question.apply(this, all);
-  });
-  onTestFinished(() => unordered.mockRestore());
-  peers[1].work("t", () => {});
-  const jobs = [peers[0].dispatch("t", large), world.sleep(300).then(() => peers[0].dispatch("t"))];
-  expect(await world.until(Promise.all(jobs.map(codeOf)))).toEqual(["resolved", "resolved"]);
 });
 
 /** Never ends the job "endless". */

@@ -1,6 +1,5 @@
 /** After a packet loss, a small frame follows one whose ack is late, so that TCP need not wait for its timeout. */
 import { describe, expect, test } from "vitest";
-import { lateCapability } from "../../../src/core/model/message.js";
 import { ApiWorld } from "../../support/api/api-world.js";
 
 const stepMs = 50;
@@ -8,9 +7,8 @@ const stepMs = 50;
 const secondNudgeMs = 40;
 
 /** Three connected peers that all read `news`. One answers requests. `delays` gets the time that each delivery took. */
-async function started(alter?: ApiWorld["alter"]) {
+async function started() {
   const world = new ApiWorld({ latencyMs: [1, 1], hasFastRetransmit: true, isSettlingByItself: false });
-  if (alter !== undefined) world.alter = alter;
   for (let i = 0; i < 3; i++) world.add();
   const delays: number[] = [];
   for (const peer of world.peers) {
@@ -64,10 +62,6 @@ async function traffic({ world, calls }: Scene, rounds: number, during = () => w
 function nudgesIn({ frames }: ApiWorld): number {
   return frames.filter(({ message }) => message.type === "straight-receipt" && message.wants === "receipt").length;
 }
-
-/** Makes all peers look like release 1.0 to each other, so that none reports a late frame. */
-const withoutReports: ApiWorld["alter"] = (message) =>
-  message.type === "hello" ? { ...message, capabilities: message.capabilities & ~lateCapability } : message;
 
 test.each(kinds)("only the first lost packet of %s waits for TCP's timeout", async (kind) => {
   const scene = await started();
@@ -128,14 +122,10 @@ describe("without loss, exactly the same frames are sent as by peers that can't 
     "from a sender that blocks": blocking("sender"),
   };
   test.each(Object.entries(scenes))("%s", async (_name, play) => {
-    const sent: string[][] = [];
-    for (const alter of [undefined, withoutReports]) {
-      const scene = await started(alter);
-      await play(scene);
-      sent.push(scene.world.frames.map(({ message }) => message.type));
-    }
-    expect(sent[0].length).toBeGreaterThan(100);
-    expect(sent[0]).toEqual(sent[1]);
+    const scene = await started();
+    await play(scene);
+    expect(scene.world.frames.length).toBeGreaterThan(100);
+    expect([scene.world.count(["late"]), nudgesIn(scene.world)]).toEqual([0, 0]);
   });
 });
 
@@ -151,12 +141,6 @@ test("a sender ignores the report of a frame that its own block has delayed", as
   await world.run(stepMs);
   expect(world.count(["late"])).toBe(1);
   expect(await withLostPacket(scene, "send")).toBeGreaterThanOrEqual(200);
-});
-
-test("a peer of release 1.0 gets no report, which it would mistake for a part of a large frame", async () => {
-  const scene = await started(withoutReports);
-  expect(await withLostPacket(scene, "send")).toBeGreaterThanOrEqual(200);
-  expect(scene.world.count(["late"])).toBe(0);
 });
 
 test("a receiver that stays silent gets four nudges for a frame", async () => {

@@ -38,7 +38,7 @@ function guessed(times, timing = undefined) {
   return times.map((now) => ackDelay.measure(now, 0, timing, 0));
 }
 
-test("an older release's silence counts as a stall after a burst of acks, but not between single acks", () => {
+test("a relayed receiver's silence counts as a stall after a burst of acks, but not between single acks", () => {
   expect(guessed([1_000, 1_001, 2_200, 2_201])).toEqual([0, 0, 1_200, 1_200]);
   expect(guessed([1_000, 2_200, 3_400])).toEqual([0, 0, 0]);
 });

@@ -109,16 +109,15 @@ test.each(["a process warning", "a plain logger"])("%s gets the code of a storag
 });
 
 test.each([
-  ["is renewed stays taken", true, true, false],
-  ["is no longer renewed is free", true, false, true],
-  ["release 0.5 has taken stays taken", undefined, false, false],
-])("a lock of another host that %s after 11 s", (_, isRenewed, renews, isFree) => {
+  ["is renewed stays taken", true, false],
+  ["is no longer renewed is free", false, true],
+])("a lock of another host that %s after 11 s", (_, renews, isFree) => {
   const { file } = temporaryFile();
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => clock.mockRestore());
   const disk = new DiskFile(file);
   expect(disk.isFree()).toBe(true);
-  writeFileSync(`${file}.lock`, JSON.stringify({ pid: 1, host: "another-host", isRenewed }));
+  writeFileSync(`${file}.lock`, JSON.stringify({ pid: 1, host: "another-host" }));
   expect(disk.isFree()).toBe(false);
   if (renews) utimesSync(`${file}.lock`, 1, 1);
   clock.mockReturnValue(11_000);

@@ -48,17 +48,16 @@ test("a new file and each new directory are synced into their parents", async ()
 });
 
 test.each([
-  ["is no longer renewed is taken over", true, 60_000, "opened"],
-  ["is renewed is respected", true, 0, "already uses it"],
-  ["release 0.5 has taken is respected", undefined, 60_000, "already uses it"],
-])("without start times, a lock of a running pid that %s", async (_, isRenewed, ageMs, outcome) => {
+  ["is no longer renewed is taken over", 60_000, "opened"],
+  ["is renewed is respected", 0, "already uses it"],
+])("without start times, a lock of a running pid that %s", async (_, ageMs, outcome) => {
   const { disk } = temporaryDisk("mail");
   const now = Date.now();
   vi.spyOn(Date, "now").mockReturnValue(now);
   vi.spyOn(process, "platform", "get").mockReturnValue("darwin");
   onTestFinished(() => void vi.restoreAllMocks());
   const lock = `${disk.path}.lock`;
-  writeFileSync(lock, JSON.stringify({ pid: process.ppid, host: hostname(), start: "", lockedAt: now, isRenewed }));
+  writeFileSync(lock, JSON.stringify({ pid: process.ppid, host: hostname(), start: "", lockedAt: now }));
   utimesSync(lock, new Date(now - ageMs), new Date(now - ageMs));
   expect(await disk.open().then(() => "opened", String)).toContain(outcome);
 });

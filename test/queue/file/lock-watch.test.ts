@@ -5,10 +5,9 @@ import { LockWatch } from "../../../src/queue/file/lock.js";
 import { tempFolder } from "../../support/cleanup.js";
 
 test.each([
-  ["is empty", true, ""],
-  ["is incomplete", true, '{"pid":'],
-  ["is from release 0.5", false, '{"pid":1}'],
-])("a lock that %s and is not renewed becomes free: %s", (_what, isFree, content) => {
+  ["is empty", ""],
+  ["is incomplete", '{"pid":'],
+])("a lock that %s and is not renewed becomes free", (_what, content) => {
   const file = join(tempFolder(), "mail.queue");
   writeFileSync(`${file}.lock`, content);
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
@@ -16,5 +15,5 @@ test.each([
   const watch = new LockWatch(file);
   expect(watch.isFree()).toBe(false);
   now.mockReturnValue(10_000);
-  expect(watch.isFree()).toBe(isFree);
+  expect(watch.isFree()).toBe(true);
 });

@@ -62,14 +62,11 @@ test("the file of another network is refused until it is adopted, and then belon
   expect(networkOf(file.content)).toBe(peer.network);
 });
 
-test.each(["a", "ü".repeat(127)])(
-  "the block with the network's name has no records, so older releases skip it (%#)",
-  async (name) => {
-    const { content } = fileOf(name);
-    expect(networkOf(content)).toBe(name);
-    expect((await readContent(content)).records).toEqual([{ type: "pause", version: 1, isPaused: true }]);
-  },
-);
+test.each(["a", "ü".repeat(127)])("the block with the network's name has no records (%#)", async (name) => {
+  const { content } = fileOf(name);
+  expect(networkOf(content)).toBe(name);
+  expect((await readContent(content)).records).toEqual([{ type: "pause", version: 1, isPaused: true }]);
+});
 
 test("a process that refuses a file does not take its lock", async () => {
   const volume = new Volume();

@@ -1,4 +1,7 @@
-/** A disk that has missed the deletion of its queue brings nothing back, stops nothing, and loses nothing that came later. */
+/**
+ * A disk that has missed the deletion of its queue brings nothing back, stops nothing, and loses nothing that came
+ * later.
+ */
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { TombstoneExchange } from "../../../src/queue/host/tombstone-exchange.js";
 import { Tombstones } from "../../../src/queue/host/tombstones.js";
@@ -200,7 +203,7 @@ describe("a job that the other side of a partition has accepted after the deleti
     expect(await content(processes[1]!)).toEqual(["later"]);
   });
 
-  test("if the deletion is announced without its time, as by release 0.9", async () => {
+  test("if the deletion is announced without its time, as in a tombstone of release 0.9", async () => {
     const { deletionsOf } = Tombstones.prototype;
     vi.spyOn(Tombstones.prototype, "deletionsOf").mockImplementation(function (this: Tombstones, queue) {
       return deletionsOf.call(this, queue).map(({ at, ...deletion }) => deletion);
@@ -211,7 +214,7 @@ describe("a job that the other side of a partition has accepted after the deleti
     expect(await heal()).toEqual(expect.arrayContaining(["later", "new"]));
   });
 
-  test("if its replica returns as a follower that does not empty itself, as one of release 0.9", async () => {
+  test("if its replica returns as a follower that does not empty itself", async () => {
     vi.spyOn(Replica.prototype, "emptyIfDeleted").mockImplementation(() => {});
     const { world, processes, add, content, heals } = await deleteBehindPartition();
     await add(processes[1]!, "new");

@@ -53,7 +53,7 @@ test.each(Object.entries(shutdowns))(
   },
 );
 
-test("a worker that leaves without reporting its jobs, as in release 0.5, does not count as crashed", async () => {
+test("a worker that leaves without reporting its jobs does not count as crashed", async () => {
   const { network, replica, start, add, counts } = await queueWorld();
   await replica({ copies: 1 });
   const worker = await start();

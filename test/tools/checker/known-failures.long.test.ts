@@ -65,7 +65,7 @@ async function faultAtEnd(services, actions, process: string) {
   return fault!.message;
 }
 
-// Release 0.8 gave the free seat to the other service, whose disks may be thrown away.
+// The free seat must not go to the other service, whose disks may be thrown away.
 test("a named service that loses one of three machines and evicts another waits, despite another service", async () => {
   const named = { ...directories, isNamed: true, api: "native", shutdown: "drain" };
   const services = [
@@ -85,7 +85,7 @@ test("a named service that loses one of three machines and evicts another waits,
   expect(await faultAtEnd(services, actions, "shop-3")).toContain("waits for a majority of its 3 voters");
 });
 
-// Passing the votes on keeps a deployment that has shrunk to two machines running. Release 0.8 did not do that.
+// Passing the votes on keeps a deployment that has shrunk to two machines running.
 test("machines that close their workers more than ten minutes apart need the one that stopped last", async () => {
   const services = [
     { ...directories, name: "shop", isNamed: false, api: "bullmq", shutdown: "exit", queues: ["mail"] },

@@ -1,6 +1,6 @@
 // A service that leaves its types to the compiler, whose declarations must then name them.
 import { createPeer, createSeed, json, type Peer, peerDefaults, splitAddress } from "hearsay";
-import { type JobInfo, openQueue, type Queue } from "hearsay/queue";
+import { openQueue, type Queue } from "hearsay/queue";
 
 export const peer = await createPeer<{ news: { title: string } }>();
 export const mail = await openQueue<{ to: string }, number>(peer, "mail");
@@ -27,7 +27,3 @@ export const methods = ({ publish, request, answer, work, follow, owner, listen,
 export const tuning = { ...peerDefaults };
 export const parts = splitAddress(peer.address);
 export const registered = (await createSeed()).registrations();
-
-// For a job of an untyped queue, the context decides, as it did with release 0.9.
-declare function parsed<Value>(job: JobInfo<Value>): Value;
-export const address: { to: string } = parsed((await (await openQueue(peer, "any")).get("1"))!);

@@ -16,5 +16,4 @@ export interface NamedPeer extends Peer {
 }
 export interface Member extends PeerState {
   name: number;
-  isDraining: "yes" | "no";
 }

@@ -26,12 +26,11 @@ export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
     hasGeneratedId: ({ id }) => backend.hasGeneratedId(id),
 
     async spaceFor(backlog) {
-      // The backend can be that of an earlier release.
-      const { usage = 0, perJob = 0 } = (await backend.getUsage?.()) ?? {};
+      const { usage, perJob } = await backend.getUsage();
       const fitting = (share: number): number => Math.max(0, Math.round((share - usage) / perJob));
       return fitting(1) >= backlog ? Number.POSITIVE_INFINITY : fitting(partialBacklogShare);
     },
 
-    fitsAll: async (batches) => (await backend.hasSpaceFor?.(batches)) === true,
+    fitsAll: (batches) => backend.hasSpaceFor(batches),
   };
 }

@@ -14,7 +14,7 @@ export async function checkSockets(path: string, findings: Findings): Promise<vo
   const name = randomUUID();
   const socket = new ProcessSocket({ isHolder: () => false, onAsk() {} });
   try {
-    await socket.listen([folder], name);
+    await socket.listen(folder, name);
   } catch (error) {
     // Any other error means that the folder is missing, or that this command can't write to it at all.
     if (!(error instanceof UnfitFolderError)) return;

@@ -55,7 +55,7 @@ export function entryLine(entry: EntryRecord): string {
   return lineOf({ entry: kind, name, expiresAt: entry.expiresAt || undefined, value });
 }
 
-/** Drops a schedule's history, which release 0.6 refuses to import. The schedule works without it. */
+/** Drops a schedule's history, which the export format has no field for. The schedule works without it. */
 function portable(kind: EntryKind, value: unknown): unknown {
   if (kind !== "schedule" || !isObject(value)) return value;
   const { history: _history, ...schedule } = value;

@@ -12,7 +12,7 @@ import type {
 } from "../../../queue/index.js";
 import { damageOf } from "../../../queue/internal.js";
 import { settingsAtLeader } from "../../../queue-admin/pages.js";
-import { knownQueues, surveyQueue, usageOf } from "../../../queue-admin/survey.js";
+import { knownQueues, surveyQueue } from "../../../queue-admin/survey.js";
 import { lostMajorityText, missingVoterOf, servicesText, toleranceText } from "../../../queue-admin/voters.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -78,7 +78,7 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
     field("format", status.format!);
-    field("usage", `${Math.floor(100 * usageOf(status))}% of the limit, ${counted(status.bytes, "byte")}`);
+    field("usage", `${Math.floor(100 * status.usage)}% of the limit, ${counted(status.bytes, "byte")}`);
     for (const [index, text] of settingsText(settings).entries()) field(index === 0 ? "settings" : "", text);
     output.jsonLine({ ...status, settings });
     warnOfVoters(status, peer, output);

@@ -19,7 +19,7 @@ export function runDelete(name: string, options: ObserverOptions & { readonly ye
     const reading = Promise.all([queue.status({ waitMs }), queue.schedules({ waitMs })]);
     const [status, { length: schedules }] = await withProgress(output, "waiting for the queue", reading);
     checkDeletable(status);
-    const jobs = storedJobsOf(status) + (status.completedJobs ?? 0);
+    const jobs = storedJobsOf(status) + status.completedJobs;
     const what = `the queue ${JSON.stringify(name)} with ${counted(jobs, "job")} and ${counted(schedules, "schedule")}`;
     if (!options.yes) await confirm(input, what);
     const { isGone } = await withProgress(output, "deleting the queue", deleteQueue(peer, name, { waitMs }));

@@ -33,7 +33,7 @@ export function runExport(name: string, given: string | undefined, options: Expo
     if (lostMajority !== undefined && !options.allowIncomplete)
       throw new HearsayError("storage", `the export may be outdated, so it needs --allow-incomplete: ${lostMajority}`);
     if (lostMajority !== undefined) output.warning(`the export may be outdated: ${lostMajority}`);
-    const total = storedJobsOf(transfer.status) + (transfer.status.completedJobs ?? 0);
+    const total = storedJobsOf(transfer.status) + transfer.status.completedJobs;
     const isUnconfirmed = options.allowIncomplete === true && missingCopies > 0;
     const onGap = lostMajority ? undefined : gapHandler(name, transfer.status.leader === peer.id, options, output);
     let jobs = 0;
