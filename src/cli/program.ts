@@ -18,8 +18,7 @@ import { topCommand } from "./commands/top-command.js";
 import { topicsCommand } from "./commands/topics-command.js";
 import { upCommand } from "./commands/up-command.js";
 import { helpLayout } from "./help.js";
-import { keptFlagsWarning } from "./options/npm-flags.js";
-import { printWarning, writeNow } from "./terminal/output.js";
+import { writeNow } from "./terminal/output.js";
 
 /** All commands, in the order of the help. */
 const commands = [
@@ -55,11 +54,6 @@ export function makeProgram(): Command {
     .addHelpText("after", rootHelp)
     // Options after a command's name belong to that command, because `sim` and `sim replay` share some option names.
     .enablePositionalOptions()
-    // The value of a flag that npm has kept is a stray argument. So this warning must precede the usage error.
-    .hook("preSubcommand", (_program, command) => {
-      const warning = keptFlagsWarning(command);
-      if (warning !== undefined) printWarning(warning, { color: !process.argv.includes("--no-color") });
-    })
     .exitOverride()
     .configureOutput({
       // main.ts prints errors itself, on one line.

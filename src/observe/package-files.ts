@@ -10,17 +10,17 @@ import { fileURLToPath } from "node:url";
 /** Asked before a file is read. Deno may prompt at a terminal for `existsSync`. */
 type Exists = (path: string) => boolean;
 
-/** The name that this package was published under. Undefined if this code runs outside of its package. */
-export function packageName(exists: Exists = existsSync): string | undefined {
+/** Whether this code runs inside of its package. */
+function isInPackage(exists: Exists): boolean {
   try {
     const file = fileURLToPath(new URL("../../package.json", import.meta.url));
-    if (!exists(file)) return undefined;
-    const { name, exports } = JSON.parse(readFileSync(file, "utf8")) as { name?: string; exports?: object };
+    if (!exists(file)) return false;
+    const { exports } = JSON.parse(readFileSync(file, "utf8")) as { exports?: object };
     // A publisher chooses the name and the version, so an entry point tells our manifest from an application's.
-    return "./bullmq/register" in Object(exports) ? name : undefined;
+    return "./bullmq/register" in Object(exports);
   } catch {
     // A bundle may have no manifest above it, and one in CommonJS has no `import.meta.url`.
-    return undefined;
+    return false;
   }
 }
 
@@ -31,7 +31,7 @@ export function packageName(exists: Exists = existsSync): string | undefined {
  * @param path - relative to this module, which is two folders deep: in `src/observe`, `dist/observe`, or a folder of `lib`
  */
 export function packageFile(path: string, exists: Exists = existsSync): string | undefined {
-  if (packageName(exists) === undefined) return undefined;
+  if (!isInPackage(exists)) return undefined;
   const file = fileURLToPath(new URL(path, import.meta.url));
   return exists(file) ? file : undefined;
 }

@@ -110,31 +110,13 @@ describe("through npm", () => {
   });
   const npmRun = (words: string) => start("npm", ["run", "-s", ...words.split(" ")]);
 
-  test.each(["", "--port ", "--port="])(
-    "npm run seed %s5001 and the same for a peer write their logs",
-    async (flag) => {
-      const seed = npmRun(`seed ${flag}${seedPort}`);
-      await seed.shows(`Seed is listening on port ${seedPort}`);
-      const peer = npmRun(`peer ${flag}${peerPort}`);
-      await hasLogged("seedlog.txt", `Received Connection -- 127.0.0.1:${peerPort}`);
-      await hasLogged(`peerlog_${peerPort}.txt`, `127.0.0.1:${peerPort}`);
-      expect(seed.printed() + peer.printed()).not.toMatch(/Enter port|not passed on/);
-    },
-  );
-
-  test("another option that npm keeps is named, also if its value is a stray argument", async () => {
-    const warning = "warning: npm has not passed on --host: put -- before the options, as in npm run seed -- --host";
-    await npmRun(`seed ${seedPort} --host=127.0.0.1`).shows(warning);
-    const stray = npmRun(`seed ${peerPort} --host 127.0.0.1`);
-    expect([await stray.exitCode(), stray.printed()]).toEqual([2, expect.stringContaining(warning)]);
-  });
-
-  test("the options of another package's script are not taken", async () => {
-    const flags = { npm_config_port: `${peerPort}`, npm_config_host: "example" };
-    const env = { ...flags, npm_package_name: "shop", npm_lifecycle_event: "seed" };
-    const seed = workshop.run(["seed", "--host", "127.0.0.1"], `${seedPort}\n`, env);
-    await expect.poll(seed.stdout).toContain(`Seed is listening on port ${seedPort}`);
-    expect(seed.stderr()).toBe("");
+  test.each(["", "--port "])("npm run seed %s5001 and the same for a peer write their logs", async (flag) => {
+    const seed = npmRun(`seed ${flag}${seedPort}`);
+    await seed.shows(`Seed is listening on port ${seedPort}`);
+    const peer = npmRun(`peer ${flag}${peerPort}`);
+    await hasLogged("seedlog.txt", `Received Connection -- 127.0.0.1:${peerPort}`);
+    await hasLogged(`peerlog_${peerPort}.txt`, `127.0.0.1:${peerPort}`);
+    expect(seed.printed() + peer.printed()).not.toMatch(/Enter port/);
   });
 });
 

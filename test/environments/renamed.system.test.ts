@@ -7,7 +7,6 @@ import { beforeAll, describe, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
 
 describe.each([
   ["@shop/gossip", "@shop/gossip", "1.0.0-shop.1"],
@@ -36,10 +35,8 @@ describe.each([
   }
 
   /** Starts the command line. @returns a function that gives its output so far */
-  function start(words: string[], variables = {}): () => string {
-    const child = killedAtEnd(
-      spawn(process.execPath, [main, ...words], { cwd, env: { ...process.env, ...variables } }),
-    );
+  function start(words: string[]): () => string {
+    const child = killedAtEnd(spawn(process.execPath, [main, ...words], { cwd }));
     let printed = "";
     for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (printed += text));
     return () => printed;
@@ -66,13 +63,5 @@ describe.each([
     await expect.poll(printed).toMatch(/http:\/\/|error/);
     expect(printed()).not.toContain("error");
     expect(await (await fetch(/http:\/\/[\d.:]+/.exec(printed())![0])).text()).toContain("<script");
-  });
-
-  test("its own script takes the port that npm has kept", async () => {
-    const [port] = await freePorts(1);
-    const variables = { npm_package_name: name, npm_lifecycle_event: "seed", npm_config_port: String(port) };
-    const printed = start(["seed", "--host", "127.0.0.1"], variables);
-    await expect.poll(printed).toMatch(/listening|Enter port/);
-    expect(printed()).toContain(`listening on port ${port}`);
   });
 });

@@ -60,8 +60,7 @@ In a terminal, the seed asks again if the port is mistyped, taken or not
 permitted. Otherwise, as in "echo 5001 | hearsay seed", it exits.
 
 npm passes options on only after --, as in "npm run seed -- 5001 --host
-127.0.0.1". Without it, --port counts as a typed port, and any other option
-causes a warning.
+127.0.0.1".
 
 Examples:
   hearsay seed --port 5001    # only this machine can reach it

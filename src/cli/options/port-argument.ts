@@ -1,7 +1,6 @@
 /** The port that a user types for `hearsay seed` or `hearsay peer`, as an argument or at the prompt. */
 import { quotedUnlessKey } from "../../net/security/key-text.js";
 import { usageFailure } from "../failure.js";
-import { portKeptByNpm } from "./npm-flags.js";
 import { readPort } from "./values.js";
 
 /** A command that takes its port as an argument. */
@@ -21,8 +20,7 @@ export function portArgument(
   argument: string | undefined,
   options: { readonly port?: number },
 ): string | undefined {
-  if (options.port === undefined) return argument ?? portKeptByNpm(owner);
-  if (argument === undefined) return undefined;
+  if (options.port === undefined || argument === undefined) return argument;
   throw usageFailure(`give the port either as an argument or with --port, not both; see hearsay ${owner} --help`);
 }
 

@@ -197,13 +197,10 @@ export function printFailure(message: string, options: OutputOptions): void {
   process.stderr.write(`${red("error:")} ${printable(message)}\n`);
 }
 
-/** Prints a warning before a command has an {@link Output}. */
-export function printWarning(message: string, options: OutputOptions): void {
-  const { yellow } = pc.createColors(wantsColor(process.stderr, options));
-  process.stderr.write(`${yellow("warning:")} ${printable(message)}\n`);
-}
-
-/** Whether a stream gets colors: only a terminal does, and never with `--no-color` or `NO_COLOR` (no-color.org). */
+/**
+ * Whether a stream gets colors: only a terminal does, and never with `--no-color` or `NO_COLOR` (no-color.org). The
+ * stream's `hasColors` denies them to terminals that Node.js 20 does not know, such as Alacritty and foot.
+ */
 export function wantsColor(stream: { readonly isTTY?: boolean }, options: OutputOptions): boolean {
   if (options.color === false || (process.env.NO_COLOR ?? "") !== "") return false;
   return stream.isTTY === true && process.env.TERM !== "dumb";
