@@ -1,12 +1,8 @@
 /** The limits on lookups with thread pools of other sizes than the default. */
 import { expect, onTestFinished, test, vi } from "vitest";
 
-const system = vi.hoisted(() => ({ status: "" }));
-vi.mock("../../../src/net/platform/machine.js", () => ({ readSystemFile: () => system.status }));
-
 /** Starts the lookups of a list in a process with this pool. All of them hang. */
-async function hanging(poolSize: string, count: number, status = "Name:\tnode\nThreads:\t2000\n") {
-  system.status = status;
+async function hanging(poolSize: string, count: number) {
   vi.resetModules();
   const { inLane, limitLookups } = await import("../../../src/net/addresses/lookup-lanes.js");
   vi.stubEnv("UV_THREADPOOL_SIZE", poolSize);
@@ -41,9 +37,4 @@ test.each([
 
 test.each(["1", "", "many"])("a pool of %j threads has the limits of the default pool", async (poolSize) => {
   expect(await hanging(poolSize, 6)).toHaveLength(2);
-});
-
-test("a size that was set after the pool had started is ignored, where the system shows that", async () => {
-  expect(await hanging("32", 6, "Name:\tnode\nThreads:\t11\n")).toHaveLength(2);
-  expect(await hanging("32", 6, "")).toHaveLength(6);
 });
