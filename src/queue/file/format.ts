@@ -7,6 +7,7 @@
  * without changing it: they hold the network's name, the headers of sections, stamps and padding.
  */
 
+import { crc32 } from "node:zlib";
 import { pageMaxBytes, type RecordSource } from "../model/pages.js";
 import { latestFormat, type QueueRecord, recordBytes } from "../model/records.js";
 import { encodeInto } from "../protocol/codec.js";
@@ -29,24 +30,6 @@ const padded = { bytes: 65_536, records: 512 } as const;
 /** Padding consists of long notes, because a reader must decode each note. Their size divides that of a sector. */
 const paddingNote = notesOf(" ".repeat(254));
 const stampTag = notesOf("\u0001stamp");
-
-const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte;
-  for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb88320 : 0);
-  return crc;
-});
-
-/** The native CRC-32 is several times as fast for large blocks. The simulator also runs in browsers, which lack it. */
-const zlibCrc32: ((bytes: Uint8Array, before: number) => number) | undefined =
-  globalThis.process?.getBuiltinModule?.("node:zlib").crc32;
-
-/** CRC-32 as in zlib. @param before - the checksum of the preceding bytes */
-export function crc32(bytes: Uint8Array, before = 0): number {
-  if (zlibCrc32 !== undefined) return zlibCrc32(bytes, before);
-  let crc = ~before;
-  for (let i = 0; i < bytes.length; i++) crc = crcTable[(crc ^ bytes[i]!) & 0xff]! ^ (crc >>> 8);
-  return ~crc >>> 0;
-}
 
 /** The bytes that begin each block of a file. They are random, so that no payload can pose as a block after damage. */
 export function newMarker(): Uint8Array {

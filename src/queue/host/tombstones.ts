@@ -7,7 +7,7 @@
  *
  * A tombstone is true for every folder, so folders merge their lists: see `tombstone-exchange.ts`.
  */
-import { crc32 } from "../file/format.js";
+import { crc32 } from "node:zlib";
 import type { Deletion } from "../model/deletion.js";
 import { containsAll, type History } from "../model/history.js";
 

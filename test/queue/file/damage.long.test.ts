@@ -1,8 +1,10 @@
 /** Damage costs only the jobs near it. */
+
 import { readFileSync } from "node:fs";
+import { crc32 } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { at, blockOf, bodyAt, crc32, headOf, networkBlockOf } from "../../../src/queue/file/format.js";
+import { at, blockOf, bodyAt, headOf, networkBlockOf } from "../../../src/queue/file/format.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { decodePage, encodePage } from "../../../src/queue/protocol/codec.js";
 import { addBulk, jobRecord, readContent } from "../support/file-content.js";
