@@ -1,7 +1,9 @@
+import { emitKeypressEvents } from "node:readline";
+import { PassThrough } from "node:stream";
 import { createLogUpdate } from "log-update";
 import { expect, test } from "vitest";
 import { frameOf } from "../../src/cli/terminal/screen.js";
-import { keysIn } from "../../src/cli/terminal/terminal.js";
+import { keyName } from "../../src/cli/terminal/terminal.js";
 
 const esc = "\u001b";
 
@@ -23,5 +25,11 @@ test.each([
   [`t${esc}[A${esc}[A${esc}OD${esc}[Bq`, ["t", "up", "up", "left", "down", "q"]],
   [`${esc}[1;5A${esc}[6~${esc}OP${esc}[[A${esc}k${esc}`, []],
 ])("the keys in %j are %j", (chunk, keys) => {
-  expect(keysIn(chunk)).toEqual(keys);
+  const input = new PassThrough();
+  const names: (string | undefined)[] = [];
+  emitKeypressEvents(input);
+  input.on("keypress", (text, key) => names.push(keyName(text, key)));
+  // A slow connection may split an escape sequence at any byte.
+  for (const character of chunk) input.emit("data", character);
+  expect(names.filter((name) => name !== undefined)).toEqual(keys);
 });

@@ -1,5 +1,6 @@
 /** Formats text for the columns of a terminal, and reads single keys. */
 
+import { emitKeypressEvents, type Key } from "node:readline";
 import type { createColors } from "picocolors";
 import stringWidth from "string-width";
 import type { LivenessAnswer } from "../../http/schemas.js";
@@ -20,7 +21,10 @@ export interface Size {
 /** Functions that color a string. Without colors, they return it unchanged. */
 export type Colors = ReturnType<typeof createColors>;
 
-/** Cuts a string to at most `columns`, with an ellipsis. Replaces control characters. */
+/**
+ * Cuts a string to at most `columns`, with an ellipsis. Replaces control characters. `cli-truncate` 5 exceeds the limit
+ * if it cuts at a wide character, and its next version needs Node.js 22.
+ */
 export function cut(text: string, columns: number): string {
   const clean = text.replace(controls, "\ufffd");
   if (stringWidth(clean) <= columns) return clean;
@@ -83,35 +87,20 @@ export function livenessText(liveness: LivenessAnswer): string {
   }
 }
 
-const arrows = new Map([
-  ["[A", "up"],
-  ["[B", "down"],
-  ["[C", "right"],
-  ["[D", "left"],
-]);
-
-/**
- * The keys in one read of a terminal. A special key arrives as an escape sequence, whose letters must not count as
- * keys: the arrow up ends with `A`. All special keys but the arrows are left out.
- */
-export function keysIn(chunk: string): string[] {
-  const [typed = "", ...escaped] = chunk.split("\u001b");
-  const plain = (text: string) =>
-    [...text].map((key) => (key === "\u0003" || key === "\u0004" ? "ctrl-c" : key.toLowerCase()));
-  return [
-    ...plain(typed),
-    ...escaped.flatMap((piece) => {
-      const [sequence = ""] = /^(?:\[+[\d;]*.?|O?.?)/su.exec(piece) ?? [];
-      const arrow = arrows.get(sequence.replace(/^O/, "["));
-      return [...(arrow === undefined ? [] : [arrow]), ...plain(piece.slice(sequence.length))];
-    }),
-  ];
+/** The name of a pressed key, as {@link Keyboard} passes it on. Undefined for all special keys but the arrows. */
+export function keyName(text: string | undefined, { name = "", ctrl, meta }: Key): string | undefined {
+  if (ctrl && (name === "c" || name === "d")) return "ctrl-c";
+  if (ctrl || meta) return undefined;
+  return ["up", "down", "left", "right"].includes(name) ? name : text?.toLowerCase();
 }
 
 /** Reads single keys while open. Does nothing if standard input is not a terminal. */
 export class Keyboard {
   readonly #onKey: (key: string) => void;
-  readonly #listener = (chunk: string) => this.#typed(chunk);
+  readonly #listener = (text: string | undefined, key: Key) => {
+    const name = keyName(text, key);
+    if (name !== undefined) this.#onKey(name);
+  };
   /** Restores raw mode after Ctrl-Z and `fg`, because the shell has reset the terminal to line mode. */
   readonly #resumed = () => process.stdin.setRawMode(true);
   #open = false;
@@ -129,8 +118,8 @@ export class Keyboard {
     if (!process.stdin.isTTY) return false;
     this.#open = true;
     process.stdin.setRawMode(true);
-    process.stdin.setEncoding("utf8");
-    process.stdin.on("data", this.#listener);
+    emitKeypressEvents(process.stdin);
+    process.stdin.on("keypress", this.#listener);
     process.stdin.on("error", () => {
       // The terminal was closed. SIGHUP ends the command.
     });
@@ -143,13 +132,9 @@ export class Keyboard {
   close(): void {
     if (!this.#open) return;
     this.#open = false;
-    process.stdin.off("data", this.#listener);
+    process.stdin.off("keypress", this.#listener);
     process.off("SIGCONT", this.#resumed);
     process.stdin.setRawMode(false);
     process.stdin.pause();
-  }
-
-  #typed(chunk: string): void {
-    for (const key of keysIn(chunk)) this.#onKey(key);
   }
 }
