@@ -27,6 +27,8 @@ const beginning = new Set([...reach("src/cli/main.ts"), ...reach("src/cli/run-co
 const library = reach("src/index.ts");
 /** Every entry checks the names of its options, so this small package joins the first chunk, and the adapters too. */
 const isEditDistance = (id: string): boolean => /(?:^|[/\\])fastest-levenshtein(?:$|[/\\])/.test(id);
+/** The library takes one function from this package, which tells a file's encoding from its byte order mark. */
+const isDecoding = (id: string): boolean => /[/\\]@exodus[/\\]bytes[/\\]/.test(id);
 /** The modules that scenarios load: the cores and the virtual network, which don't depend on Node.js. */
 const simulator = reach("src/sim/index.ts");
 
@@ -82,7 +84,8 @@ export default [
     ...common,
     external: installed,
     // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
-    treeshake: { moduleSideEffects: "no-external" },
+    // Every peer would also build the tables of encodings that it never uses.
+    treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !isDecoding(id) },
     input: { ...entries, "cli/main": "src/cli/main.ts", "queue/hearsay-storage": "src/queue/hearsay-storage.ts" },
     // Lets the bundler add exports to an entry file. A test checks that each entry exports the same names as its
     // source.
@@ -118,7 +121,11 @@ export default [
             test: (id) => library.has(id) && simulator.has(id),
             includeDependenciesRecursively: false,
           },
-          { name: "library", test: (id) => library.has(id), includeDependenciesRecursively: false },
+          {
+            name: "library",
+            test: (id) => library.has(id) || isDecoding(id),
+            includeDependenciesRecursively: false,
+          },
           // One chunk holds the flags of all commands. It excludes the entry, which awaits a command that may import
           // this chunk.
           {

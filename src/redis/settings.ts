@@ -1,11 +1,10 @@
 /** Checks the options of a server, and reads its password and certificate. */
-import { readFile, stat } from "node:fs/promises";
 import { BlockList, isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { warnOfUnknown } from "../api/options/unknown-options.js";
 import { HearsayError } from "../index.js";
-import { isDenial } from "../net/platform/permissions.js";
 import { guarded } from "../net/platform/process-warning.js";
+import { readTextFile } from "../net/platform/text-file.js";
 import { checkCredential } from "../net/security/credential.js";
 import type { RedisOptions, RedisTlsOptions } from "./options.js";
 
@@ -157,27 +156,9 @@ export async function readCertificate(tls: RedisTlsOptions): Promise<RedisTlsOpt
 /** Reads a credential file. Errors omit the path, because the user may have passed the secret itself as the path. */
 async function readText(what: string, path: string): Promise<string> {
   if (typeof path !== "string") throw badOption(`the file of the Redis ${what} must be given as a string`);
-  try {
-    const file = await stat(path);
-    if (!file.isFile() && !file.isFIFO()) throw badOption("it is not a file");
-    if (file.size > fileMaxBytes) throw badOption("it is larger than 1 MiB");
-    const bytes = await readFile(path);
-    // Windows PowerShell writes UTF-16, whose first character has a zero byte. The decoder drops a byte order mark.
-    const zeroAt = bytes.subarray(0, 4).indexOf(0);
-    const decoder = new TextDecoder(zeroAt === -1 ? "utf-8" : zeroAt % 2 === 1 ? "utf-16le" : "utf-16be");
-    return decoder.decode(bytes).replace(/\r\n?/g, "\n");
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    const why =
-      error instanceof HearsayError
-        ? message
-        : code === "ENOENT"
-          ? "no such file"
-          : code === "EACCES" || isDenial(error)
-            ? "not allowed to read it"
-            : (code ?? "unknown error");
-    throw badOption(`cannot read the file of the Redis ${what}: ${why}`);
-  }
+  return readTextFile(path, fileMaxBytes).catch(({ message }: Error) => {
+    throw badOption(`cannot read the file of the Redis ${what}: ${message}`);
+  });
 }
 
 function badOption(message: string): HearsayError {

@@ -39,9 +39,13 @@ test.each<[string, string | Buffer]>([
   ["no last line end", stored.trimEnd()],
   ["unescaped UTF-8", unescaped],
   ["UTF-16", Buffer.from(`\ufeff${unescaped}`, "utf16le")],
-  ["big-endian UTF-16 without a mark", Buffer.from(unescaped, "utf16le").swap16()],
+  ["big-endian UTF-16", Buffer.from(`\ufeff${unescaped}`, "utf16le").swap16()],
 ])("an export that was saved with %s has the same jobs", async (_name, content) => {
   expect((await read(content)).map(itemLines)).toEqual(jobLines);
+});
+
+test("an export in UTF-16 without a byte order mark is refused as such", async () => {
+  await expect(read(Buffer.from(unescaped, "utf16le"))).rejects.toThrow(/^cannot read .* without a byte order mark/);
 });
 
 test("an export that is cut off at any byte is rejected", async () => {

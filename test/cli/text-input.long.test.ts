@@ -52,6 +52,14 @@ describe.each(Object.entries(forms))("in %s", (_form, encode) => {
   });
 });
 
+test("UTF-16 without a byte order mark is refused as such", () => {
+  const bytes = Buffer.from('{"at":0,"peer":1,"event":"x"}\n', "utf16le");
+  const message = "UTF-16 without a byte order mark";
+  expect(() => readScenario(saved(bytes))).toThrow(message);
+  expect(() => [...readTrace(saved(bytes))]).toThrow(message);
+  expect(() => split(bytes, 1, 100)).toThrow(message);
+});
+
 test("a line does not wait for further input", () => {
   expect(new LineSplitter(5).push(Buffer.from("\n"))).toEqual([""]);
   expect(new LineSplitter(5).push(Buffer.from("a\r"))).toEqual(["a"]);

@@ -77,7 +77,7 @@ test.each([
   const { sources, packages } = loadedBy(`lib/${entry}/index.js`);
   expect(sources).toContain("src/bullmq/backend.ts");
   expect(sources.filter(ofEndpoint)).toEqual([]);
-  expect(packages.filter((name) => !/^node:|^fastest-levenshtein$/.test(name))).toEqual(imported);
+  expect(packages.filter((name) => !/^node:|^fastest-levenshtein$|^@exodus\/bytes$/.test(name))).toEqual(imported);
 });
 
 test("the command line loads the endpoint only when there is one", () => {

@@ -29,7 +29,7 @@ test.each([
   ["with spaces and tabs", "127.0.0.1 5001\n127.0.0.1\t5002"],
   ["from a spreadsheet", '"IP";"Port";\r\n"127.0.0.1";"5001";\r\n;;\r\n127.0.0.1;5002;\r\n'],
   ["in UTF-16", Buffer.from("\uFEFF127.0.0.1:5001\r\n127.0.0.1:5002\r\n", "utf16le")],
-  ...["ip,port", "IP Port", "IP:PORT", "seed_ip, seed_port", "IP Address,Port Number", "Seed,Port"].map(
+  ...["ip,port", "IP Port", "IP:PORT", "seed_ip, seed_port", "IP Address,Port Number"].map(
     (header): [string, string] => [
       `with the header ${header.replace(":", " and ")}`,
       `# seeds\n${header}\n127.0.0.1,5001\n127.0.0.1,5002`,
@@ -67,7 +67,6 @@ test.each([
   ["a name with a blank", "seed one:5001"],
   ["a letter in the port", "127.0.0.1:50O1"],
   ["a header that is not the first line", "ip,port"],
-  ["the sum of a spreadsheet", "Total,10003"],
   ["two ports", "127.0.0.1,5001,5002"],
   ["a port after an address", "127.0.0.1:5001 5002"],
 ])("a line with %s is refused, and the error gives its number and content", (_what, line) => {
@@ -86,10 +85,9 @@ test.each([
   'Note,Host,Admin Port,Port\n"rack #1, ""top""",127.0.0.1,8080,5001\n"","","",""\n,127.0.0.1,8080,5002 # new',
   "Node,IP,Port\nalpha,127.0.0.1,5001\nbeta,127.0.0.1,5002",
   "Address,Node ID\n127.0.0.1:5001,1\n127.0.0.1:5002,2",
-  "IP Address Port Node ID\n127.0.0.1 5001 1\n127.0.0.1 5002 2",
-  "127.0.0.1,5001,1\n127.0.0.1:5002,seed-2",
-])("extra columns are ignored in %j", (text) => {
-  expect(parseSeeds(text, "x")).toEqual(two);
+  'IP;Port;"Rack, row"\n127.0.0.1;5001;1,2\n127.0.0.1;5002;"a;b"',
+])("extra columns are ignored in %j", async (text) => {
+  expect(await readSeedsFile(saved(text))).toEqual(two);
 });
 
 test("tabs may align the two columns of a header", () => {
@@ -97,18 +95,30 @@ test("tabs may align the two columns of a header", () => {
 });
 
 test.each([
-  ["IP,Port,Node ID\n127.0.0.1,,7001", /^x:2: .* the port in column 2$/],
-  ["Name,IP,Port\nalpha,,5001", /^x:2: .* the host in column 2 /],
-  ["IP,Port,Node ID\n127.0.0.1,5,001,1", /^x:2: .* has 3 columns/],
-  ["IP,Port\n127.0.0.1,5001,127.0.0.1,5002", /^x:2: .* has 2 columns/],
-  ["IP,Port,IP,Port\n127.0.0.1,5001,127.0.0.1,5002", /^x:2: /],
-  ["127.0.0.1,1,5001", /^x:1: .* start with a header/],
-  ["127.0.0.1,,7", /^x:1: /],
-  ["127.0.0.1:5 001", /^x:1: /],
-  ["127.0.0.1,5001,alpha,5002", /^x:1: /],
-  ["Seeds 2024 draft\n127.0.0.1:5001", /^x:1: .* put # before it$/],
-])("no other column is mistaken for the host or the port, and no seed is dropped, in %j", (text, message) => {
-  expect(failureOf(() => parseSeeds(text, "x"))).toEqual(["bad-line", expect.stringMatching(message)]);
+  ["IP,Port,Node ID\n127.0.0.1,,7001", /:2: .* the port in column 2$/],
+  ["Name,IP,Port\nalpha,,5001", /:2: .* the host in column 2 /],
+  ["IP,Port,Node ID\n127.0.0.1,5,001,1", /:2: .* has 3 columns/],
+  ['IP,Port,Rack\n127.0.0.1,5001,"\n127.0.0.1,5002,"', /:2: .* must end on its line$/],
+  ["IP,Port\n127.0.0.1,5001,127.0.0.1,5002", /:2: /],
+  ["IP,Port,IP,Port\n127.0.0.1,5001,127.0.0.1,5002", /:1: /],
+  ["host,50O1\n127.0.0.1:5002", /:1: /],
+  ["127.0.0.1,5001,1", /:1: .* start with a header/],
+  ["127.0.0.1,1,5001", /:1: .* start with a header/],
+  ["127.0.0.1,,7", /:1: /],
+  ["127.0.0.1:5 001", /:1: /],
+  ["127.0.0.1,5001,alpha,5002", /:1: /],
+  ["Seeds 2024 draft\n127.0.0.1:5001", /:1: .* put # before it$/],
+  ["127.0.0.1,5001\nTotal,10003", /:2: .* write total:10003\. If it is a title or a total, put # before it$/],
+  ["IP;Port;ID\n127.0.0.1;5001;1\nSumme;10003;3", /:3: .* or a total, put # before it$/],
+])("no other column is mistaken for the host or the port, and no seed is dropped, in %j", async (text, message) => {
+  await expect(readSeedsFile(saved(text))).rejects.toMatchObject({
+    code: "bad-line",
+    message: expect.stringMatching(message),
+  });
+});
+
+test("parseSeeds refuses extra columns, and names the function that reads them", () => {
+  expect(() => parseSeeds("IP,Port,ID\n127.0.0.1,5001,1", "x")).toThrow(/^x:1: .* readSeedsFile /);
 });
 
 test.each([
@@ -221,6 +231,12 @@ test("any file content gives either seeds or an error that names the bad line", 
   );
 });
 
+function saved(text: string): string {
+  const path = join(folder, "seeds.csv");
+  writeFileSync(path, text);
+  return path;
+}
+
 function failureOf(attempt: () => unknown): [code: string, message: string] {
   try {
     attempt();
@@ -234,7 +250,7 @@ function failureOf(attempt: () => unknown): [code: string, message: string] {
 test.each([
   ["127.0.0.1:0801", "127.0.0.1:801"],
   ["127.0.0.1,005001\n127.0.0.1 5001", "127.0.0.1:5001"],
-  ["IP;Port;ID\n::1;0801;007", "[::1]:801"],
+  ["IP;Port\n::1;0801", "[::1]:801"],
   ["[::1]:0801", "[::1]:801"],
   ["seed.example.:0801", "seed.example.:801"],
 ])("a port may have leading zeros: %j", (text, address) => {

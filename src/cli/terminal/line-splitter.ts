@@ -1,5 +1,8 @@
-/** Splits a stream of text into lines of limited length. It reads UTF-8 and UTF-16, with LF, CRLF or CR line ends. */
-import { encodingOf } from "../../net/platform/text-file.js";
+/**
+ * Splits a stream of text into lines of limited length, with LF, CRLF or CR line ends. `node:readline` has no limit, and
+ * `split2` either ends the stream at a long line or drops it in silence.
+ */
+import { checkStart, decoderFor } from "../../net/platform/text-file.js";
 
 /** Stands for a line above the limit. It is reported as soon as the limit is passed, and the rest of it is skipped. */
 export const tooLong = Symbol("too long");
@@ -23,7 +26,7 @@ export class LineSplitter {
     this.#maxBytes = maxBytes;
   }
 
-  /** The lines that these bytes complete. */
+  /** The lines that these bytes complete. @throws TextFileError if the input does not begin like text */
   push(piece: Uint8Array): InputLine[] {
     if (this.#decoder !== undefined) return this.#split(this.#decoder.decode(piece, { stream: true }));
     const start = Buffer.concat([this.#first, piece]);
@@ -32,7 +35,8 @@ export class LineSplitter {
       this.#first = start;
       return [];
     }
-    this.#decoder = new TextDecoder(encodingOf(start));
+    checkStart(start);
+    this.#decoder = decoderFor(start);
     return this.push(start);
   }
 

@@ -36,9 +36,14 @@ export class StandardInput {
     return this.#waiting.pop();
   }
 
+  /** Why the input could not be read to its end. */
+  get trouble(): string | undefined {
+    return this.#error && `cannot read standard input: ${this.#error.message}`;
+  }
+
   /** Throws a {@link Failure} if an error has ended the input. */
   checkEnd(): void {
-    if (this.#error !== undefined) throw new Failure(`cannot read standard input: ${this.#error.message}`, exitFailed);
+    if (this.trouble !== undefined) throw new Failure(this.trouble, exitFailed);
   }
 
   /** Releases standard input, so that it does not keep the process running. */
@@ -50,14 +55,22 @@ export class StandardInput {
   #resume(): void {
     if (!this.#isOpen) {
       this.#isOpen = true;
-      process.stdin.on("data", (piece: Buffer) => this.#take(this.#splitter.push(piece), false));
-      process.stdin.on("end", () => this.#take(this.#splitter.end(), true));
-      process.stdin.on("error", (error) => {
-        this.#error = error;
-        this.#take([], true);
+      process.stdin.on("data", (piece: Buffer) => {
+        try {
+          this.#take(this.#splitter.push(piece), false);
+        } catch (error) {
+          this.#fail(error as Error);
+        }
       });
+      process.stdin.on("end", () => this.#take(this.#splitter.end(), true));
+      process.stdin.on("error", (error) => this.#fail(error));
     }
     process.stdin.resume();
+  }
+
+  #fail(error: Error): void {
+    this.#error = error;
+    this.#take([], true);
   }
 
   #take(lines: InputLine[], isLast: boolean): void {
@@ -76,6 +89,7 @@ export async function* chatLines(input: StandardInput, output: Output): AsyncGen
     if (line === tooLong) output.warning(`the line was not published: ${tooLongText}`);
     else if (line.trim() !== "") yield line;
   }
+  if (input.trouble !== undefined) output.warning(input.trouble);
 }
 
 /** Asks for the port like the original programs, and returns the answer. Throws a {@link Failure} if there is none. */
@@ -85,7 +99,7 @@ export async function askPort(input: StandardInput, what: "seed" | "peer", outpu
   // A terminal echoes the typed line end, but a pipe does not, so end the prompt's line here.
   if (!process.stdin.isTTY || line === undefined) output.prompt("\n");
   if (line === undefined) {
-    throw usageFailure("there is no port number on standard input: give one there, or with --port");
+    throw usageFailure(input.trouble ?? "there is no port number on standard input: give one there, or with --port");
   }
   return line === tooLong ? "…" : line;
 }

@@ -1,5 +1,7 @@
 /** Reads text files that people write: secrets, certificates, seeds, tokens, scenarios. */
+
 import { closeSync, createReadStream, openSync, readSync } from "node:fs";
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { whenUnlocked } from "./file-locks.js";
 import { isDenial } from "./permissions.js";
 
@@ -9,7 +11,7 @@ const defaultMaxBytes = 16_777_216;
 /** A file can't be read. The message omits the path, in case the user has passed a secret instead of a file name. */
 export class TextFileError extends Error {
   override readonly name = "TextFileError";
-  /** The code of the system, such as `ENOENT`. `EFBIG` for a file above the limit. */
+  /** The code of the system, such as `ENOENT`. `EFBIG` for a file above the limit, `EILSEQ` for a bad encoding. */
   readonly code: string;
 
   constructor(code: string, reason: string) {
@@ -28,7 +30,7 @@ export async function readTextFile(path: string, maxBytes: number = defaultMaxBy
 }
 
 /**
- * The bytes of a file.
+ * The bytes of a text file.
  *
  * @throws {@link TextFileError}
  */
@@ -40,7 +42,7 @@ export async function readFileBytes(path: string, maxBytes: number = defaultMaxB
   } catch (error) {
     throw textFileError(error);
   }
-  return limited(Buffer.concat(pieces), maxBytes);
+  return checked(Buffer.concat(pieces), maxBytes);
 }
 
 /**
@@ -62,7 +64,7 @@ export function readTextFileSync(path: string, maxBytes: number): string {
   } finally {
     if (file !== undefined) closeSync(file);
   }
-  return decodeText(limited(bytes.subarray(0, length), maxBytes));
+  return decodeText(checked(bytes.subarray(0, length), maxBytes));
 }
 
 /** The system's error is not kept as the cause: it contains the path. */
@@ -71,17 +73,18 @@ function textFileError(error: unknown): TextFileError {
   return new TextFileError(code, reasons[code] ?? code);
 }
 
-function limited(bytes: Buffer, maxBytes: number): Buffer {
+function checked(bytes: Buffer, maxBytes: number): Buffer {
   if (bytes.length > maxBytes) throw new TextFileError("EFBIG", `too large; the limit is ${maxBytes} bytes`);
+  checkStart(bytes);
   return bytes;
 }
 
 /**
- * Decodes UTF-8 or UTF-16, which Windows PowerShell writes for `>`. The result has no byte order marks, and its lines
- * end in `\n`. Invalid bytes become U+FFFD, so a comment in another encoding does no harm.
+ * Decodes UTF-8, or the UTF-16 with a byte order mark that Windows PowerShell writes for `>`. The result has no byte order
+ * marks, and its lines end in `\n`. Invalid bytes become U+FFFD, so a comment in another encoding does no harm.
  */
 export function decodeText(bytes: Uint8Array): string {
-  return normalizeText(decode(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)));
+  return normalizeText(decoderFor(bytes).decode(bytes));
 }
 
 /** Makes all lines end in `\n`, and removes byte order marks. Concatenated files can have several such marks. */
@@ -91,17 +94,19 @@ export function normalizeText(text: string): string {
   return text.replace(/.{1,65536}\n?\uFEFF*/gs, (part) => part.replace(/\r\n?/g, "\n").replace(/(^|\n)\uFEFF+/g, "$1"));
 }
 
-/** Detects a file's encoding from its first two bytes. */
-export function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
-  // Without a byte order mark, the zero byte of the first character shows UTF-16. Text in UTF-8 has no zero bytes.
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
-  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? "utf-16be" : "utf-8";
+/** The decoder for an input that begins with these bytes. It needs two of them. */
+export function decoderFor(start: Uint8Array): InstanceType<typeof TextDecoder> {
+  return new TextDecoder(getBOMEncoding(start) ?? "utf-8");
 }
 
-function decode(bytes: Buffer): string {
-  const encoding = encodingOf(bytes);
-  if (bytes.length % 2 !== 0 || encoding === "utf-8") return bytes.toString("utf8");
-  return (encoding === "utf-16be" ? Buffer.from(bytes).swap16() : bytes).toString("utf16le");
+/**
+ * Refuses UTF-16 without a byte order mark. As UTF-8, it would be other text, with a zero byte next to each letter.
+ *
+ * @throws {@link TextFileError}
+ */
+export function checkStart([first, second]: Uint8Array): void {
+  if (second === undefined || (first === 0) === (second === 0)) return;
+  throw new TextFileError("EILSEQ", "it is binary, or UTF-16 without a byte order mark: save it as UTF-8");
 }
 
 const reasons: Readonly<Record<string, string>> = {

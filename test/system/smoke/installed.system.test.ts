@@ -48,6 +48,13 @@ describe("the package", () => {
     // One each from the library, the command line, the dashboard and its worker.
     const samples = ["prom-client", "log-update", "preact", "graphology-layout-forceatlas2"];
     expect(names).toEqual(expect.arrayContaining(samples));
+    // Each file of the package names the sources that it was made of.
+    const code = paths.filter((path) => /\.c?js$/.test(path)).map(shipped);
+    const sources = code.flatMap(
+      (text) => text.match(/(?<=^\/\/\S* \S*node_modules\/)(?:@[^/]+\/)?[^/]+(?!\S*node_modules)(?=\/)/gm) ?? [],
+    );
+    expect(sources).toEqual(expect.arrayContaining(["@exodus/bytes", "csv-parse", "fastest-levenshtein"]));
+    expect(names).toEqual(expect.arrayContaining([...new Set(sources)]));
     for (const section of sections) {
       const [name, version] = section.split(" ");
       const [source] = lockedAs(name, version);

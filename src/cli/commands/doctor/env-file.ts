@@ -1,6 +1,6 @@
 /** Parses an env file as `node --env-file` does, and finds the lines that Node.js does not read as they are written. */
 import { parseEnv } from "node:util";
-import { decodeText, encodingOf } from "../../../net/platform/text-file.js";
+import { decoderFor, decodeText } from "../../../net/platform/text-file.js";
 
 /** A mistake in a file, and its fix. */
 type Mistake = readonly [reason: string, remedy: string];
@@ -37,7 +37,7 @@ export function parseEnvFile(bytes: Buffer): { variables: NodeJS.Dict<string>; a
 
 function mistakeInFile(bytes: Buffer, name: string, variables: NodeJS.Dict<string>): Mistake | undefined {
   const remedy = "save the file as UTF-8 without a byte order mark (BOM)";
-  if (encodingOf(bytes) !== "utf-8") return ["the file is UTF-16", remedy];
+  if (decoderFor(bytes).encoding !== "utf-8") return ["the file is UTF-16", remedy];
   if (Object.keys(variables).some((key) => key.includes("\uFEFF") && key.endsWith(name))) {
     return ["a byte order mark comes before it", remedy];
   }

@@ -8,7 +8,7 @@ import {
   scheduleIn,
   type WholeJob,
 } from "../../../queue/internal.js";
-import { usageFailure } from "../../failure.js";
+import { orUsageFailure, usageFailure } from "../../failure.js";
 import { type InputLine, LineSplitter, tooLong } from "../../terminal/line-splitter.js";
 import { entryOf } from "./export-entries.js";
 import { type Fields, fieldsOf } from "./export-fields.js";
@@ -54,7 +54,8 @@ export class ExportReader {
   async *read(input: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Item, void, void> {
     const { source, jobMaxBytes, allowIncomplete } = this.#rules;
     const splitter = new LineSplitter(escapedBytes * jobMaxBytes + otherFieldsMaxBytes);
-    for await (const piece of input) yield* this.#itemsIn(splitter.push(piece));
+    for await (const piece of input)
+      yield* this.#itemsIn(orUsageFailure(`cannot read ${source}`, () => splitter.push(piece)));
     yield* this.#itemsIn(splitter.end());
     if (this.header === undefined) throw usageFailure(`${source} is empty`);
     if (!this.#hasEnded && !allowIncomplete)

@@ -1,7 +1,7 @@
 /** Reads the traces of `hearsay sim --trace` in chunks, so that they may have any size. */
 
 import { closeSync, openSync, readSync } from "node:fs";
-import { decodeText, encodingOf } from "../../../net/platform/text-file.js";
+import { checkStart, decoderFor } from "../../../net/platform/text-file.js";
 import { type TraceLine, traceLineExcess } from "../../../sim/trace/trace-lines.js";
 import { type Failure, orUsageFailure, usageFailure } from "../../failure.js";
 
@@ -36,7 +36,9 @@ export function* readTrace(path: string, from: TracePosition = traceStart): Gene
   try {
     const head = Buffer.alloc(2);
     const headBytes = orUsageFailure(unreadable, () => readSync(file, head, 0, head.length, 0));
-    const newline = newlines[encodingOf(head.subarray(0, headBytes))];
+    orUsageFailure(unreadable, () => checkStart(head.subarray(0, headBytes)));
+    const decoder = decoderFor(head);
+    const newline = newlines[decoder.encoding as keyof typeof newlines];
     let { number, byte } = from;
     let rest: Uint8Array = new Uint8Array(0);
     let at = from.byte;
@@ -48,7 +50,7 @@ export function* readTrace(path: string, from: TracePosition = traceStart): Gene
       const bytes = Buffer.concat([rest, chunk.subarray(0, length)]);
       let start = 0;
       for (let end = lineEnd(bytes, newline, 0); end >= 0; end = lineEnd(bytes, newline, start)) {
-        const text = decodeText(bytes.subarray(start, end));
+        const text = decoder.decode(bytes.subarray(start, end));
         if (text.trim() !== "") {
           const line = parsed(text, path, number, before);
           before = line.at;
@@ -62,7 +64,7 @@ export function* readTrace(path: string, from: TracePosition = traceStart): Gene
       if (rest.length > lineMaxBytes) throw broken(path, number, "it is too long");
       if (length > 0) continue;
       // The last line may lack its line end.
-      const last = decodeText(rest);
+      const last = decoder.decode(rest);
       if (last.trim() !== "") yield { line: parsed(last, path, number, before), place: { number, byte } };
       return;
     }
