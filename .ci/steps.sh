@@ -57,13 +57,13 @@ runs_repeat() {
 
 # Runs this many plans from each range of seeds that has shards, zones or the rules of large networks.
 check_special_seeds() {
-  step "shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 1
-  step "unhealthy shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 1000000
-  step "suspended shard checker" npm run -s checker -- --workload shards --runs "$1" --random-seed 2000000
-  step "zone checker" npm run -s checker -- --runs "$1" --random-seed 900000
-  step "slow zone checker" npm run -s checker -- --runs "$1" --random-seed 910000
+  step "shard checker" npm run -s check -- --workload shards --runs "$1" --random-seed 1
+  step "unhealthy shard checker" npm run -s check -- --workload shards --runs "$1" --random-seed 1000000
+  step "suspended shard checker" npm run -s check -- --workload shards --runs "$1" --random-seed 2000000
+  step "zone checker" npm run -s check -- --runs "$1" --random-seed 900000
+  step "slow zone checker" npm run -s check -- --runs "$1" --random-seed 910000
   # These plans lower the size from which a network counts as large.
-  step "large network checker" npm run -s checker -- --runs "$1" --random-seed 950000
+  step "large network checker" npm run -s check -- --runs "$1" --random-seed 950000
 }
 
 # The checks outside Vitest. Most of them use one core, so they run in two series. The ranges of random seeds
@@ -74,20 +74,20 @@ check_sources_and_fixed_seeds() {
     step site npm run -s site
     step swarm node lib/cli/main.js sim --swarm 30 --random-seed 1
     step "runs repeat" runs_repeat
-    step "machine checker" npm run -s checker -- --workload machines --runs 20 --random-seed 1
-    step stories npm run -s checker -- --workload stories --runs 30 --random-seed 1
-    step "sample of programs" npm run -s checker -- --workload programs --sample
+    step "machine checker" npm run -s check -- --workload machines --runs 20 --random-seed 1
+    step stories npm run -s check -- --workload stories --runs 30 --random-seed 1
+    step "sample of programs" npm run -s check -- --workload programs --sample
   } &
   step lint npm run -s lint
   step types npm run -s types
   # Planted bugs quote the sources, and only the search runs them, so a refactoring would break them unnoticed.
   step "planted bugs apply" npx vitest run test/search/planted/patches.test.ts
-  step checker npm run -s checker -- --runs 60 --random-seed 1
-  step "queue checker" npm run -s checker -- --workload queues --runs 100 --random-seed 1
+  step checker npm run -s check -- --runs 60 --random-seed 1
+  step "queue checker" npm run -s check -- --workload queues --runs 100 --random-seed 1
   # Only plans from this seed on call `waitFor`.
-  step "waitFor checker" npm run -s checker -- --workload queues --runs 20 --random-seed 100000
-  step "BullMQ checker" npm run -s checker -- --workload bullmq --runs 30 --random-seed 1
-  step "directory checker" npm run -s checker -- --workload directories --runs 30 --random-seed 1
+  step "waitFor checker" npm run -s check -- --workload queues --runs 20 --random-seed 100000
+  step "BullMQ checker" npm run -s check -- --workload bullmq --runs 30 --random-seed 1
+  step "directory checker" npm run -s check -- --workload directories --runs 30 --random-seed 1
   check_special_seeds "${1:-8}"
   # Without an argument, `wait` would succeed even if the series was killed before it recorded its steps.
   wait $!

@@ -40,7 +40,7 @@ export interface Sample {
 /** Thrown if a fleet hangs or loses a process. That counts as a result, not as an error of the benchmark. */
 export class FleetFailure extends Error {}
 
-/** Limit for each wait. Release 0.3 needs a minute to join with 64 processes. */
+/** Limit for each wait. It only ends a hang, so it leaves a large fleet on a busy machine time to join. */
 const waitMaxMs = 90_000;
 
 /** A fleet on loopback. Always call {@link end}, even after a failure. */

@@ -19,7 +19,7 @@ export interface Call {
   readonly error?: string;
 }
 
-/** Counts since the start of a process. Only Hearsay from 0.4 on has `checks` and `repairs`. */
+/** Counts since the start of a process. Only Hearsay has `checks` and `repairs`. */
 export interface Counts {
   readonly dials: number;
   readonly checks?: number;

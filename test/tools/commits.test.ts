@@ -4,7 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { resolveCommit } from "../../tools/fingerprint/commits.js";
+import { lastRelease } from "../../tools/build/release.js";
+import { resolveCommit } from "../../tools/checker/compare/commits.js";
 import { tempFolder } from "../support/cleanup.js";
 
 function git(cwd: string, ...words: string[]): string {
@@ -29,14 +30,17 @@ test("a commit is found by any of its names, with the version of its package", (
   expect(resolveCommit("HEAD", folder).version).toBe("0.10");
 });
 
-test("an unknown name lists the releases, and a missing release names its commit", () => {
+test("an unknown name is told from the last release, and a missing release names its commit", () => {
   const folder = repository();
-  expect(() => resolveCommit("mian", folder)).toThrow(/mian is neither a commit .* \(0\.2, .*0\.5/);
-  expect(() => resolveCommit("0.5", folder)).toThrow("release 0.5 is commit b828f28");
+  expect(() => resolveCommit("mian", folder)).toThrow(
+    `mian is neither a commit of this clone nor the last release (${lastRelease.version})`,
+  );
+  expect(() => resolveCommit(lastRelease.version, folder)).toThrow(`is commit ${lastRelease.commit}`);
 });
 
 test("a shallow clone says how to fetch the rest", () => {
   const folder = tempFolder();
   git(folder, "clone", "--quiet", "--depth", "1", pathToFileURL(repository()).href, ".");
-  for (const name of ["0.5", "HEAD~1"]) expect(() => resolveCommit(name, folder)).toThrow("git fetch --unshallow");
+  for (const name of [lastRelease.version, "HEAD~1"])
+    expect(() => resolveCommit(name, folder)).toThrow("git fetch --unshallow");
 });

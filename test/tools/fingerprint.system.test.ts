@@ -1,37 +1,48 @@
-/** Refactorings rely on `npm run fingerprint`, so it must notice small changes, and nothing else. */
-import { join } from "node:path";
+/** Refactorings rely on `npm run check -- --compare`, so it must notice small changes, and nothing else. */
 import { expect, test } from "vitest";
-import { bundleWorkingTree } from "../../tools/fingerprint/build.js";
-import { Build, type Difference, firstDifference } from "../../tools/fingerprint/compare.js";
-import { workloads } from "../../tools/fingerprint/record.js";
-import { tempFolder } from "../support/cleanup.js";
+import { type Difference, firstDifference, recording } from "../../tools/checker/compare/fingerprints.js";
+import { openPair, type Pair } from "../../tools/checker/compare/pair.js";
+import { recordedWorkloads } from "../../tools/checker/compare/record.js";
+import { bundleWorkingTree } from "../../tools/checker/compare/sources.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { silentChanges } from "./silent-changes.js";
 
 /** These seeds draw small networks. If a generator changes, the search continues with the next ones. */
-const firstSeeds = { scenarios: 34, peers: 2, queues: 2 };
+const firstSeeds = { swarm: 34, peers: 2, queues: 2 };
 const runsMax = 10;
 
-/** Vitest leaves modules under node_modules to Node.js, instead of transforming each bundle. */
-const newCache = () => join(tempFolder(), "node_modules");
-const cache = newCache();
-const code = await bundleWorkingTree();
-const base = new Build(code, cache);
+const cache = tempFolder();
+const open = async (edits) =>
+  closedAtEnd(await openPair({ compare: "HEAD", threads: 1 }, tempFolder(), recording, edits));
+const unchanged = await open([]);
+
+/** Takes the working tree as the base, so that uncommitted work makes no difference. */
+function againstWorkingTree(pair: Pair): Pair {
+  return {
+    ...pair,
+    builds: { ...pair.builds, base: unchanged.builds.changed },
+    run: (side, input) => (side === "base" ? unchanged : pair).run("changed", input),
+  };
+}
 
 test.each(silentChanges)("the fingerprint shows $name as the first difference", async (change) => {
   const { workload } = change;
-  const changed = new Build(await bundleWorkingTree([change]), cache);
+  const pair = againstWorkingTree(await open([change]));
   let difference: Difference | undefined;
   for (let index = 0; index < runsMax && difference === undefined; index++)
-    difference = await firstDifference(base, changed, { workload, randomSeed: firstSeeds[workload] + index });
+    difference = await firstDifference(pair, { workload, randomSeed: firstSeeds[workload] + index }, cache);
   expect(difference?.base).toMatch(change.record);
 });
 
-test.each(workloads)("the same sources have the same fingerprint of %s, without a shared cache", async (workload) => {
-  const run = { workload, randomSeed: firstSeeds[workload] };
-  expect(await firstDifference(base, new Build(code, newCache()), run)).toBeUndefined();
+test.each(recordedWorkloads)("the same sources have the same fingerprint of %s, without a cache", async (workload) => {
+  const input = { recorded: { workload, randomSeed: firstSeeds[workload] }, isHashed: true };
+  const pair = againstWorkingTree(await open([]));
+  const { records } = await pair.run("base", input);
+  expect(records).toEqual([expect.stringMatching(/^[0-9a-f]{64}$/)]);
+  expect(await pair.run("changed", input)).toMatchObject({ records });
 });
 
 test("a build is refused if the file of an edit is missing", async () => {
   const edit = { file: "src/moved-away.ts", from: "before", to: "after" };
-  await expect(bundleWorkingTree([edit])).rejects.toThrow("src/moved-away.ts cannot be edited");
+  await expect(bundleWorkingTree([], [edit])).rejects.toThrow("src/moved-away.ts cannot be edited");
 });

@@ -1,6 +1,7 @@
 /** Bugs that change what peers send or report, but not when. The simulator's own hash misses them. */
+
+import type { Run } from "../../tools/checker/compare/record.js";
 import type { Edit } from "../../tools/checker/edits.js";
-import type { Run } from "../../tools/fingerprint/record.js";
 
 interface SilentChange extends Edit {
   readonly name: string;
@@ -15,7 +16,7 @@ export const silentChanges: readonly SilentChange[] = [
     file: "src/core/wiring/directory-routes.ts",
     from: "notify({ type: change,",
     to: 'notify({ type: change === "dead" ? "update" : change,',
-    workload: "scenarios",
+    workload: "swarm",
     record: /"event":"dead"/,
   },
   {
@@ -23,7 +24,7 @@ export const silentChanges: readonly SilentChange[] = [
     file: "src/core/plumtree/plumtree.ts",
     from: "round: round + 1, batch",
     to: "round: round + 2, batch",
-    workload: "scenarios",
+    workload: "swarm",
     record: / gossip /,
   },
   {

@@ -1,33 +1,54 @@
-/** `npm run checker`: runs random plans in the simulator. See `docs/internals/tests.md`. */
-import { mkdtempSync, rmSync } from "node:fs";
+/** `npm run check`. `options.ts` has its help, and `docs/internals/tests.md` explains the checks. */
+import { execFileSync } from "node:child_process";
+import { accessSync, constants, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { exitFailed, exitFine } from "../../src/cli/exit-codes.js";
-import { bundle } from "./bundle.js";
-import { runChecks } from "./check.js";
-import { bundleRelease } from "./machines/release-library.js";
-import { parseOptions, refuse } from "./options.js";
-import { plantedBugs } from "./planted-bugs.js";
+import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../src/cli/exit-codes.js";
+import { compareFingerprints } from "./compare/fingerprints.js";
+import { modeOf, parseOptions } from "./options.js";
 import { runPrograms } from "./programs/command.js";
-import { SimulatorPool } from "./simulator-pool.js";
+import { runPlans } from "./runs.js";
+import { search } from "./search/search.js";
 import { runStories } from "./stories/command.js";
-import { isComparison } from "./workloads.js";
 
+const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
 const options = parseOptions();
-const folder = mkdtempSync(join(tmpdir(), "hearsay-checker-"));
-process.on("exit", () => rmSync(folder, { recursive: true }));
-const comparisons = { stories: runStories, programs: runPrograms };
-const hasPassed = await (isComparison(options.workload) ? comparisons[options.workload](options, folder) : runPlans());
-process.exitCode = hasPassed ? exitFine : exitFailed;
+if (options.out !== undefined) prepareFolder(options.out);
+// Real processes run the packed package, and a search of everything runs tests that import it.
+if (options.real || options.workloads.length === 0)
+  execFileSync(process.execPath, ["--import", "tsx", "tools/build/main.ts", "--if-changed"], { stdio: [0, 2, 2] });
+process.exitCode = await (options.for === undefined ? checkEachWorkload() : search(options, options.for, signals));
 
-async function runPlans(): Promise<boolean> {
-  const script = join(folder, "thread.mjs");
-  const limits = await bundle("tools/checker/thread.ts", script, plantedBugs[options.plant ?? ""]?.edits);
-  const release = options.release ?? options.upgradeFrom;
-  const url = release && (await bundleRelease(folder).catch((error: Error) => refuse(error.message)));
-  const library = url ? { url, release, isUpgraded: options.upgradeFrom !== undefined } : undefined;
-  const pool = new SimulatorPool(script, options.threads);
-  const isFine = await runChecks(options, pool, limits, library);
-  await pool.close();
-  return isFine;
+async function checkEachWorkload(): Promise<number> {
+  const root = mkdtempSync(join(tmpdir(), "hearsay-check-"));
+  process.on("exit", () => rmSync(root, { recursive: true, maxRetries: 3 }));
+  for (const signal of signals) process.on(signal, () => process.exit(exitInterrupted));
+  const checks = {
+    simulated: runPlans,
+    swarm: runPlans,
+    real: runPlans,
+    fingerprints: compareFingerprints,
+    stories: runStories,
+    programs: runPrograms,
+  };
+  let exitCode = exitFine;
+  for (const workload of options.workloads) {
+    if (options.workloads.length > 1) console.error(`==> ${workload}`);
+    const mode = modeOf(options, workload);
+    if (await checks[mode](options, mkdtempSync(join(root, "w")), workload)) continue;
+    exitCode = exitFailed;
+    if (mode === "fingerprints" && !options.keepGoing) break;
+  }
+  return exitCode;
+}
+
+/** Fails at the start, instead of at the first failure, which may take hours to find. */
+function prepareFolder(out: string): void {
+  try {
+    mkdirSync(out, { recursive: true });
+    accessSync(out, constants.W_OK);
+  } catch (error) {
+    console.error(`error: cannot save failures in ${out}: ${(error as Error).message}`);
+    process.exit(exitUnwritable);
+  }
 }

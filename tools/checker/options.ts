@@ -1,156 +1,248 @@
-/** The command line of `npm run checker`, and the plans that it asks for. */
-import { readFileSync } from "node:fs";
+/** The command line of `npm run check`. */
 import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
-import { countValue } from "../../src/cli/options/values.js";
+import { countValue, durationValue } from "../../src/cli/options/values.js";
 import { lastRelease } from "../build/release.js";
-import type { Plan } from "./common/plan.js";
-import { isMachinePlan } from "./machines/plan.js";
+import { recordedWorkloads } from "./compare/record.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { type SubjectName, subjectNames } from "./programs/subjects/index.js";
-import { isShardPlan } from "./shards/plan.js";
-import { type Comparison, isComparison, simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
+import { type AnyWorkload, simulatedWorkloads, workloads } from "./workloads.js";
 
 /** The flags, by their names. */
 export interface Options {
-  readonly workload: Workload | Comparison;
-  readonly runs: number;
-  /** Undefined if the user has given none. */
+  /** Empty for a search of everything. */
+  readonly workloads: readonly AnyWorkload[];
+  readonly runs?: number;
+  readonly for?: number;
   readonly randomSeed?: number;
   readonly threads: number;
-  readonly plan?: string;
-  readonly plant?: string;
+  readonly real?: boolean;
   readonly compare?: string;
   readonly release?: string;
   readonly upgradeFrom?: string;
+  readonly plan?: string;
+  readonly plant?: string;
+  readonly trace?: string;
+  readonly shrink?: boolean;
+  readonly shrinkFor?: number;
+  readonly out?: string;
+  readonly keepGoing?: boolean;
+  readonly cache?: string;
   readonly subject?: readonly SubjectName[];
   readonly sample?: boolean;
   readonly steps?: number;
   readonly program?: string;
-  readonly trace?: string;
-  readonly shrink?: boolean;
   readonly verbose?: boolean;
   readonly json?: boolean;
 }
 
-/** Reads the arguments of this process. Exits if they are wrong. */
-export function parseOptions(): Options {
-  const command = new Command("npm run checker --")
-    .description("Runs random workloads and faults in the simulator, and checks each history against the guarantees.")
-    .option("--runs <count>", "number of runs", countValue(1, 10_000_000), 100)
-    .addOption(simulatedWorkloadOption)
+/** The largest value of `--random-seed`. */
+export const randomSeedMax = 2 ** 31;
+const weekMs = 7 * 86_400_000;
+
+const help = `
+Workloads:
+  peers        messages, requests, maps and membership
+  queues       a durable queue
+  bullmq       BullMQ on such a queue
+  stalls       a queue whose replicas stall
+  directories  shared data directories
+  machines     machines that an operator changes
+  shards       counters in shards, and an election
+  swarm        the core under faults of the network, as in hearsay sim --swarm
+  simulated    all of the above
+  stories      an operator's restarts and rollouts, compared with the last release
+  programs     all short sequences of calls, compared with the last release
+
+Examples:
+  --workload queues --runs 2000       simulate fixed seeds
+  --runs 1 --random-seed 17 --shrink  print a smaller plan for a failure
+  --plant freeze --runs 2000          see that the checker finds a bug
+  --real --runs 10                    run plans in real processes
+  --compare main                      see that a refactoring changes no frame or event
+  --workload programs --sample        see what behaves differently since the last release
+  --workload simulated --for 1h       search these workloads with fresh seeds
+  --for 30m                           search everything: also stories, BullMQ against Redis,
+                                      the seeded tests, test/search/ and bench aging
+
+Exit codes: 0 no failure, 1 a violation or a difference, 2 wrong usage, 6 --out is not writable,
+8 a search finished no job, 130 interrupted.`;
+
+function describeCommand(): Command {
+  const names = [...simulatedWorkloads, "simulated", "stories", "programs"];
+  const flag = (flags: string, text: string): Option => new Option(flags, text);
+  return new Command("npm run check --")
+    .description("Runs random workloads and faults, and checks them against the guarantees or against another commit.")
+    .optionsGroup("What to run:")
+    .addOption(flag("--workload <names...>", "what to run (default: peers)").choices(names))
+    .option("--runs <count>", "runs of each workload (default: 100, or 1 of a file or fingerprint)", countValue(1, 1e7))
+    .addOption(
+      flag("--for <time>", "instead of --runs: search with fresh seeds until this limit, by default in everything")
+        .argParser(durationValue(1_000, weekMs))
+        .conflicts(["runs", "plan", "trace", "shrink", "keepGoing", "verbose"]),
+    )
     .option(
       "--random-seed <number>",
-      "random seed of the first run (default: 1, or the plan's)",
-      countValue(0, 2 ** 31),
+      "seed of the first run (default: 1, or the plan's). With --for, it decides all seeds (default: a fresh one)",
+      countValue(0, randomSeedMax),
     )
-    .option("--threads <count>", "number of simultaneous runs", countValue(1, 256), availableParallelism())
-    .addOption(new Option("--plan <file>", "run this plan, as printed by --shrink").implies({ runs: 1 }))
-    .addOption(new Option("--trace <file>", "make one run, and write its history").implies({ runs: 1 }))
-    .addOption(new Option("--plant <bug>", "plant a bug, and stop when it is found").choices(Object.keys(plantedBugs)))
+    .option("--real", "run peers or queues in real processes on loopback, from the packed package")
+    .option("--plan <file>", "run this plan, as written by --shrink or --out")
+    .option("--threads <count>", "simultaneous runs (default: one per core, or 2 with --real)", countValue(1, 256))
+    .optionsGroup("Other versions:")
     .option(
       "--compare <commit>",
-      "for stories and programs: the commit or release to compare with (default: the last release)",
+      "the base for stories and programs. For swarm, peers and queues (default: all three), compare fingerprints: " +
+        "print the first frame or event that differs",
     )
     .addOption(
-      new Option(
-        "--release <version>",
-        "for machines, stories and programs: run this release instead of the working tree",
-      ),
+      flag(
+        "--release <commit>",
+        `compare this commit instead of the working tree, or run machines on ${lastRelease.version}`,
+      ).conflicts(["upgradeFrom", "plant"]),
     )
     .addOption(
-      new Option(
+      flag(
         "--upgrade-from <version>",
-        "for machines: start with this release, and return to it; for peers and shards: mix it with the working tree",
-      )
-        .choices([lastRelease.version])
-        .conflicts("release"),
+        "machines start with this release, and return to it. In peers, shards and --real, half of the processes run it",
+      ).choices([lastRelease.version]),
     )
-    .addOption(new Option("--subject <names...>", "for programs: only these subjects").choices(subjectNames))
-    .option("--sample", "for programs: run only a few of each subject, drawn by the random seed")
-    .option("--steps <count>", "for programs: their greatest length (default: the subject's)", countValue(1, 7))
-    .addOption(
-      new Option("--program <text>", "for programs: run only this one, and print all its facts").conflicts([
-        "subject",
-        "sample",
-        "steps",
-      ]),
-    )
+    .option("--plant <bug>", "plant a bug of planted-bugs.ts, run its workload, and stop when it is found")
+    .option("--cache <folder>", "for fingerprints; safe to delete (default: ~/.cache/hearsay-fingerprint)")
+    .optionsGroup("Programs:")
+    .addOption(flag("--subject <names...>", "only these subjects").choices(subjectNames))
+    .option("--sample", "only a few of each subject, drawn by the random seed")
+    .option("--steps <count>", "their greatest length (default: the subject's)", countValue(1, 7))
+    .addOption(flag("--program <text>", "only this one, with all its facts").conflicts(["subject", "sample", "steps"]))
+    .optionsGroup("Results:")
     .option("--shrink", "print a smaller plan for each run that fails")
-    .option(
-      "--verbose",
-      "for stories: print every story, with all that happens on each side. For programs: print every program of a class",
-    )
+    .option("--out <folder>", "save each failure, shrunk, with its command (default with --for or --real: failures)")
+    .option("--shrink-for <time>", "limit for shrinking one failure (default with --out: 2m)", durationValue(0, weekMs))
+    .option("--trace <file>", "write the history of the run")
+    .option("--keep-going", "do not stop at the planted bug, or at the first fingerprint that differs")
+    .option("--verbose", "print every story with all that happens, or every program of a class")
     .option("--json", "print one JSON object per line")
-    .addHelpText(
-      "after",
-      "\nExit codes: 0 no failure, 1 a violation, a regression or an unexplained difference, 2 wrong usage.",
-    )
-    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? exitFine : exitUsage))
-    .parse();
-  const options = command.opts<Options>();
-  checkWorkload(options);
-  if (options.workload === "programs" && command.getOptionValueSource("runs") === "cli")
-    refuse("the workload programs has no --runs: use --sample, --subject or --steps to run fewer");
-  // A search finds the first seed that shows its bug only if it runs one plan at a time.
-  const isSearch = options.plant !== undefined && !isComparison(options.workload);
-  return isSearch && command.getOptionValueSource("threads") === "default" ? { ...options, threads: 1 } : options;
+    .addHelpText("after", help)
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? exitFine : exitUsage));
 }
 
-/** Refuses the flags that the workload would ignore. */
-function checkWorkload(options: Options): void {
-  const { workload, plan, trace, shrink, upgradeFrom, release, plant, verbose, compare } = options;
-  for (const flag of ["subject", "sample", "steps", "program"] as const)
-    if (workload !== "programs" && options[flag] !== undefined) refuse(`--${flag} needs the workload programs`);
-  if (!isComparison(workload)) {
-    if (verbose) refuse("--verbose needs the workload stories or programs");
-    if (compare !== undefined) refuse("--compare needs the workload stories or programs");
-    if (release !== undefined && release !== lastRelease.version)
-      refuse(`--release must be ${lastRelease.version}, except for stories and programs`);
-    return;
+interface Rules {
+  /** How errors name the mode. */
+  readonly name: string;
+  /** The flags that it uses, besides {@link commonFlags}. Any other is refused, because it would be ignored. */
+  readonly flags: readonly (keyof Options)[];
+  /** Given if it can run only some of the workloads for which it is chosen. */
+  readonly workloads?: readonly AnyWorkload[];
+}
+
+const commonFlags = ["workload", "randomSeed", "threads", "json"];
+const runFlags = ["runs", "for", "out"] as const;
+const shrinkFlags = ["shrink", "shrinkFor", "plant", "keepGoing"] as const;
+const sideFlags = ["compare", "release", "plant"] as const;
+
+const modes = {
+  simulated: {
+    name: "simulated plans",
+    flags: [...runFlags, ...shrinkFlags, "plan", "trace", "release", "upgradeFrom"],
+  },
+  swarm: { name: "the workload swarm", flags: [...runFlags, ...shrinkFlags] },
+  real: {
+    name: "--real",
+    flags: [...runFlags, "real", "plan", "trace", "upgradeFrom"],
+    workloads: ["peers", "queues"],
+  },
+  fingerprints: {
+    name: "a comparison of fingerprints",
+    flags: [...sideFlags, "runs", "keepGoing", "cache"],
+    workloads: recordedWorkloads,
+  },
+  stories: { name: "the workload stories", flags: [...sideFlags, "runs", "for", "verbose"] },
+  programs: {
+    name: "the workload programs",
+    flags: [...sideFlags, "subject", "sample", "steps", "program", "verbose"],
+  },
+} satisfies Record<string, Rules>;
+
+/** How the flags ask to check a workload. */
+export function modeOf({ real, compare }: Options, workload: AnyWorkload): keyof typeof modes {
+  if (workload === "stories" || workload === "programs") return workload;
+  if (real) return "real";
+  if (compare !== undefined) return "fingerprints";
+  return workload === "swarm" ? "swarm" : "simulated";
+}
+
+type Given = Partial<Options> & { readonly workload?: readonly (AnyWorkload | "simulated")[] };
+
+/** Reads the arguments of this process. Exits if they are wrong. */
+export function parseOptions(): Options {
+  const command = describeCommand().parse();
+  const given = command.opts<Given>();
+  const { plant, real } = given;
+  if (plant !== undefined && !Object.hasOwn(plantedBugs, plant))
+    refuse(`there is no bug ${plant}. --plant takes ${Object.keys(plantedBugs).join(", ")}`);
+  const options: Options = { threads: real ? 2 : availableParallelism(), workloads: workloadsOf(given), ...given };
+
+  const refuseFlagsOutside = ({ name, flags }: Rules): void => {
+    const allowed = [...commonFlags, ...flags, ...(given.for === undefined ? [] : ["out"])];
+    for (const option of command.options)
+      if (option.attributeName() in given && !allowed.includes(option.attributeName()))
+        refuse(`${option.long} does not apply to ${name}`);
+  };
+  if (options.workloads.length === 0)
+    refuseFlagsOutside({ name: "a search of everything", flags: ["for", "shrinkFor"] });
+  for (const workload of options.workloads) {
+    const rules: Rules = modes[modeOf(options, workload)];
+    if (rules.workloads?.includes(workload) === false)
+      refuse(`${rules.name} needs one of the workloads ${rules.workloads.join(", ")}, not ${workload}`);
+    refuseFlagsOutside(rules);
+    // A saved plan has a workload of its own, so `plans.ts` checks it after reading the file.
+    if (rules === modes.simulated && given.plan === undefined) checkVersions(options, workload);
   }
-  if (plan ?? trace ?? shrink ?? upgradeFrom)
-    refuse(`the workload ${workload} does not support --plan, --trace, --shrink or --upgrade-from`);
-  if (release !== undefined && plant !== undefined)
-    refuse("--plant changes the working tree, which --release replaces");
+  if ((given.plan ?? given.trace) !== undefined && options.workloads.length > 1)
+    refuse("--plan and --trace need a single workload");
+  if (given.shrinkFor !== undefined && !(given.shrink ?? given.out ?? given.for))
+    refuse("--shrink-for needs --shrink, --out or --for");
+  if (real || given.for !== undefined) return { out: "failures", ...options };
+  // The first seed that shows a planted bug is found only if one plan runs at a time.
+  const seeksBug =
+    plant !== undefined && given.compare === undefined && options.workloads.every((one) => one in workloads);
+  return seeksBug ? { ...options, threads: given.threads ?? 1 } : options;
 }
 
-/** The shell command that runs the checker with these arguments. */
-export function checkerCommand(words: readonly string[]): string {
-  const quoted = words.map((word) => (/^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`));
-  return `npm run checker -- ${quoted.join(" ")}`;
+function workloadsOf({ workload, plant, compare, real, upgradeFrom, for: limitMs }: Given): readonly AnyWorkload[] {
+  if (workload) return [...new Set(workload.flatMap((name) => (name === "simulated" ? simulatedWorkloads : name)))];
+  if (compare !== undefined && !real) return recordedWorkloads;
+  if (plant !== undefined) return [plantedBugs[plant]!.workload ?? "peers"];
+  return limitMs === undefined || real || upgradeFrom ? ["peers"] : [];
+}
+
+/** Exits if the flags ask for another version, with which the workload's simulated plans can't run. */
+export function checkVersions({ release, upgradeFrom }: Options, workload: AnyWorkload): void {
+  if (release !== undefined && (workload !== "machines" || release !== lastRelease.version))
+    refuse(`outside a comparison, --release needs the workload machines and the value ${lastRelease.version}`);
+  if (upgradeFrom !== undefined && !["machines", "peers", "shards"].includes(workload))
+    refuse("--upgrade-from needs the workload machines, peers or shards, or --real");
+}
+
+/** The arguments that choose the same code to run: its versions, its planted bug, and real processes. */
+export function wordsOfVersions({ real, compare, release, upgradeFrom, plant }: Options): string[] {
+  const flags = Object.entries({ compare, release, "upgrade-from": upgradeFrom, plant });
+  return [...(real ? ["--real"] : []), ...flags.flatMap(([name, value]) => (value ? [`--${name}`, value] : []))];
+}
+
+/** Quotes arguments for a POSIX shell. */
+export function shellWords(words: readonly string[]): string {
+  return words.map((word) => (/^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(" ");
+}
+
+/** The shell command that runs this tool with these arguments. */
+export function checkCommand(words: readonly string[]): string {
+  return `npm run check -- ${shellWords(words)}`;
 }
 
 /** Prints a usage error, and exits. */
 export function refuse(message: string): never {
   console.error(`error: ${message}`);
   process.exit(exitUsage);
-}
-
-/** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
-export function* plansOf(options: Options): Iterable<Plan> {
-  const { plan: file, plant, workload, runs, randomSeed, release, upgradeFrom } = options;
-  if (isComparison(workload)) throw new Error(`the workload ${workload} has no plans`);
-  const bug = plantedBugs[plant ?? ""];
-  const saved = file === undefined ? undefined : readPlan(file);
-  const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;
-  for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
-    const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
-    const mixesReleases = isShardPlan(plan) || (workload === "peers" && plan.queue === undefined);
-    const isMixable = mixesReleases && upgradeFrom !== undefined;
-    if ((release ?? upgradeFrom) && !isMachinePlan(plan) && !isMixable)
-      refuse("--release needs the workload machines, and --upgrade-from needs machines, peers or shards");
-    if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
-  }
-}
-
-function readPlan(file: string): Plan {
-  try {
-    const plan = JSON.parse(readFileSync(file, "utf8"));
-    if (!Array.isArray(plan?.slots) || !Array.isArray(plan.steps)) throw new Error("it lacks slots or steps");
-    return plan;
-  } catch (error) {
-    return refuse(`cannot read the plan ${file}: ${(error as Error).message}`);
-  }
 }

@@ -107,7 +107,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "stalled-queue": {
     violates: "no idle worker",
     foundBy: 35,
-    // Both sides need an edit. Each prevents the bug by itself, because the other may run 0.4.
+    // Both sides need an edit. Each prevents the bug by itself.
     edits: [
       {
         file: "src/api/calls/jobs/job-queue.ts",

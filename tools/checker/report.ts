@@ -1,4 +1,4 @@
-/** The output that `npm run checker` and `npm run soak` share. */
+/** The outcome of a run, and how it is printed. */
 import { writeFileSync } from "node:fs";
 import type { Violation } from "./common/checks/violation.js";
 import type { Plan } from "./common/plan.js";
@@ -24,6 +24,11 @@ export interface Outcome {
   readonly coverage?: Coverage | undefined;
   /** With machines: which of the sizes 1 and 2 a binding list of voters has had. */
   readonly shortLists?: readonly number[] | undefined;
+  /** In real processes: how many have run, and the whole history. */
+  readonly processes?: number;
+  readonly history?: { readonly lines: readonly object[] };
+  /** For a fingerprint: all records of the run, or only their hash. */
+  readonly records?: readonly string[];
   /** For a story, unless it has hung or crashed its thread. */
   readonly ending?: Ending;
   /** The same for each program of a batch. */

@@ -8,9 +8,9 @@ export class SimulatorPool {
   readonly #free: Simulator[];
   readonly #waiting: ((simulator: Simulator) => void)[] = [];
 
-  /** @param script - the bundle of `thread.ts` */
-  constructor(script: string, threads: number) {
-    this.#all = Array.from({ length: threads }, () => new Simulator(script));
+  /** See {@link Simulator} for `script` and `hangMs`. */
+  constructor(script: string, threads: number, hangMs?: number) {
+    this.#all = Array.from({ length: threads }, () => new Simulator(script, hangMs));
     this.#free = [...this.#all];
   }
 
@@ -26,16 +26,20 @@ export class SimulatorPool {
     }
   }
 
-  /** Works on as many items at once as there are threads. Each item is taken only when its turn has come. */
-  async forEach<Item>(items: Iterable<Item>, work: (item: Item) => Promise<void>): Promise<void> {
-    const iterator = items[Symbol.iterator]();
-    const loop = async (): Promise<void> => {
-      for (let next = iterator.next(); !next.done; next = iterator.next()) await work(next.value);
-    };
-    await Promise.all(this.#all.map(loop));
-  }
-
   async close(): Promise<void> {
     await Promise.all(this.#all.map((simulator) => simulator.close()));
   }
+}
+
+/** Works on this many items at once. Each item is taken only when its turn has come. */
+export async function inParallel<Item>(
+  count: number,
+  items: Iterable<Item>,
+  work: (item: Item) => Promise<void>,
+): Promise<void> {
+  const iterator = items[Symbol.iterator]();
+  const loop = async (): Promise<void> => {
+    for (let next = iterator.next(); !next.done; next = iterator.next()) await work(next.value);
+  };
+  await Promise.all(Array.from({ length: count }, loop));
 }

@@ -3,14 +3,13 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import type { Scenario } from "../../src/sim/scenario/scenario.js";
 import type { Plan } from "./common/plan.js";
-import type { Batch } from "./programs/play.js";
+import type { Comparable } from "./compare/thread.js";
 import type { Outcome } from "./report.js";
-import type { Story } from "./stories/story.js";
 
 /** The library of another commit, to run instead of the one in the thread's bundle. */
 export interface OtherLibrary {
   readonly url: string;
-  readonly release: string | undefined;
+  readonly release?: string | undefined;
   /** Whether machines only start with it, and are then upgraded. */
   readonly isUpgraded?: boolean;
 }
@@ -23,8 +22,8 @@ export class Simulator {
   #worker: Worker | undefined;
 
   /**
-   * @param script - the bundle of `thread.ts` for plans, of `explore/swarm-thread.ts` for scenarios, or of
-   *   `stories/thread.ts` or `programs/thread.ts` for those workloads
+   * @param script - the bundle of `thread.ts` for plans, of `swarm-thread.ts` for scenarios, or of
+   *   `compare/thread.ts` for comparisons
    * @param hangMs - real time without a turn of the thread's event loop that counts as an endless loop
    */
   constructor(script: string, hangMs = 20_000) {
@@ -33,7 +32,7 @@ export class Simulator {
   }
 
   /** @param trace - a file for the history */
-  async run(plan: Plan | Scenario | Story | Batch, trace?: string, library?: OtherLibrary): Promise<Outcome> {
+  async run(plan: Plan | Scenario | Comparable, trace?: string, library?: OtherLibrary): Promise<Outcome> {
     this.#worker ??= new Worker(this.#script, { workerData: this.#heartbeats, execArgv: [] });
     const hang = new AbortController();
     const watchdog = setInterval(() => Atomics.exchange(this.#heartbeats, 0, 0) === 0 && hang.abort(), this.#hangMs);

@@ -1,5 +1,4 @@
-/** The choice of plans that `npm run checker` and `npm run soak` share. */
-import { Option } from "commander";
+/** The values of `--workload`, and the generators of their plans. */
 import { drawBullPlan } from "./bullmq/draw-plan.js";
 import { drawFleetPlan, isFleetSeed } from "./common/draw-fleets.js";
 import { withDrawnIncident } from "./common/draw-incidents.js";
@@ -16,19 +15,11 @@ import { withDrawnWaits } from "./queues/waits.js";
 import { drawUnhealthyPlan, isUnhealthySeed } from "./shards/draw-unhealthy.js";
 import { drawShardPlan } from "./shards/plan.js";
 
-/** A value of `--workload`. */
+/** A workload that has plans. */
 export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines" | "shards";
 
-/** The values of `--workload` that compare two builds, and have no plans. */
-const comparisons = ["stories", "programs"] as const;
-
-/** One of those values. */
-export type Comparison = (typeof comparisons)[number];
-
-/** Whether a workload compares two builds. */
-export function isComparison(workload: Workload | Comparison): workload is Comparison {
-  return comparisons.includes(workload as Comparison);
-}
+/** Any value of `--workload`. The swarm has scenarios instead of plans, and the last two compare two builds. */
+export type AnyWorkload = Workload | "swarm" | "stories" | "programs";
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
@@ -46,15 +37,5 @@ export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>>
   shards: (randomSeed) => (isUnhealthySeed(randomSeed) ? drawUnhealthyPlan : drawShardPlan)(randomSeed),
 };
 
-/** `--workload` of the soak, which lacks the other workloads. */
-export const workloadOption: Option = new Option("--workload <name>", "the methods of a peer, or a durable queue")
-  .choices(["peers", "queues"] satisfies Workload[])
-  .default("peers");
-
-/** `--workload` in the simulator. */
-export const simulatedWorkloadOption: Option = new Option(
-  "--workload <name>",
-  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, shared data directories, machines that an operator changes, counters in shards, or, on two releases, an operator's stories or all short programs",
-)
-  .choices([...Object.keys(workloads), ...comparisons])
-  .default("peers");
+/** The workloads that are checked against the guarantees, without a second build. */
+export const simulatedWorkloads: readonly AnyWorkload[] = [...(Object.keys(workloads) as Workload[]), "swarm"];

@@ -8,7 +8,7 @@
 
 import { spawn } from "node:child_process";
 import { setMaxListeners } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
+import { mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -42,11 +42,6 @@ export interface DeploymentOptions {
 
 /** Creates a deployment that has no jobs and no processes yet. Its server, if it has one, is running. */
 export type Deploy = (backend: Backend) => Promise<Deployment>;
-
-/** Whether a build has `hearsay/bullmq/register`. Without it, processes can't share a directory. */
-export function hasRegister(build: string): boolean {
-  return existsSync(join(build, "lib/bullmq/register/index.js"));
-}
 
 /** Runs a measurement, and then ends its deployments and deletes their files. The signal aborts on Ctrl-C. */
 export function withDeployments<Result>(
@@ -156,13 +151,11 @@ export class Deployment {
   }
 
   #backendSelection(): { preload?: string; variables?: NodeJS.ProcessEnv } {
-    const { backend, baseline, folder } = this.#setup;
+    const { backend, folder } = this.#setup;
     if (backend === "postgres") return { preload: "./postgres.mjs" };
     if (backend !== "hearsay" && backend !== "baseline") return {};
     const [dataDir, network] = [join(folder, "data"), { HEARSAY_NETWORK: `bench-${basename(folder).toLowerCase()}` }];
-    return backend === "baseline" && !hasRegister(baseline!)
-      ? { preload: "./factory.mjs", variables: { ...network, BENCH_DATA_DIR: dataDir } }
-      : { preload: "hearsay/bullmq/register", variables: { ...network, HEARSAY_DATA_DIR: dataDir } };
+    return { preload: "hearsay/bullmq/register", variables: { ...network, HEARSAY_DATA_DIR: dataDir } };
   }
 }
 

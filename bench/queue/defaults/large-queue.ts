@@ -5,8 +5,8 @@
  * which stays in the page cache. For the backlog, `addBulk` and `getJobs` take 1,000 jobs at a time, and the memory per
  * job is the peak beyond the resident memory at the start.
  */
-import { type Goal, type QueueRow, row } from "../rows.js";
-import { type Deployment, hasRegister, withDeployments } from "./deployment.js";
+import { type QueueRow, row } from "../rows.js";
+import { type Deployment, withDeployments } from "./deployment.js";
 import { buildsOf, type DefaultsPlan, inTurns, valuesOf } from "./plan.js";
 import type { Role } from "./program/application.js";
 
@@ -18,8 +18,7 @@ const producer = (name: string): Role => ({ name, queues: 1, opens: ["Queue"] })
 
 /** Restarts with an empty queue and with `jobs` completed ones. Each build reads a file that it has written itself. */
 export async function measureRestart(plan: DefaultsPlan): Promise<QueueRow[]> {
-  const builds = buildsOf(plan, 1);
-  const isAgainstRelease = plan.baseline !== undefined && !hasRegister(plan.baseline);
+  const builds = buildsOf(plan);
   const rows: QueueRow[] = [];
   for (const jobs of [0, plan.jobs]) {
     const medians = await withDeployments(plan, async (deploy) => {
@@ -28,16 +27,12 @@ export async function measureRestart(plan: DefaultsPlan): Promise<QueueRow[]> {
       return inTurns(deployments, plan.rounds, (deployment) => restart(deployment, jobs));
     });
     const subject = `restart with ${jobs === 0 ? "an empty queue" : `${jobs.toLocaleString("en")} retained jobs`}`;
-    const rowOf = (name: string, figure: keyof (typeof medians)[number], goal?: Goal): QueueRow => {
+    const rowOf = (name: string, figure: keyof (typeof medians)[number]): QueueRow => {
       const measured = medians.map((figures) => figures[figure]);
-      return row(`${subject}: ${name}`, valuesOf(builds, measured), goal);
+      return row(`${subject}: ${name}`, valuesOf(builds, measured));
     };
     rows.push(
-      rowOf(
-        "first add and count, s",
-        "seconds",
-        jobs > 0 && isAgainstRelease ? ["timesBaseline", "≤", 0.4] : undefined,
-      ),
+      rowOf("first add and count, s", "seconds"),
       rowOf("resident memory, MB", "residentMb"),
       rowOf("peak memory, MB", "peakMb"),
     );
@@ -72,7 +67,7 @@ async function restart(
 
 /** Adds, lists and runs each number of jobs once, in a new process. */
 export async function measureScale(plan: DefaultsPlan): Promise<QueueRow[]> {
-  const builds = buildsOf(plan, 1);
+  const builds = buildsOf(plan);
   const rows: QueueRow[] = [];
   for (const jobs of plan.sizes) {
     const results = await withDeployments(plan, (deploy) =>

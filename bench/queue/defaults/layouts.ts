@@ -71,7 +71,7 @@ export const threeReplicas: Layout = {
 /** Measures a layout. @returns a row for each figure and rival */
 export async function measureLayout(plan: DefaultsPlan, layout: Layout): Promise<QueueRow[]> {
   const { name, roles, isReplicated, goals } = layout;
-  const builds = buildsOf(plan, roles.length);
+  const builds = buildsOf(plan);
   const rivals = availableRivals(plan, ["redis-everysec", "redis-always", "postgres"]);
   const backends = [...builds, ...rivals];
   const turn = async (api: ApplicationProcess): Promise<Record<Figure, number>> => ({

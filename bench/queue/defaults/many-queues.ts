@@ -62,7 +62,7 @@ export async function measureIdle(plan: DefaultsPlan): Promise<QueueRow[]> {
 }
 
 function backendsOf(plan: DefaultsPlan): Backend[] {
-  return [...buildsOf(plan, processes), ...availableRivals(plan, [rival])];
+  return [...buildsOf(plan), ...availableRivals(plan, [rival])];
 }
 
 async function startAndUse(deployment: Deployment, queues: number): Promise<void> {

@@ -3,7 +3,7 @@ import { medianOfRounds, orderOf } from "../../harness/rounds.js";
 import { missingProgram } from "../../systems/install.js";
 import { findPostgres } from "../../systems/servers.js";
 import type { Values } from "../rows.js";
-import { type Backend, type DeploymentOptions, hasRegister } from "./deployment.js";
+import type { Backend, DeploymentOptions } from "./deployment.js";
 
 /** Options of the measurements. */
 export interface DefaultsPlan extends DeploymentOptions {
@@ -28,12 +28,9 @@ export interface DefaultsPlan extends DeploymentOptions {
 /** A backend that is not Hearsay. */
 export type Rival = Exclude<Backend, "hearsay" | "baseline">;
 
-/** This build, and the baseline if it can run that many processes. */
-export function buildsOf({ baseline, progress }: DefaultsPlan, processes: number): Backend[] {
-  if (baseline === undefined) return ["hearsay"];
-  if (processes === 1 || hasRegister(baseline)) return ["hearsay", "baseline"];
-  progress("the baseline is left out: its processes can't share a directory");
-  return ["hearsay"];
+/** This build, and the baseline if there is one. */
+export function buildsOf({ baseline }: DefaultsPlan): Backend[] {
+  return baseline === undefined ? ["hearsay"] : ["hearsay", "baseline"];
 }
 
 /** The rivals that this machine can run. It reports the others. */

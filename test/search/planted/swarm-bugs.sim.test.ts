@@ -4,7 +4,6 @@ import { describe, expect, test } from "vitest";
 import { swarmScenario } from "../../../src/sim/index.js";
 import { bundle } from "../../../tools/checker/bundle.js";
 import type { Edit } from "../../../tools/checker/edits.js";
-import { targets } from "../../../tools/checker/explore/targets.js";
 import { Simulator } from "../../../tools/checker/simulator.js";
 import { swarmBugs } from "../../../tools/checker/swarm-bugs.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
@@ -14,7 +13,7 @@ const timeout = 900_000;
 /** Returns the first run that violates the guarantee, if any does. */
 async function search(edits: readonly Edit[], guarantee: string, firstSeed: number, runs: number) {
   const script = join(tempFolder(), "thread.mjs");
-  await bundle(targets.swarm!.thread, script, edits);
+  await bundle("tools/checker/swarm-thread.ts", script, edits);
   // A starved thread must not count as a violation, so the test times out before the watchdog fires.
   const simulator = closedAtEnd(new Simulator(script, 2 * timeout));
   for (let randomSeed = firstSeed; randomSeed < firstSeed + runs; randomSeed++) {

@@ -1,4 +1,4 @@
-/** Scenarios that the swarm has found, and a few random ones. `npm run explore` draws many more. */
+/** Scenarios that the swarm has found, and a few random ones. `npm run check -- --workload swarm` draws many more. */
 import { describe, expect, test } from "vitest";
 import { runScenario } from "../../../src/sim/scenario/run.js";
 import { swarmScenario } from "../../../src/sim/scenario/swarm.js";

@@ -1,11 +1,11 @@
-/** The soak's disk must see the queue's commits, whichever system call makes them durable. */
+/** The disk of `--real` must see the queue's commits, whichever system call makes them durable. */
 import { mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { DiskFile } from "../../../src/queue/file/disk-file.js";
-import { RealDisk, watchSyncs } from "../../../tools/checker/soak/real-disk.js";
+import { RealDisk, watchSyncs } from "../../../tools/checker/real/real-disk.js";
 
 test("a commit counts as synced and fails on a full disk, and a plain write is not synced", async () => {
   const folder = await mkdtemp(join(tmpdir(), "hearsay-disk-"));

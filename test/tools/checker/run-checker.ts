@@ -1,4 +1,4 @@
-/** Runs `npm run checker` as a user would. */
+/** Runs `npm run check` as a user would. */
 import { type Ended, runToEnd, zeroUnlessRead } from "../../support/exit-codes.js";
 
 /** @returns the exit code and the output */

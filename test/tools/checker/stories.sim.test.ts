@@ -1,7 +1,7 @@
-/** `npm run checker -- --workload stories`, with the last release and a planted bug. */
+/** `npm run check -- --workload stories`, with the last release and a planted bug. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { lastRelease } from "../../../tools/build/release.js";
+import { lastRelease, releases } from "../../../tools/build/release.js";
 import { tempFolder } from "../../support/cleanup.js";
 import { eventsOfChecker, runChecker } from "./run-checker.js";
 
@@ -14,7 +14,7 @@ test("a drain that empties its file is worse than the last release, and the prin
   expect(stdout).toContain("finishes 1, and the working tree finishes 0: 0 better, 1 worse, 0 excused");
   expect(code).toBe(1);
 
-  const replay = await runChecker(...stdout.match(/npm run checker -- (.*)/)![1].split(" "));
+  const replay = await runChecker(...stdout.match(/npm run check -- (.*)/)![1].split(" "));
   expect(replay.stdout).toContain(`story 8 on ${lastRelease.version}\n`);
   expect(replay.stdout).toMatch(/story 8 on the working tree\n.* s {2}missing jobs: /s);
   expect(replay.code).toBe(1);
@@ -41,19 +41,12 @@ test("a clone without the last release fails, and names its commit", () => {
 });
 
 test.each([
-  [["--compare", "1.1"], `stories need release ${lastRelease.version} or later`],
-  [["--shrink"], "the workload stories does not support"],
+  [["--compare", releases["1.1"].commit], `a comparison needs release ${lastRelease.version} or later`],
+  [["--shrink"], "--shrink does not apply to the workload stories"],
 ])("%j is refused", async (words, message) => {
   expect(await runChecker(...oneStory(1), ...words)).toMatchObject({
     code: 2,
     stderr: expect.stringContaining(message),
-  });
-});
-
-test("--compare is refused for plans, which it would otherwise run without comparing", async () => {
-  expect(await runChecker("--workload", "queues", "--compare", "HEAD")).toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining("--compare needs the workload stories or programs"),
   });
 });
 

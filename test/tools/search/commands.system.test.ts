@@ -5,8 +5,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runChild } from "../../../tools/search/child.js";
-import { Commands } from "../../../tools/search/commands.js";
+import { runChild } from "../../../tools/checker/search/child.js";
+import { Commands } from "../../../tools/checker/search/commands.js";
 import { atEnd, tempFolder } from "../../support/cleanup.js";
 
 test.each([false, true])(
@@ -46,17 +46,24 @@ test("an error outside any test is a failure, and its log is kept", async ({ sig
 
 test("a story that is not worse than on the last release passes, and leaves no files", async ({ signal }) => {
   const out = tempFolder();
-  expect(await new Commands(out).compareStories(1, 1, signal)).toEqual({ isCutOff: false, failures: [] });
+  expect(await new Commands(out).check("stories", ["--runs", "1"], signal)).toEqual({ isCutOff: false, failures: [] });
   expect(readdirSync(out)).toEqual([]);
 });
 
+test("a workload's failure is read from its saved plan, which is kept", async ({ signal }) => {
+  const words = ["--plant", "short-delay", "--runs", "1", "--shrink-for", "0ms"];
+  const { failures } = await new Commands(tempFolder()).check("queues", words, signal);
+  expect(failures).toMatchObject([{ message: expect.stringContaining('queues-1 violates "no early start"') }]);
+  expect(existsSync(failures[0].reproduce.split(" --plan ")[1])).toBe(true);
+});
+
 test("a search without time for any job lists its work as not reached", () => {
-  const words = ["--import", "tsx", "tools/search/main.ts", "1s", "--json", "--out", tempFolder()];
+  const words = ["--import", "tsx", "tools/checker/main.ts", "--for", "1s", "--json", "--out", tempFolder()];
   const { status, stdout } = spawnSync(process.execPath, words, { encoding: "utf8" });
   const notReached = expect.arrayContaining([
-    "explore",
-    "stories",
-    "differential moves",
+    "swarm with fresh seeds",
+    "stories with fresh seeds",
+    "differential moves with fresh seeds",
     "test/search/planted/patches.test.ts",
   ]);
   expect([status, JSON.parse(stdout)]).toMatchObject([8, { passed: [], failed: [], notReached }]);

@@ -1,7 +1,7 @@
 /** Which tests the search finds, and how it reads their failures. */
 import { expect, test } from "vitest";
-import { differences, failuresOfTests, worseStories } from "../../../tools/search/commands.js";
-import { randomizedFiles, testFiles } from "../../../tools/search/test-files.js";
+import { differences, failuresOfTests, worseStories } from "../../../tools/checker/search/commands.js";
+import { randomizedFiles, testFiles } from "../../../tools/checker/search/test-files.js";
 import { repeatCommand, runSeeds } from "../../support/seeded.js";
 
 test("seeded tests and property tests are found, also if a helper defines them", () => {
@@ -35,7 +35,7 @@ test("a worse story is a failure even if its job was cut off, and an excused one
     JSON.stringify({ event, randomSeed: 7, faults: { changed: "early" }, replay: "again" });
   const log = ["a warning", line("excused"), line("worse"), line("worse").slice(0, 30)].join("\n");
   expect(worseStories(log)).toEqual([
-    { message: "story 7 is worse than on the last release: it fails early", reproduce: "again" },
+    { message: "story 7 is worse than on the base: it fails early", reproduce: "again" },
   ]);
 });
 

@@ -1,8 +1,8 @@
 /** The search in virtual time, with commands that only wait. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { runSchedule } from "../../../tools/search/schedule.js";
-import { aging, exploring, freshRanges, wholeFiles } from "../../../tools/search/sources.js";
-import { Summary } from "../../../tools/search/summary.js";
+import { runSchedule } from "../../../tools/checker/search/schedule.js";
+import { aging, freshRanges, seededFile, seededWorkload, wholeFiles } from "../../../tools/checker/search/sources.js";
+import { Summary } from "../../../tools/checker/search/summary.js";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -28,7 +28,10 @@ async function search(minutes, { files = [], randomized = [], randomSeed = 1, fa
       signal.addEventListener("abort", finish);
     });
   const commands = {
-    explore: (first, forMs, signal) => wait({ kind: "explore", path: "explore", first }, forMs, signal),
+    check(path, words, signal) {
+      const [first, count] = ["--random-seed", "--runs"].map((flag) => Number(words[words.indexOf(flag) + 1]));
+      return wait({ kind: "workload", path, first }, count * 1_000, signal);
+    },
     test({ path, seeds }, signal) {
       if (seeds === undefined) return wait({ kind: "file", path }, 5 * minuteMs, signal);
       const [first, last] = seeds.split("-").map(Number);
@@ -36,14 +39,15 @@ async function search(minutes, { files = [], randomized = [], randomSeed = 1, fa
       return wait({ kind: "range", path, first, count }, count * 1_000, signal);
     },
   };
+  const endAt = begin + minutes * minuteMs;
   const sources = [
     wholeFiles(commands, files, randomSeed),
     freshRanges(
-      commands,
-      randomized.map((path) => ({ path })),
+      randomized.map((path) => seededFile(commands, { path })),
+      endAt,
       randomSeed,
     ),
-    exploring(commands, begin + minutes * minuteMs, randomSeed),
+    freshRanges([seededWorkload(commands, "peers", {})], endAt, randomSeed),
   ];
   const end = new AbortController();
   setTimeout(() => end.abort(), minutes * minuteMs);
@@ -58,8 +62,12 @@ async function search(minutes, { files = [], randomized = [], randomSeed = 1, fa
 test("the three kinds of work share two cores equally until the limit", async () => {
   const { of, tookMs } = await search(150, { files: names(50), randomized: names(5) });
   expect(tookMs).toBe(150 * minuteMs);
-  for (const kind of ["explore", "file", "range"])
-    expect(of(kind).reduce((sum, { from, to }) => sum + to - from, 0) / minuteMs, kind).toBeCloseTo(100, -1);
+  const minutes = ["workload", "file", "range"].map(
+    (kind) => of(kind).reduce((sum, { from, to }) => sum + to - from, 0) / minuteMs,
+  );
+  expect(minutes.reduce((sum, one) => sum + one)).toBeCloseTo(300, 0);
+  // A job is not interrupted, so the files can get ahead by one job on each core.
+  expect(Math.max(...minutes) - Math.min(...minutes)).toBeLessThan(2 * 5);
 });
 
 test("a long search runs each file once, and system tests alone", async () => {
@@ -80,7 +88,7 @@ test("work that is cut off or not reached has not passed", async () => {
   expect(summary).toMatchObject({
     exitCode: 8,
     cutOff: ["long"],
-    notReached: [expect.stringContaining("waiting.system"), "explore"],
+    notReached: [expect.stringContaining("waiting.system"), "peers with fresh seeds"],
   });
   expect(`${summary}`).toMatch(/1 cut off, 2 not reached\n0 passed, 0 failed$/);
 });
@@ -104,13 +112,13 @@ test("the aging benchmark runs once and alone, and only if it can finish", () =>
   expect([long.next()?.runsAlone, long.next(), long.notReached()]).toEqual([true, undefined, []]);
 });
 
-test("an explorer that keeps failing is not started again", async () => {
-  const { summary } = await search(600, { failing: "explore" });
+test("a workload that keeps failing is not started again", async () => {
+  const { summary } = await search(600, { failing: "peers" });
   expect(summary.failed.length).toBeLessThan(12);
   expect(summary.exitCode).toBe(1);
 });
 
-test.each(["explore", "file", "range"])("the random seed decides what a short search covers: %s", async (kind) => {
+test.each(["workload", "file", "range"])("the random seed decides what a short search covers: %s", async (kind) => {
   const covered = async (randomSeed) =>
     (await search(10, { files: names(30), randomized: names(30), randomSeed }))
       .of(kind)

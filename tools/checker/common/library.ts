@@ -8,7 +8,7 @@ import { messageBytes } from "../../../src/sim/message-bytes.js";
 import { trustingSignatures } from "../../../src/sim/trusting-signatures.js";
 import { VirtualPeer } from "../../../src/sim/virtual-peer.js";
 
-/** What a simulated run takes from the version that it checks. `--release` finds the same names in an earlier one. */
+/** What a simulated run takes from the version that it checks. `--release` finds the same names in the last release. */
 export interface Library {
   /** The version of the last release, if this is its library. Histories record it. */
   readonly release?: string | undefined;

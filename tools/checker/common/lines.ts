@@ -75,7 +75,7 @@ export interface Result {
 
 /** The content of a line, without its time and process. `call` and `run` are ids that are unique in a history. */
 export type Entry =
-  /** `release` is set if the process runs an earlier release, and `volume` may differ from the slot's own. */
+  /** `release` is set if the process runs the last release, and `volume` may differ from the slot's own. */
   | { readonly event: "spawned"; readonly slot: number; readonly release: string | undefined; readonly volume?: number }
   | { readonly event: "started"; readonly name: ProcessName; readonly address: string }
   /** The process's subscriptions are `ready()`, or its queues are open. */

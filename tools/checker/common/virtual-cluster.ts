@@ -43,7 +43,7 @@ export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promis
   return runCluster(cluster, hasSharedAddress(plan) ? sharedAddressChecks : peerChecks);
 }
 
-/** Like {@link simulatePeers}, but every second process that starts runs the library of an earlier release. */
+/** Like {@link simulatePeers}, but every second process that starts runs the library of the last release. */
 export function simulateMixedPeers(plan: Plan, earlier: Library): Promise<SimulatedReport & PeerTally> {
   class MixedCluster extends VirtualCluster {
     override spawn(slot: number, volume: number): void {

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { lastRelease } from "../../build/release.js";
-import { bundleCommit } from "../../fingerprint/build.js";
-import { resolveCommit } from "../../fingerprint/commits.js";
+import { resolveCommit } from "../compare/commits.js";
+import { bundleCommit } from "../compare/sources.js";
 import type { LibraryWithQueues } from "../queues/simulate.js";
 
 /** The exports that make up a library. If several files export a name, its entry says which file to use. */

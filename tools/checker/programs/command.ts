@@ -1,11 +1,8 @@
-/** `npm run checker -- --workload programs`. */
-import { join } from "node:path";
+/** `npm run check -- --workload programs`. */
 import { lastRelease } from "../../build/release.js";
-import { bundle } from "../bundle.js";
-import { checkerCommand, type Options, refuse } from "../options.js";
+import { openPair, publicApi } from "../compare/pair.js";
+import { checkCommand, type Options, refuse, wordsOfVersions } from "../options.js";
 import type { Sides } from "../sides.js";
-import { SimulatorPool } from "../simulator-pool.js";
-import { buildSides, wordsOfSides } from "../stories/build.js";
 import { accepted } from "./accepted.js";
 import { classesOf, type DifferenceClass, unusedOf } from "./classes.js";
 import { Comparer } from "./comparison.js";
@@ -23,21 +20,18 @@ const progressIntervalMs = 15_000;
 export async function runPrograms(options: Options, folder: string): Promise<boolean> {
   const { randomSeed = 1, sample } = options;
   const single = options.program === undefined ? undefined : programOf(options.program);
-  const builds = await buildSides(options, folder).catch((error: Error) => refuse(error.message));
-  const names = { base: builds.base.name, changed: builds.changed.name };
+  const pair = await openPair(options, folder, publicApi);
+  const { names } = pair;
   const totals = { accepted: 0, unexplained: 0, fault: 0, unused: 0 };
   const print = (event: ProgramsEvent): void => {
     if (event.event in totals) totals[event.event as keyof typeof totals]++;
     console.log(options.json ? JSON.stringify(event) : linesOf(event, names).join("\n"));
   };
   // The list describes differences from the last release, and is complete only for the whole of the usual run.
-  const entries = builds.base.commit === lastRelease.commit ? accepted : [];
+  const entries = pair.builds.base.commit === lastRelease.commit ? accepted : [];
   const isUsualRun = !(single ?? sample ?? options.steps ?? options.release ?? options.plant) && randomSeed === 1;
 
-  const script = join(folder, "thread.mjs");
-  await bundle("tools/checker/programs/thread.ts", script);
-  const pool = new SimulatorPool(script, options.threads);
-  const comparer = new Comparer(builds, pool, randomSeed);
+  const comparer = new Comparer(pair, options.threads, randomSeed);
   if (single) print(eventOfFacts((await comparer.factsOf([single]))[0]!));
   for (const subject of single ? [single.subject] : (options.subject ?? subjectNames)) {
     const all = single ? [single] : programsOf(subject, options.steps);
@@ -47,11 +41,11 @@ export async function runPrograms(options: Options, folder: string): Promise<boo
     print({ event: "subject", subject, programs: programs.length, differing: differing.length, faulty, faultyExample });
     const own = entries.filter((entry) => entry.subject === subject);
     const classes = classesOf(differing, own);
-    for (const one of classes) print(eventOfClass(one, options));
+    for (const one of classes) print(eventOfClass(one, { ...options, compare: names.base }));
     for (const { reason, changes } of isUsualRun ? unusedOf(own, classes) : [])
       print({ event: "unused", subject, reason, changes: changes.map(String) });
   }
-  await pool.close();
+  await pair.close();
   print({ event: "comparison", ...names, ...totals });
   return totals.unexplained + totals.fault + totals.unused === 0;
 }
@@ -82,7 +76,14 @@ function eventOfFacts({ base, changed }: Sides<Facts>): FactsEvent {
 function eventOfClass({ change, isFault, entry, members }: DifferenceClass, options: Options): ClassEvent {
   const { program: shortest } = members[0]!;
   const seed = options.randomSeed === undefined ? [] : ["--random-seed", `${options.randomSeed}`];
-  const words = ["--workload", "programs", ...wordsOfSides(options), ...seed, "--program", describeProgram(shortest)];
+  const words = [
+    "--workload",
+    "programs",
+    ...wordsOfVersions(options),
+    ...seed,
+    "--program",
+    describeProgram(shortest),
+  ];
   return {
     event: isFault ? "fault" : entry === undefined ? "unexplained" : "accepted",
     subject: shortest.subject,
@@ -97,6 +98,6 @@ function eventOfClass({ change, isFault, entry, members }: DifferenceClass, opti
         base,
         changed,
       })),
-    replay: checkerCommand(words),
+    replay: checkCommand(words),
   };
 }

@@ -1,8 +1,8 @@
 /** Runs programs on two builds, in a pool of threads. */
 
+import type { Pair, Side } from "../compare/pair.js";
 import type { Sides } from "../sides.js";
-import type { SimulatorPool } from "../simulator-pool.js";
-import type { Build } from "../stories/build.js";
+import { inParallel } from "../simulator-pool.js";
 import type { Compared } from "./classes.js";
 import { differencesOf, type Facts, fault, isFault } from "./facts.js";
 import type { Program } from "./program.js";
@@ -20,14 +20,13 @@ export interface Comparison {
 
 /** Compares two builds. */
 export class Comparer {
-  readonly #builds: Sides<Build>;
-  readonly #pool: SimulatorPool;
+  readonly #pair: Pair;
+  readonly #threads: number;
   readonly #randomSeed: number;
 
-  /** @param pool - its threads run `thread.ts` */
-  constructor(builds: Sides<Build>, pool: SimulatorPool, randomSeed: number) {
-    this.#builds = builds;
-    this.#pool = pool;
+  constructor(pair: Pair, threads: number, randomSeed: number) {
+    this.#pair = pair;
+    this.#threads = threads;
     this.#randomSeed = randomSeed;
   }
 
@@ -40,7 +39,7 @@ export class Comparer {
     const byBatch: Compared[][] = [];
     const faulty = { base: new Set<Program>(), changed: new Set<Program>() };
     let done = 0;
-    await this.#pool.forEach(Array(Math.ceil(programs.length / size)).keys(), async (batch) => {
+    await inParallel(this.#threads, Array(Math.ceil(programs.length / size)).keys(), async (batch) => {
       const some = programs.slice(batch * size, (batch + 1) * size);
       const facts = await this.factsOf(some);
       for (const side of ["base", "changed"] as const)
@@ -61,18 +60,17 @@ export class Comparer {
 
   /** Runs programs in one network for each side. */
   async factsOf(programs: readonly Program[]): Promise<Sides<Facts>[]> {
-    const { base, changed } = this.#builds;
-    const [before, after] = await Promise.all([this.#run(programs, base), this.#run(programs, changed)]);
+    const [before, after] = await Promise.all([this.#run(programs, "base"), this.#run(programs, "changed")]);
     return programs.map((_program, index) => ({ base: before[index]!, changed: after[index]! }));
   }
 
-  async #run(programs: readonly Program[], build: Build): Promise<readonly Facts[]> {
-    const { facts, violations } = await this.#pool.run({ programs, randomSeed: this.#randomSeed }, undefined, build);
+  async #run(programs: readonly Program[], side: Side): Promise<readonly Facts[]> {
+    const { facts, violations } = await this.#pair.run(side, { programs, randomSeed: this.#randomSeed });
     if (facts !== undefined) return facts;
     const crash = { program: fault(violations[0]!.message) };
     if (programs.length === 1) return [crash];
     // One of the programs has ended the thread. If none does so alone, the first takes the blame.
-    const alone = (await Promise.all(programs.map((program) => this.#run([program], build)))).flat();
+    const alone = (await Promise.all(programs.map((program) => this.#run([program], side)))).flat();
     return alone.some(({ program }) => isFault(program)) ? alone : [crash, ...alone.slice(1)];
   }
 }

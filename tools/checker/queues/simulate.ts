@@ -9,7 +9,7 @@ import { QueueApp } from "./app.js";
 import { QueueCluster } from "./cluster.js";
 import { type QueueTally, queueChecks } from "./phases.js";
 
-/** The code under test, including its queues. `--release` finds the same names in an earlier version. */
+/** The code under test, including its queues. `--release` finds the same names in the last release. */
 export interface LibraryWithQueues extends Library {
   readonly openQueue: typeof openQueue;
   readonly localQueues: typeof localQueues;

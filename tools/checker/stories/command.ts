@@ -1,9 +1,7 @@
-/** `npm run checker -- --workload stories`. */
-import { join } from "node:path";
-import { bundle } from "../bundle.js";
-import { checkerCommand, type Options, refuse } from "../options.js";
-import { SimulatorPool } from "../simulator-pool.js";
-import { buildSides, wordsOfSides } from "./build.js";
+/** `npm run check -- --workload stories`. */
+import { openPair, publicApi } from "../compare/pair.js";
+import { checkCommand, type Options, wordsOfVersions } from "../options.js";
+import { inParallel } from "../simulator-pool.js";
 import { compareStory, type Verdict } from "./comparison.js";
 import { drawStory } from "./draw-story.js";
 import { eventOf, lineOfTotals, linesOfStory, type Totals } from "./output.js";
@@ -13,24 +11,21 @@ import { eventOf, lineOfTotals, linesOfStory, type Totals } from "./output.js";
  * @returns whether no story is worse than on the base
  */
 export async function runStories(options: Options, folder: string): Promise<boolean> {
-  const { runs, randomSeed: firstSeed = 1, json, verbose = false } = options;
-  const builds = await buildSides(options, folder).catch((error: Error) => refuse(error.message));
-  const names = { base: builds.base.name, changed: builds.changed.name };
-  const script = join(folder, "thread.mjs");
-  await bundle("tools/checker/stories/thread.ts", script);
-  const pool = new SimulatorPool(script, options.threads);
+  const { runs = 100, randomSeed: firstSeed = 1, json, verbose = false } = options;
+  const pair = await openPair(options, folder, publicApi);
+  const { names } = pair;
   const finished = { base: 0, changed: 0 };
   const seeds: Record<Verdict, number[]> = { same: [], better: [], worse: [], excused: [] };
-  await pool.forEach(Array(runs).keys(), async (run) => {
+  await inParallel(options.threads, Array(runs).keys(), async (run) => {
     const randomSeed = firstSeed + run;
-    const compared = await compareStory(drawStory(randomSeed), builds, pool);
+    const compared = await compareStory(drawStory(randomSeed), pair);
     for (const side of ["base", "changed"] as const) if (compared[side].fault === undefined) finished[side]++;
     seeds[compared.verdict].push(randomSeed);
     if (!verbose && compared.verdict !== "worse" && compared.verdict !== "excused") return;
-    const event = eventOf(compared, replayOf(options, randomSeed), verbose);
+    const event = eventOf(compared, replayOf({ ...options, compare: names.base }, randomSeed), verbose);
     console.log(json ? JSON.stringify(event) : [...linesOfStory(event, names)].join("\n"));
   });
-  await pool.close();
+  await pair.close();
   for (const list of Object.values(seeds)) list.sort((one, other) => one - other);
   const { better, worse, excused } = seeds;
   const totals: Totals = { stories: runs, finished, better, worse, excused };
@@ -40,5 +35,5 @@ export async function runStories(options: Options, folder: string): Promise<bool
 
 function replayOf(options: Options, randomSeed: number): string {
   const story = ["--runs", "1", "--random-seed", `${randomSeed}`, "--verbose"];
-  return checkerCommand(["--workload", "stories", ...wordsOfSides(options), ...story]);
+  return checkCommand(["--workload", "stories", ...wordsOfVersions(options), ...story]);
 }

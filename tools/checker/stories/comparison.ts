@@ -1,7 +1,6 @@
 /** Plays a story on two builds, and judges the newer one. */
+import type { Pair, Side } from "../compare/pair.js";
 import type { Sides } from "../sides.js";
-import type { SimulatorPool } from "../simulator-pool.js";
-import type { Build } from "./build.js";
 import { isPriceOfHandOver } from "./hand-over.js";
 import type { Ending, Fault, Story } from "./story.js";
 
@@ -14,13 +13,13 @@ export interface Compared extends Sides<Ending> {
   readonly verdict: Verdict;
 }
 
-/** @param pool - its threads run `thread.ts` */
-export async function compareStory(story: Story, builds: Sides<Build>, pool: SimulatorPool): Promise<Compared> {
-  const playOn = async (build: Build): Promise<Ending> => {
-    const { ending, violations } = await pool.run(story, undefined, build);
+/** Plays it on both sides. */
+export async function compareStory(story: Story, pair: Pair): Promise<Compared> {
+  const playOn = async (side: Side): Promise<Ending> => {
+    const { ending, violations } = await pair.run(side, story);
     return ending ?? { fault: { chapter: 0, action: 0, kind: "thread", message: violations[0]!.message }, log: [] };
   };
-  const [base, changed] = await Promise.all([playOn(builds.base), playOn(builds.changed)]);
+  const [base, changed] = await Promise.all([playOn("base"), playOn("changed")]);
   return { story, base, changed, verdict: judge(story, { base: base.fault, changed: changed.fault }) };
 }
 

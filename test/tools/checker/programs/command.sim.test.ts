@@ -1,4 +1,4 @@
-/** `npm run checker -- --workload programs`, with the last release and a planted bug. */
+/** `npm run check -- --workload programs`, with the last release and a planted bug. */
 import { expect, test } from "vitest";
 import { lastRelease } from "../../../../tools/build/release.js";
 import { eventsOfChecker, runChecker } from "../run-checker.js";
@@ -26,16 +26,16 @@ test("one program prints its facts on both sides, and its class with the command
   expect(stdout, stderr).toContain(`listen #2, earlier send #1: read on ${version}, missed on the working tree\n`);
   expect(stdout).toContain("unexplained: listen, earlier send: read -> missed (1 program)\n");
   expect(stdout).toContain(
-    `npm run checker -- --workload programs --compare ${version} --plant dropped-handoff --program '${program}'\n`,
+    `npm run check -- --workload programs --compare ${version} --plant dropped-handoff --program '${program}'\n`,
   );
   expect(code).toBe(1);
 });
 
 test.each([
-  [[...programs, "--runs", "5"], "the workload programs has no --runs"],
-  [[...programs, "--compare", "1.1"], `programs need release ${version} or later`],
+  [[...programs, "--runs", "5"], "--runs does not apply to the workload programs"],
+  [[...programs, "--compare", "1.1"], `nor the last release (${version})`],
   [[...programs, "--program", "messages/default: sned"], "there is no step sned"],
-  [["--workload", "stories", "--sample"], "--sample needs the workload programs"],
+  [["--workload", "stories", "--sample"], "--sample does not apply to the workload stories"],
 ])("%j is refused", async (words, message) => {
   expect(await runChecker(...words)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
 });

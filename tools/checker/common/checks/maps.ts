@@ -12,7 +12,7 @@ const concurrentMs = 20;
 
 /**
  * No process of this workload has a disk, so a flush resolves only if another process runs. A write that another one's
- * has replaced needs no confirmation, and earlier releases promise none.
+ * has replaced needs no confirmation, and the last release promises none.
  */
 export function* flushesAreShared(history: History): Iterable<Violation> {
   const writes = [...history.calls.values()].filter(({ plan }) => isKind(plan, "set", "delete"));

@@ -164,7 +164,7 @@ function owesRetained(call: CallRecord, process: ProcessRecord, reader: Reader):
   return call.caller.ending === undefined || call.runs.some((run) => run.process.ending === undefined);
 }
 
-/** Whether a listener has received an earlier message of the same sequence. Before 0.8, a hole could follow it. */
+/** Whether a listener has received an earlier message of the same sequence. */
 function hasBegunBefore({ caller, plan, called }: CallRecord, process: ProcessRecord): boolean {
   const isEarlier = ({ call, began }: HandlerRun): boolean =>
     began.reader === "listener" &&

@@ -1,39 +1,33 @@
-/** Bundles the simulator of a commit or of the working tree, straight from the sources. */
+/** Bundles chosen exports of a commit or of the working tree, straight from the sources. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { applyEdits, type Edit } from "../checker/edits.js";
-import { simulatorExports } from "./record.js";
+import { applyEdits, type Edit } from "../edits.js";
 
-const root = fileURLToPath(new URL("../..", import.meta.url));
-/** Where exports are looked for. Up to release 0.6, the checker's plans with a queue were in `src`. */
+const root = fileURLToPath(new URL("../../..", import.meta.url));
+/** Where exports are looked for. */
 const sourceFolders = ["src", "tools/checker"];
 
 /** The name of an export. If several files export that name, the name of the right file comes with it. */
 export type Export = string | { readonly name: string; readonly file: string };
 
 /** Returns the bundled code of the working tree, including uncommitted changes. */
-export function bundleWorkingTree(
-  edits: readonly Edit[] = [],
-  exports: readonly Export[] = simulatorExports,
-): Promise<string> {
+export function bundleWorkingTree(exports: readonly Export[], edits: readonly Edit[] = []): Promise<string> {
   return bundleSources(root, exports, edits);
 }
 
 /** Returns the bundled code of a commit. It uses the packages that are installed now. */
 export async function bundleCommit(
   commit: string,
-  exports: readonly Export[] = simulatorExports,
+  exports: readonly Export[],
   edits: readonly Edit[] = [],
 ): Promise<string> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "hearsay-sources-")));
   try {
-    // `git archive` refuses a path that the commit lacks.
-    const listing = ["ls-tree", "--name-only", commit, ...sourceFolders, "package.json", "tsconfig.json"];
-    const paths = execFileSync("git", listing, { cwd: root, encoding: "utf8" }).trim().split("\n");
+    const paths = [...sourceFolders, "package.json", "tsconfig.json"];
     execFileSync("git", ["archive", "--output", join(folder, "sources.tar"), commit, ...paths], { cwd: root });
     execFileSync("tar", ["-xf", "sources.tar"], { cwd: folder });
     return await bundleSources(folder, exports, edits);
@@ -76,7 +70,6 @@ async function bundleSources(folder: string, exports: readonly Export[], edits: 
 function entryOf(folder: string, exports: readonly Export[]): string {
   const files = sourceFolders
     .map((name) => join(folder, name))
-    .filter((path) => existsSync(path))
     .flatMap((path) => readdirSync(path, { recursive: true, encoding: "utf8" }).map((name) => join(path, name)))
     .filter((path) => path.endsWith(".ts"))
     .map((path) => ({ path, source: readFileSync(path, "utf8") }));

@@ -1,11 +1,11 @@
 /** Turns a simulated run into a sequence of records. Two builds behave alike if their records are equal. */
 
-type Sources = typeof import("../../src/sim/index.js") &
-  typeof import("../checker/common/draw-plan.js") &
-  typeof import("../checker/queues/draw-plan.js") &
-  typeof import("../checker/simulate.js") &
-  typeof import("../../src/wire/native.js") &
-  typeof import("../../src/wire/native/messages.js");
+type Sources = typeof import("../../../src/sim/index.js") &
+  typeof import("../common/draw-plan.js") &
+  typeof import("../queues/draw-plan.js") &
+  typeof import("../simulate.js") &
+  typeof import("../../../src/wire/native.js") &
+  typeof import("../../../src/wire/native/messages.js");
 
 /** What a build must export to be recorded. */
 export const simulatorExports = [
@@ -21,18 +21,18 @@ export const simulatorExports = [
 /** The loaded bundle of one build. */
 export type Simulator = Pick<Sources, (typeof simulatorExports)[number]>;
 
-/** Random scenarios exercise the core. The checker's plans add the API (`peers`) and durable queues (`queues`). */
-export const workloads = ["scenarios", "peers", "queues"] as const;
+/** The swarm's scenarios exercise the core. The checker's plans add the API (`peers`) and durable queues (`queues`). */
+export const recordedWorkloads = ["swarm", "peers", "queues"] as const;
 
 /** Identifies one deterministic run. */
 export interface Run {
-  readonly workload: (typeof workloads)[number];
+  readonly workload: (typeof recordedWorkloads)[number];
   readonly randomSeed: number;
 }
 
 /** Performs a run, and passes each record to `write`. */
 export async function record(simulator: Simulator, run: Run, write: (record: string) => void): Promise<void> {
-  if (run.workload === "scenarios") return recordScenario(simulator, run.randomSeed, write);
+  if (run.workload === "swarm") return recordScenario(simulator, run.randomSeed, write);
   const draw = run.workload === "peers" ? simulator.drawPlan : simulator.drawQueuePlan;
   const { hash, history, violations } = await simulator.simulate(draw(run.randomSeed));
   for (const line of history.lines) write(toJson(line));

@@ -1,9 +1,12 @@
-/** Runs Vitest, the explorer, the stories, the comparison with Redis and the aging benchmark, and reads what they have found. */
+/** Runs Vitest, the workloads, the comparison with Redis and the aging benchmark, and reads what they have found. */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { StoryEvent } from "../checker/stories/output.js";
-import { type DifferentialEvent, describe } from "../differential/output.js";
-import type { Workload } from "../differential/workloads.js";
+import { exitFailed } from "../../../src/cli/exit-codes.js";
+import { type DifferentialEvent, describe } from "../../differential/output.js";
+import type { Workload } from "../../differential/workloads.js";
+import { checkCommand } from "../options.js";
+import type { StoryEvent } from "../stories/output.js";
+import type { AnyWorkload } from "../workloads.js";
 import { type Exit, runChild } from "./child.js";
 import type { Failure, Outcome } from "./job.js";
 import type { TestLine } from "./reporter.js";
@@ -31,7 +34,7 @@ export class Commands {
     const report = join(folder, "tests.jsonl");
     writeFileSync(report, "");
     const words = ["run", "--mode", "search", path, ...(isSeededOnly ? ["-t", "HEARSAY_RANDOM_SEED"] : [])];
-    const reporters = ["--reporter=verbose", "--reporter=./tools/search/reporter.ts", `--outputFile=${report}`];
+    const reporters = ["--reporter=verbose", "--reporter=./tools/checker/search/reporter.ts", `--outputFile=${report}`];
     const settings = { log: logIn(folder), env: { HEARSAY_RANDOM_SEED: seeds }, signal };
     const exit = await runChild(["node_modules/vitest/vitest.mjs", ...words, ...reporters], settings);
 
@@ -43,39 +46,39 @@ export class Commands {
     return conclude(folder, exit, command, failuresOfTests(tests, exit, command));
   }
 
-  async explore(firstSeed: number, forMs: number, signal: AbortSignal): Promise<Outcome> {
-    const folder = mkdtempSync(join(this.#out, "explore-"));
-    const words = ["--random-seed", `${firstSeed}`, "--for", `${forMs}ms`, "--threads", "1"];
-    const program = ["--import", "tsx", "tools/checker/explore/main.ts"];
-    const exit = await runChild([...program, ...words, "--out", folder], { log: logIn(folder), signal });
-    return conclude(folder, exit, `npm run explore -- ${words.join(" ")}`, savedFailures(folder));
-  }
-
-  async compareStories(firstSeed: number, runs: number, signal: AbortSignal): Promise<Outcome> {
-    const folder = mkdtempSync(join(this.#out, "stories-"));
-    const words = ["--workload", "stories", "--random-seed", `${firstSeed}`, "--runs", `${runs}`, "--threads", "1"];
-    const program = ["--import", "tsx", "tools/checker/main.ts"];
-    const exit = await runChild([...program, ...words, "--json"], { log: logIn(folder), signal });
-    const failures = worseStories(existsSync(logIn(folder)) ? readFileSync(logIn(folder), "utf8") : "");
-    return conclude(folder, exit, `npm run checker -- ${words.join(" ")}`, failures);
+  /** @param words - the arguments of `npm run check` for a fixed number of runs */
+  async check(workload: AnyWorkload, words: readonly string[], signal: AbortSignal): Promise<Outcome> {
+    const folder = mkdtempSync(join(this.#out, `${workload}-`));
+    const all = ["--workload", workload, ...words];
+    const out = workload === "stories" ? [] : ["--out", folder];
+    const { exit, log } = await runTool("tools/checker/main.ts", [...all, ...out, "--json"], folder, signal);
+    // Violations with a known cause fail the command, but are not saved, and are no finding of a search.
+    const hasFinished = exit === exitFailed && eventsIn<{ event: string }>(log).at(-1)?.event === "summary";
+    const failures = [...savedFailures(folder), ...worseStories(log)];
+    return conclude(folder, hasFinished ? 0 : exit, checkCommand(all), failures);
   }
 
   async compareWithRedis(workload: Workload, firstSeed: number, runs: number, signal: AbortSignal): Promise<Outcome> {
     const folder = mkdtempSync(join(this.#out, "differential-"));
     const words = ["--workload", workload, "--random-seed", `${firstSeed}`, "--runs", `${runs}`];
-    const program = ["--import", "tsx", "tools/differential/main.ts"];
     // A difference is printed only after shrinking, which the end of the search could cut off.
-    const exit = await runChild([...program, ...words, "--shrink", "0", "--json"], { log: logIn(folder), signal });
-    const failures = differences(existsSync(logIn(folder)) ? readFileSync(logIn(folder), "utf8") : "");
-    return conclude(folder, exit, `npm run differential -- ${words.join(" ")}`, failures);
+    const all = [...words, "--shrink", "0", "--json"];
+    const { exit, log } = await runTool("tools/differential/main.ts", all, folder, signal);
+    return conclude(folder, exit, `npm run differential -- ${words.join(" ")}`, differences(log));
   }
 
   async age(randomSeed: number, signal: AbortSignal): Promise<Outcome> {
     const folder = mkdtempSync(join(this.#out, "aging-"));
     const words = ["aging", "--random-seed", `${randomSeed}`];
-    const exit = await runChild(["--import", "tsx", "bench/main.ts", ...words], { log: logIn(folder), signal });
+    const { exit } = await runTool("bench/main.ts", words, folder, signal);
     return conclude(folder, exit, `npm run -s bench -- ${words.join(" ")}`, []);
   }
+}
+
+async function runTool(entry: string, words: readonly string[], folder: string, signal: AbortSignal) {
+  const exit = await runChild(["--import", "tsx", entry, ...words], { log: logIn(folder), signal });
+  // A command that was cut off before its start has no log.
+  return { exit, log: existsSync(logIn(folder)) ? readFileSync(logIn(folder), "utf8") : "" };
 }
 
 /** @param command - repeats the whole file, for failures that name no command of their own */
@@ -90,7 +93,7 @@ export function failuresOfTests(tests: readonly TestLine[], exit: Exit, command:
     });
 }
 
-/** The explorer prints a failure only after shrinking it, which may be cut off. It saves these files at once. */
+/** A failure is printed only after shrinking, which may be cut off. These files are saved at once. */
 export function savedFailures(folder: string): Failure[] {
   return readdirSync(folder)
     .filter((name) => name.endsWith(".txt"))
@@ -124,7 +127,7 @@ export function worseStories(log: string): Failure[] {
   return eventsIn<StoryEvent>(log)
     .filter(({ event }) => event === "worse")
     .map(({ randomSeed, faults, replay }) => ({
-      message: `story ${randomSeed} is worse than on the last release: it fails ${faults.changed}`,
+      message: `story ${randomSeed} is worse than on the base: it fails ${faults.changed}`,
       reproduce: replay,
     }));
 }

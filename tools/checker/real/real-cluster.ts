@@ -68,7 +68,7 @@ class RealCluster implements Cluster {
   readonly #folder: string;
   readonly #file: HistoryFile;
   readonly #startedAt = monotonicMs();
-  readonly #shared = { network: `soak-${randomBytes(6).toString("hex")}`, secret: randomBytes(24).toString("hex") };
+  readonly #shared = { network: `check-${randomBytes(6).toString("hex")}`, secret: randomBytes(24).toString("hex") };
   readonly #peers: ChildProcess[] = [];
   #seeds: ChildProcess[] = [];
   #outages: readonly Outage[] = [];

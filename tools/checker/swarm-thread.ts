@@ -1,8 +1,8 @@
 /** Like `thread.ts`, for the scenarios of the swarm. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
-import { ScenarioRun } from "../../../src/sim/scenario/run.js";
-import type { Scenario } from "../../../src/sim/scenario/scenario.js";
+import { ScenarioRun } from "../../src/sim/scenario/run.js";
+import type { Scenario } from "../../src/sim/scenario/scenario.js";
 
 /** The heartbeat needs turns of the event loop. */
 const sliceMs = 100;
@@ -17,5 +17,5 @@ parentPort!.on("message", async ({ plan }: { readonly plan: Scenario }) => {
     while (!run.isOver && performance.now() < sliceEnd) run.step();
     await nextTurn();
   }
-  parentPort!.postMessage({ violations: run.report().violations });
+  parentPort!.postMessage({ violations: run.report().violations, calls: 0, exhausted: [] });
 });

@@ -1,4 +1,4 @@
-/** One real process of the soak: the checker's application, or a seed. */
+/** One process of `--real`: the checker's application, or a seed. */
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";

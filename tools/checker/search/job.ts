@@ -13,7 +13,7 @@ export interface Outcome {
   readonly failures: readonly Failure[];
 }
 
-/** One command: a test file, or a period of exploring. */
+/** One command: a test file, or a range of seeds. */
 export interface Job {
   readonly name: string;
   /** Real processes declare each other dead if simulations starve them, so system tests run alone. */

@@ -1,9 +1,9 @@
 /** Finds the commit that a user names. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { type Release, releases } from "../build/release.js";
+import { lastRelease } from "../../build/release.js";
 
-const root = fileURLToPath(new URL("../..", import.meta.url));
+const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** A commit in this clone. */
 export interface Commit {
@@ -13,7 +13,7 @@ export interface Commit {
 }
 
 /**
- * @param name - a release such as `0.5`, or anything that Git accepts as a commit
+ * @param name - the version of the last release, or anything that Git accepts as a commit
  * @throws Error that says what to do if the clone lacks it
  */
 export function resolveCommit(name: string, cwd = root): Commit {
@@ -21,7 +21,7 @@ export function resolveCommit(name: string, cwd = root): Commit {
     const { status, stdout } = spawnSync("git", words, { cwd, encoding: "utf8" });
     return status === 0 ? stdout.trim() : undefined;
   };
-  const release = Object.values<Release>(releases).find(({ version }) => version === name);
+  const release = name === lastRelease.version ? lastRelease : undefined;
   const hash = git("rev-parse", "--verify", "--quiet", "--end-of-options", `${release?.commit ?? name}^{commit}`);
   if (hash !== undefined)
     return { hash, version: git("show", `${hash}:package.json`)?.match(/"version": "(\d+\.\d+)/)?.[1] };
@@ -29,5 +29,5 @@ export function resolveCommit(name: string, cwd = root): Commit {
   if (isShallow === undefined) throw new Error(`cannot find ${name}: that needs Git, and a clone of the repository`);
   if (isShallow === "true") throw new Error(`this shallow clone lacks ${name}: run git fetch --unshallow`);
   if (release !== undefined) throw new Error(`release ${name} is commit ${release.commit}, which this clone lacks`);
-  throw new Error(`${name} is neither a commit of this clone nor a release (${Object.keys(releases).join(", ")})`);
+  throw new Error(`${name} is neither a commit of this clone nor the last release (${lastRelease.version})`);
 }
