@@ -284,7 +284,7 @@ export class Server {
     const { unicast } = this.#sources;
     const { origin, process } = request;
     const worker = this.#workers.get(topic);
-    // End a demand with an empty answer. After a refusal, a dispatcher of 0.4 to 0.6 would send jobs without credits.
+    // An empty answer ends the demand, and grants no credit.
     const end = (): void => unicast.reply(request, "answer", noBytes, undefined, { wait: false });
     if (worker === undefined || !this.#isAdmitted(request)) {
       end();

@@ -198,8 +198,7 @@ export class Election {
     const state = this.#state;
     const others = peers.filter(({ id, epoch, isSelf, isDraining }) => {
       const topics = isSelf || isDraining ? undefined : this.#sources.table.of(id, epoch);
-      // A candidate of 1.0 advertises only its phase.
-      return [this.#candidacyTopic, this.#topic].some((topic) => (topics?.match("works", topic) ?? 0) > 0);
+      return (topics?.match("works", this.#candidacyTopic) ?? 0) > 0;
     });
     const isDue = state.phase === "running" || (state.phase === "claiming" && state.claim.isOverdue);
     return this.#quorum.review(

@@ -288,7 +288,7 @@ export class GracefulShutdown {
    *
    * That is certain only if TCP has acknowledged the bytes (`net/connections/kernel-queues.ts`), the subscriber knows
    * this publisher, its entry in the directory has `readsToEnd`, and no proxy or relay can be between the two. So a
-   * drain can reject although the message arrives, unless both processes run release 0.9 or later on Node.js and Linux.
+   * drain can reject although the message arrives, unless both processes run on Node.js and Linux.
    */
   async #awaitBusySubscribers(directory: DataDirectory): Promise<void> {
     const { drainHooks, schedule } = this.#services;

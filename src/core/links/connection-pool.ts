@@ -438,7 +438,7 @@ export class ConnectionPool {
     if (connection.takeProgressReport(now)) this.#write(connection, { type: "progress" });
   }
 
-  fragmentAcked(now: number, link: LinkId, timing: AckTiming | undefined): void {
+  fragmentAcked(now: number, link: LinkId, timing: AckTiming): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     this.#notifyCongestion(now, connection);

@@ -149,8 +149,8 @@ export class Topics implements ReplicatedSet {
   }
 
   /**
-   * The names of the elected tasks that a live process runs, sorted. A process of 1.0 advertises only their hashes. If no
-   * newer candidate has the name, it is given as `#` and the start of the hash.
+   * The names of the elected tasks that a live process runs, sorted. Only candidates advertise a name. If the process
+   * is no longer one, and no other has the name, it is given as `#` and the start of the hash.
    */
   tasksOf(id: PeerId): string[] {
     const marksOf = (one: PeerId) => (this.#members.isPresent(one) ? this.#table.get(one)?.topics?.tasks : undefined);

@@ -1,15 +1,17 @@
-/** `npm run surface`: renews the report of public types, flags and routes. It drops names only with `--drop`. */
+/** `npm run surface`: renews the report of the types, flags and routes that the manual shows. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { parseArgs } from "node:util";
 import { currentSurface, reportFile } from "./current.js";
-import { missingFrom, reportOf } from "./report.js";
+import { documentedNames, unannouncedLosses, wordOf } from "./documented.js";
+import { reportOf } from "./report.js";
 
-const { drop } = parseArgs({ options: { drop: { type: "boolean" } } }).values;
 const surface = currentSurface();
-const missing = missingFrom(surface, readFileSync(reportFile, "utf8"));
-for (const path of missing) console.error(`gone: ${path}`);
-if (missing.length === 0 || drop) writeFileSync(reportFile, reportOf(surface));
-else {
-  console.error("Keep these names, as deprecated ones. If no release has promised them: npm run surface -- --drop");
+const lost = unannouncedLosses(surface, readFileSync(reportFile, "utf8"), readFileSync("CHANGELOG.md", "utf8"));
+if (lost.length === 0) {
+  const documented = documentedNames(".");
+  const isDocumented = (name: string): boolean => documented.has(wordOf(name));
+  writeFileSync(reportFile, reportOf(surface, isDocumented));
+} else {
+  for (const path of lost) console.error(`gone: ${path}`);
+  console.error("The manual has shown these names. Keep them, or give each one's replacement in CHANGELOG.md");
   process.exitCode = 1;
 }

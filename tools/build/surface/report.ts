@@ -8,7 +8,6 @@ export type Surface = (readonly [name: string, inner: Surface])[];
 
 /** Names that are reachable through public types, but are used only internally. */
 const internal = [
-  /^hearsay (Latest|Presence) (changed|end)$/,
   /^hearsay \w+Options wires ./,
   // Events between the core and the API, which `peer.on` does not have.
   /^hearsay PeerEvent type="(answered|direct|entry|publish-failed|published|send-failed|sent|state-known|unanswered)"$/,
@@ -16,21 +15,22 @@ const internal = [
   /^hearsay\/sim RunOptions (recheck \(1?\)|\w+ \(1\) message) ./,
 ];
 
-/** The report. A surface that several paths lead to is listed once, under the shortest. */
-export function reportOf(root: Surface): string {
+/** The report of the names that `isListed` selects. A surface with several paths is listed once, under the shortest. */
+export function reportOf(root: Surface, isListed: (name: string) => boolean = () => true): string {
   const paths = new Map(root.map(([name, inner]) => [inner, name]));
   const lines = new Set<string>();
   for (const [surface, path] of paths) {
     const sorted = surface
       .filter(([name]) => !internal.some((pattern) => pattern.test(`${path} ${name}`)))
       .toSorted(([a], [b]) => Number(a > b) - Number(a < b));
-    if (sorted.length > 0) lines.add(`${path}: ${[...new Set(sorted.map(([name]) => name))].join(" ")}\n`);
+    const listed = [...new Set(sorted.map(([name]) => name))].filter(isListed);
+    if (listed.length > 0) lines.add(`${path}: ${listed.join(" ")}\n`);
     for (const [name, inner] of sorted) if (!paths.has(inner)) paths.set(inner, `${path} ${name}`);
   }
   return [...lines].sort().join("");
 }
 
-/** The paths of a report that the surface lacks, each up to its first missing name. Additions don't matter. */
+/** The listed names of a report that the surface lacks, as paths. The members of a missing type are left out. */
 export function missingFrom(root: Surface, report: string): string[] {
   const missing = new Set<string>();
   for (const line of report.trim().split(/\r?\n/)) {
@@ -42,7 +42,7 @@ export function missingFrom(root: Surface, report: string): string[] {
         reached = reached.flat().flatMap(([name, inner]) => (name === step ? [inner] : []));
         return reached.length === 0;
       });
-      if (end >= 0) missing.add(steps.slice(0, end + 1).join(" "));
+      if (end === steps.length - 1) missing.add(steps.join(" "));
     }
   }
   return [...missing];
