@@ -27,6 +27,9 @@ const stallMaxMs = 3_000;
  */
 const depositMinMs = 250;
 
+/** Default timeout for the handover to a peer that stays. The core gives up much sooner if it makes no progress. */
+const handoverMaxMs = 10_000;
+
 /** How often a long drain tells the logger what it is waiting for. */
 const reportIntervalMs = 5_000;
 
@@ -47,7 +50,8 @@ const strandedMessage =
  * 4. It refuses further direct messages, waits for the handlers of those that it has acknowledged, and closes.
  *
  * A close waits for running responders, runs the queued listener calls without awaiting their promises, flushes maps and
- * messages, and tells its neighbors and seeds that it leaves. It stops the runner even if a step has thrown.
+ * messages, hands its recent messages to a peer that stays, and tells its neighbors and seeds that it leaves. It stops
+ * the runner even if a step has thrown.
  *
  * Specification: docs/internals/protocol/calls.md, "Draining".
  */
@@ -152,6 +156,10 @@ export class GracefulShutdown {
         // No default timeout is needed here, because a map flush times out by itself.
         if (maps.isUsed) await maps.close((isDone) => this.#waitUntil(isDone, Number.POSITIVE_INFINITY));
         if (this.#unacked > 0) await this.#flushMessages();
+        if (!schedule.isEnded) {
+          const isHandedOver = this.#runner.call((core, now) => core.handOver(now));
+          if (!isHandedOver()) await this.#waitUntil(isHandedOver, handoverMaxMs);
+        }
         if (this.#loneDirectory !== undefined) await this.#awaitBusySubscribers(this.#loneDirectory);
         // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
         if (schedule.queue.isBehind) await this.#finishListeners();

@@ -79,6 +79,10 @@ export class CoreStandIn implements PeerRequests {
     this.tags = tags;
   }
 
+  handOver(): () => boolean {
+    return () => true;
+  }
+
   leave(): void {
     this.hasLeft = true;
   }
