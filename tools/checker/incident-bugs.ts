@@ -41,6 +41,12 @@ export const incidentBugs: Readonly<Record<string, IncidentBug>> = {
     "checkedSince >= linkedAt + returnMs",
     "false",
   ]),
+  // A closing peer leaves without an heir.
+  "no-heir": bug("exodus", "confirmed outlasts exits", 985_002, [
+    "fanout/handover",
+    "this.#beganAt = now;",
+    "this.#isSearching = false;",
+  ]),
   // The neighbor search waits for the timeout of each dial to a lost machine.
   "awaited-dead-contacts": bug("replacement", "prompt start", 100_007, [
     "membership/neighbor-search",

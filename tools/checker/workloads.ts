@@ -1,5 +1,6 @@
 /** The values of `--workload`, and the generators of their plans. */
 import { drawBullPlan } from "./bullmq/draw-plan.js";
+import { drawExitPlan, isExitSeed } from "./common/draw-exits.js";
 import { drawFleetPlan, isFleetSeed } from "./common/draw-fleets.js";
 import { withDrawnIncident } from "./common/draw-incidents.js";
 import { drawPlan } from "./common/draw-plan.js";
@@ -21,14 +22,16 @@ export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" 
 /** Any value of `--workload`. The swarm has scenarios instead of plans, and the last two compare two builds. */
 export type AnyWorkload = Workload | "swarm" | "stories" | "programs";
 
+function drawPeerPlan(randomSeed: number): Plan {
+  if (isExitSeed(randomSeed)) return drawExitPlan(randomSeed);
+  if (isFleetSeed(randomSeed)) return drawFleetPlan(randomSeed);
+  if (isZoneSeed(randomSeed)) return drawZonePlan(randomSeed);
+  return withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed))));
+}
+
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
-  peers: (randomSeed) =>
-    isFleetSeed(randomSeed)
-      ? drawFleetPlan(randomSeed)
-      : isZoneSeed(randomSeed)
-        ? drawZonePlan(randomSeed)
-        : withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed)))),
+  peers: drawPeerPlan,
   queues: (randomSeed) => withDrawnWaits(drawQueuePlan(randomSeed)),
   bullmq: drawBullPlan,
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),

@@ -14,6 +14,7 @@ import type { Plan, Slot, Step } from "./plan.js";
  * From seed 100,000 on, one plan in eight stages an *incident* instead: see `draw-incidents.ts`.
  * The seeds 900,000 to 909,999 add zones, packet loss and bursts: see `draw-zones.ts`.
  * The seeds 950,000 to 969,999 reach the rules of large networks: see `draw-fleets.ts`.
+ * The seeds 985,000 to 989,999 let most replicas leave together: see `draw-exits.ts`.
  *
  * @param without - faults to remove, by their names in a scenario. `crash` includes handlers that crash
  * @param replicas - the number of slots. Default: drawn

@@ -226,7 +226,7 @@ export interface Plan {
   /** Whether each process calls `waitFor` for the jobs that it adds. */
   readonly waits?: boolean;
   /** The incident that the steps stage, which has checks of its own. */
-  readonly incident?: "split" | "blackout" | "replacement";
+  readonly incident?: "split" | "blackout" | "replacement" | "exodus";
   readonly slots: readonly Slot[];
   readonly steps: readonly Step[];
 }

@@ -2,6 +2,7 @@
 import { atMostOnce, callsSettle, isExcused, resultOrStatedError } from "./checks/calls.js";
 import { catchUpMs } from "./checks/delays.js";
 import { failuresAreNoticed } from "./checks/detection.js";
+import { exitsLoseNothing } from "./checks/exits.js";
 import { noFalseGap } from "./checks/gaps.js";
 import { incidentsAreContained } from "./checks/incidents.js";
 import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
@@ -44,6 +45,7 @@ const safety: readonly Check[] = [
   allSlotsWork,
   gracefulShutdown,
   incidentsAreContained,
+  exitsLoseNothing,
   aliveMeansAlive,
   failuresAreNoticed,
   noFalseAddressReport,

@@ -15,7 +15,7 @@ const accusersMin = 3;
 export function* incidentsAreContained(history: History): Iterable<Violation> {
   const { incident } = history.plan;
   // Shrinking may have removed the incident from its plan.
-  if (incident === undefined || history.outages.length === 0) return;
+  if (incident === undefined || incident === "exodus" || history.outages.length === 0) return;
   yield* { split: ownSideIsServed, blackout: lossesAreNoticed, replacement: successorsMeet }[incident](history);
 }
 

@@ -26,6 +26,8 @@ export const guarantees = [
   "no late delivery",
   // A surviving reader gets each published message or a `gap`.
   "no silent loss",
+  // A confirmed message reaches the readers that stay, however many processes leave gracefully with its publisher.
+  "confirmed outlasts exits",
   // A `gap` has a stated cause.
   "no false gap",
   // A loop drops messages only if it is slow, or a burst exceeds its buffer.
@@ -52,6 +54,8 @@ export const guarantees = [
   "graceful shutdown",
   // A healthy process is never declared dead.
   "alive means alive",
+  // Processes that leave together are not declared dead.
+  "left means left",
   // A killed, frozen or cut-off process is declared dead within 10 s, given enough witnesses.
   "failures are noticed",
   // Live members that advertise one address are reported, and no others.
