@@ -6,14 +6,15 @@
  * handler is looked up in the async stack trace instead. V8 builds that trace on demand, from the chain of promises
  * that wait for the current code. The chain ends at a callback or an Observable, and the handler then stays unknown.
  */
+
 import { AsyncLocalStorage } from "node:async_hooks";
+import { mayUsePromiseHooks } from "../api/js-runtime.js";
 
 /**
- * Whether `AsyncLocalStorage` uses promise hooks, judged by `_enable`, the method that turns them on. Bun has that
- * method but no hooks. Creating a storage to find out is not safe, because with `--no-async-context-frame` even its
- * constructor turns the hooks on.
+ * Whether `AsyncLocalStorage` uses promise hooks, judged by `_enable`, the method that turns them on. Creating a
+ * storage to find out is not safe, because with `--no-async-context-frame` even its constructor turns the hooks on.
  */
-const usesPromiseHooks = "_enable" in AsyncLocalStorage.prototype && process.versions.bun === undefined;
+const usesPromiseHooks = "_enable" in AsyncLocalStorage.prototype && mayUsePromiseHooks;
 const storage = usesPromiseHooks ? undefined : new AsyncLocalStorage<HandlerContext>();
 
 /**

@@ -6,6 +6,7 @@
  * network only awaits promises. Turning the event loop after every event would be the simple fix. But real timers would
  * then fire at virtual times that depend on the machine's speed, so the loop turns only while an immediate is pending.
  */
+import { listsImmediates } from "../api/js-runtime.js";
 import { isFake } from "../api/scheduling/is-fake.js";
 
 /**
@@ -13,8 +14,6 @@ import { isFake } from "../api/scheduling/is-fake.js";
  * otherwise keep virtual time from passing.
  */
 const turnsMax = 100;
-
-const isBun = globalThis.process?.versions?.bun !== undefined;
 
 /** The functions that are known to be real. A virtual day asks a million times, and `isFake` reads a function's name. */
 let realNextTick: unknown;
@@ -63,5 +62,5 @@ function isReal(schedule: unknown): boolean {
 
 /** Bun does not list its immediates, so it always gets one turn. */
 function needsTurn(turnsSoFar: number): boolean {
-  return isBun ? turnsSoFar === 0 : process.getActiveResourcesInfo().includes("Immediate");
+  return listsImmediates ? process.getActiveResourcesInfo().includes("Immediate") : turnsSoFar === 0;
 }

@@ -33,6 +33,11 @@ test("every export of src/, web/, the lab and the queue checkers has a doc comme
   expect(missing).toEqual([]);
 });
 
+test("one file of src/ looks for Bun and Deno among the versions of the process", () => {
+  const asks = (path: string) => /process\??\.versions(?!\.node\b)/.test(readFileSync(path, "utf8"));
+  expect(sources.filter((path) => path.startsWith("src") && asks(path))).toEqual([join("src/api/js-runtime.ts")]);
+});
+
 test.each(["package-lock.json", "tools/site/package-lock.json"])(
   "%s names no registry, so that it works with any mirror",
   (path) => {

@@ -2,7 +2,9 @@
  * A connection of the classic protocol, whose messages have no framing. Input that could be a complete message is
  * treated as complete after a short silence, or at once if the sender half-closes, as Hearsay does.
  */
+
 import type { Socket } from "node:net";
+import { hasNodeSockets } from "../../api/js-runtime.js";
 import { fromOutside } from "../../classic/loopback.js";
 import type { ClassicMessage } from "../../core/classic.js";
 import type { LinkId } from "../../core/effects.js";
@@ -15,9 +17,6 @@ const maxUnreadBytes = 262_144;
 
 /** After this many silences in a row, about a second by default, not even a retransmission is on its way. */
 const stallSilences = 7;
-
-/** Only on Node.js is an empty write buffer known to mean that the kernel has the bytes. */
-const isNode = !("bun" in process.versions || "deno" in process.versions);
 
 /** Receives the events of a classic connection. */
 export interface ClassicOwner extends ConnectionOwner {
@@ -95,7 +94,8 @@ export class ClassicConnection extends Connection {
     if (refusal !== undefined) this.#owner.onRefusal({ remote: this.remote, refusal, expects: "requests" });
     // If the kernel has all that was sent, a half-close before the close would only cost a system call and a turn. But
     // closing with unread bytes resets the connection, which could discard a reply.
-    const isFlushed = isNode && this.socket.writableLength === 0 && (!this.isInbound || this.socket.readableEnded);
+    const isFlushed =
+      hasNodeSockets && this.socket.writableLength === 0 && (!this.isInbound || this.socket.readableEnded);
     if (this.socket.connecting || isFlushed) this.socket.destroy();
     else this.socket.destroySoon();
   }

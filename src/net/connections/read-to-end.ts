@@ -6,13 +6,14 @@
  * messages of a process that has ended meanwhile. Linux keeps that data readable, so it is enough to ignore the failed
  * writes: the read side reports the end of the connection after the data.
  */
+
 import { Socket } from "node:net";
+import { hasNodeSockets } from "../../api/js-runtime.js";
 
 type Written = (error?: Error | null) => void;
 
 /** Whether {@link readToEnd} is known to work here. Other systems may discard unread data at a reset. */
-export const canReadToEnd: boolean =
-  process.platform === "linux" && !("bun" in process.versions) && !("deno" in process.versions);
+export const canReadToEnd: boolean = process.platform === "linux" && hasNodeSockets;
 
 /** Makes a socket drop its writes once the other side has reset the connection, instead of failing. */
 export function readToEnd(socket: Socket): void {

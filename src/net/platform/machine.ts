@@ -1,6 +1,8 @@
 /** What a process can find out about its machine. Sandboxes hide some of it, and nothing here throws or prompts. */
+
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
+import { mayReadProc } from "../../api/js-runtime.js";
 import { mayReadHostName, mayReadSystemFiles } from "./permissions.js";
 
 let id: string | undefined;
@@ -38,8 +40,7 @@ export function readSystemFile(path: string): string {
 
 function fromProc(read: () => string): string {
   try {
-    // Deno would prompt for all permissions before it reads /proc.
-    return "deno" in process.versions ? "" : read();
+    return mayReadProc ? read() : "";
   } catch {
     return "";
   }

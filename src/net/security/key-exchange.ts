@@ -4,8 +4,10 @@
  *
  * Node.js can set the groups, but not read them. A ClientHello lists them, so one is written into a buffer.
  */
+
 import { Duplex } from "node:stream";
 import tls, { type SecureContext } from "node:tls";
+import { hasOpenSsl } from "../../api/js-runtime.js";
 
 /** OpenSSL's names for the groups of TLS 1.3, by their numbers in RFC 8446, 4.2.7. None is post-quantum. */
 const groupNames: Readonly<Record<number, string>> = {
@@ -26,7 +28,7 @@ const supportedGroupsExtension = 10;
 /** The allowed groups with X25519 first, as `ecdhCurve`. Undefined if the runtime's own order should stay. */
 export function preferredGroups(context: SecureContext): string | undefined {
   // The operator has chosen the groups for this process, or the runtime has its own TLS library.
-  if (tls.DEFAULT_ECDH_CURVE !== "auto" || "bun" in process.versions || "deno" in process.versions) return undefined;
+  if (tls.DEFAULT_ECDH_CURVE !== "auto" || !hasOpenSsl) return undefined;
   return reordered(groupsOf(clientHelloOf(context)));
 }
 

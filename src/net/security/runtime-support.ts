@@ -1,5 +1,7 @@
 /** Older versions of Bun and Deno can't complete Hearsay's TLS handshake. A peer would start there, and stay alone. */
+
 import { HearsayError } from "../../api/errors.js";
+import { runtimeVersions } from "../../api/js-runtime.js";
 
 /** The first versions on which two peers connect with each option. Those for `secret` are the oldest supported ones. */
 const runtimes = [
@@ -8,10 +10,7 @@ const runtimes = [
 ] as const;
 
 /** @throws HearsayError `bad-option` if the option can't work on this runtime */
-export function checkRuntime(
-  option: "secret" | "tls",
-  versions: Readonly<Record<string, string | undefined>> = process.versions,
-): void {
+export function checkRuntime(option: "secret" | "tls", versions: typeof runtimeVersions = runtimeVersions): void {
   for (const runtime of runtimes) {
     const version = versions[runtime.key];
     if (version === undefined || version.localeCompare(runtime[option], "en", { numeric: true }) >= 0) continue;

@@ -1,5 +1,7 @@
 /** Makes TLS accept an intermediate authority without its root. Vault and cert-manager often hand out only that one. */
+
 import type { X509Certificate } from "node:crypto";
+import { hasOpenSsl } from "../../api/js-runtime.js";
 import { pemOf } from "./pem.js";
 import type { Credentials } from "./security.js";
 
@@ -24,7 +26,7 @@ export function anchorsOf(authorities: readonly ListedAuthority[]): Pick<Credent
   // If an authority's issuer is listed too, let the chain continue to that issuer, so that its constraints apply.
   const lacksIssuer = ({ certificate }: ListedAuthority) =>
     certificate.ca && !authorities.some((other) => isIssuedBy(certificate, other.certificate));
-  if (process.versions.bun !== undefined || process.versions.deno !== undefined) {
+  if (!hasOpenSsl) {
     const ca = authorities.map(({ text }) => text).join("");
     return authorities.some(lacksIssuer) ? { ca, allowPartialTrustChain: true } : { ca };
   }

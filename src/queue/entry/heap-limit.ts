@@ -1,7 +1,9 @@
 /** Finds out how much this thread can keep in its heap, before either the runtime or the container ends the process. */
+
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { resourceLimits } from "node:worker_threads";
+import { runtimeName as runtime } from "../../api/js-runtime.js";
 import { cgroupMemory, type ReadFile } from "../../net/platform/cgroup-memory.js";
 import { mayReadMemoryLimit } from "../../net/platform/permissions.js";
 import type { MemoryLimit } from "../model/memory-limit.js";
@@ -29,7 +31,6 @@ export interface MemoryFacts {
 
 /** Asks the runtime and the kernel. It needs no permission, and never prompts for one. */
 export function memoryFacts(read?: ReadFile): MemoryFacts {
-  const runtime = "bun" in process.versions ? "bun" : "deno" in process.versions ? "deno" : "node";
   // Deno may not be allowed to read the environment, and ignores this variable.
   const options = runtime === "deno" ? undefined : process.env.NODE_OPTIONS;
   const flags = [options ?? "", ...process.execArgv].join(" ");

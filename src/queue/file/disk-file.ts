@@ -3,6 +3,7 @@
 import { closeSync, constants, existsSync, fstatSync, openSync, statSync, writeSync } from "node:fs";
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
+import { obeysSyncFlag } from "../../api/js-runtime.js";
 import { removeFile } from "../../storage/remove-file.js";
 import {
   createFolder,
@@ -27,10 +28,9 @@ import { inUseMessage, type StoredFile } from "./queue-folder.js";
 
 /**
  * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal
- * `fdatasync`: on macOS it does not flush the drive's cache, and other runtimes may ignore the flag.
+ * `fdatasync`: on macOS it does not flush the drive's cache.
  */
-const syncFlag =
-  process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
+const syncFlag = process.platform === "linux" && obeysSyncFlag ? constants.O_DSYNC : 0;
 
 /** A locked file that is synced on each append, and replaced by renaming a temporary file. */
 export class DiskFile implements LockedStorage, StoredFile {

@@ -8,6 +8,7 @@
 
 import { close, closeSync, fstatSync, futimes, openSync, readFileSync, statSync, writeSync } from "node:fs";
 import { uptime } from "node:os";
+import { closesDescriptorsOfThreads } from "../../api/js-runtime.js";
 import { hostName } from "../../net/platform/machine.js";
 import { removeFile } from "../../storage/remove-file.js";
 import { lockLostMessage } from "./locked-storage.js";
@@ -37,8 +38,7 @@ function startOf(pid: number): string {
 function isHeldByThread(path: string, descriptor: unknown): boolean {
   const { ino, mtimeMs } = statSync(path, { bigint: true });
   if (typeof descriptor !== "number") return true;
-  const closesDescriptors = !("bun" in process.versions || "deno" in process.versions);
-  return closesDescriptors
+  return closesDescriptorsOfThreads
     ? fstatSync(descriptor, { bigint: true }).ino === ino
     : Date.now() - Number(mtimeMs) <= abandonedMs;
 }
