@@ -2,6 +2,8 @@
  * A log file that never blocks the program: lines are written in the background. A disk that is full, gone or read-only
  * is reported once, and tried again later. Both the unwritten text and the file have a size limit. A full file is
  * renamed to `<name>.1`, and replaces the earlier one. Only its owner can read a new file.
+ *
+ * `rotating-file-stream` would spend a system call on each line, and refuses a link to a device or a pipe.
  */
 
 import { copyFileSync, createWriteStream, existsSync, fstatSync, renameSync, type WriteStream } from "node:fs";

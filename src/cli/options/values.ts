@@ -55,7 +55,10 @@ export function durationValue(minMs: number, maxMs: number): (text: string) => n
   };
 }
 
-/** The units must go from largest to smallest, as in `1m30s`. Any other order is probably a typing error. */
+/**
+ * The units must go from largest to smallest, as in `1m30s`. Any other order is probably a typing error. `parse-duration`
+ * refuses no such error: it reads `1,5s` as 15 seconds, and skips an unknown unit.
+ */
 function readDuration(text: string): number {
   const expected = "Expected a number with its unit, such as 250ms, 5s or 2m.";
   if (!/^(?:\d+(?:\.\d+)? *[a-z]+ *)+$/i.test(text) || /\de\d/i.test(text)) {
