@@ -91,7 +91,6 @@ export default defineConfig(({ mode }) => {
     },
     setupFiles: [
       "test/support/own-network.ts",
-      "test/support/unknown-options.ts",
       "test/support/warnings-to-console.ts",
       "test/support/equal-bytes.ts",
       "test/support/property-settings.ts",

@@ -1,6 +1,5 @@
 /** Adapter for `bentocache`: when one process changes a value, all other processes drop their copy, without Redis. */
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
-import { warnOfUnknown } from "../api/options/unknown-options.js";
 import { handlesOwnGaps } from "../api/subscribe/claim-options.js";
 import type { Peer } from "../index.js";
 import { whileHolding } from "./drain.js";
@@ -16,12 +15,6 @@ const prefix = "bus/";
  *   bentocache's own
  */
 export function hearsayBusDriver({ peer, ...options }: { readonly peer: Peer } & BusOptions): CreateBusDriverResult {
-  warnOfUnknown("hearsayBusDriver", options, { peer: true, retryQueue: true });
-  warnOfUnknown("retryQueue of hearsayBusDriver", options.retryQueue, {
-    enabled: true,
-    maxSize: true,
-    retryInterval: true,
-  });
   return { options, factory: () => new HearsayTransport(peer, true) };
 }
 

@@ -1,7 +1,7 @@
 /** Adapter for `crossws`, which Nitro and h3 use: messages of one server reach the WebSocket clients of all servers. */
 import { createRequire } from "node:module";
 import type { SyncAdapter, SyncMessage } from "crossws/sync";
-import { warnOfUnknown } from "../api/options/unknown-options.js";
+import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../index.js";
 import { readJson, writeJson } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";
@@ -22,7 +22,7 @@ export interface HearsaySyncOptions {
  * ```
  */
 export function hearsay(options: HearsaySyncOptions): SyncAdapter {
-  warnOfUnknown("hearsay/crossws", options, { peer: true, channel: true });
+  checkNames(options, { peer: true, channel: true });
   const { peer, channel } = options;
   try {
     createRequire(import.meta.url).resolve("crossws/sync");

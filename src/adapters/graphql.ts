@@ -1,6 +1,6 @@
 /** Adapter for `graphql-subscriptions`: subscribers at each server get the events of all servers, without Redis. */
 import { PubSubEngine } from "graphql-subscriptions";
-import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
+import { checkNames, type Known } from "../api/options/option-names.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { whileHolding } from "./drain.js";
@@ -40,7 +40,7 @@ interface Source {
   end(): void;
 }
 
-const optionNames: OptionNames<HearsayPubSubOptions> = {
+const optionNames: Known<HearsayPubSubOptions> = {
   history: true,
   prefix: true,
   reviver: true,
@@ -85,7 +85,7 @@ export class HearsayPubSub extends PubSubEngine {
   /** @throws TypeError if `reviver` and `deserializer` are both given */
   constructor(peer: Peer, options: HearsayPubSubOptions = {}) {
     super();
-    warnOfUnknown("HearsayPubSub", options, optionNames);
+    checkNames(options, optionNames);
     if (options.reviver && options.deserializer) {
       throw new TypeError("Reviver and deserializer can't be used together");
     }
@@ -122,7 +122,7 @@ export class HearsayPubSub extends PubSubEngine {
   #add(triggerName: string, subscriber: Subscriber, options: object): number {
     const { history = "none" } = this.#options;
     // A transform may read any option.
-    if (!this.#options.triggerTransform) warnOfUnknown("HearsayPubSub.subscribe", options, { pattern: true });
+    if (!this.#options.triggerTransform) checkNames(options, { pattern: true });
     const asked = options as HearsaySubscribeOptions;
     const trigger = this.#options.triggerTransform?.(triggerName, asked) ?? triggerName;
     const isPattern = asked.pattern === true;

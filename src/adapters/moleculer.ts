@@ -5,7 +5,6 @@
  * dies, its entry disappears, and Moleculer is told.
  */
 import { Discoverers, Transporters } from "moleculer";
-import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer, Presence } from "../index.js";
 import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
@@ -151,9 +150,6 @@ export class HearsayDiscoverer extends Discoverers.Local {
 
   constructor(peer: Peer, options?: ConstructorParameters<typeof Discoverers.Local>[0]) {
     super(options);
-    // Moleculer has a default for each option, so this list fits the installed version.
-    const { opts: defaults } = new Discoverers.Local() as unknown as { readonly opts: object };
-    warnOfUnknown("HearsayDiscoverer", options, defaults);
     this.#peer = peer;
   }
 

@@ -1,7 +1,8 @@
 /** For Aedes, and whatever else takes an `mqemitter`: MQTT brokers in several processes act as one, without Redis. */
 import { randomUUID } from "node:crypto";
 import localEmitter from "mqemitter";
-import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
+import { nearestName } from "../api/options/nearest-name.js";
+import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
 import { Messenger } from "./messenger.js";
@@ -25,15 +26,7 @@ export interface MQEmitter extends localEmitter.MQEmitter {
   close(done?: () => void): void;
 }
 
-const optionNames: OptionNames<MQEmitterOptions> = {
-  peer: true,
-  topic: true,
-  concurrency: true,
-  matchEmptyLevels: true,
-  separator: true,
-  wildcardOne: true,
-  wildcardSome: true,
-};
+const ownOptions = { peer: true, topic: true };
 
 /** More levels than this are an error to `mqemitter`. */
 const levelsMax = 100;
@@ -46,7 +39,9 @@ const levelsMax = 100;
  * the error, although the local listeners have received the message.
  */
 export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOptions): MQEmitter {
-  warnOfUnknown("mqemitter", options, optionNames);
+  // The other options are mqemitter's, and depend on its version. So only a name that resembles one of ours is refused.
+  const similar = Object.entries(options).filter(([name]) => nearestName(name, Object.keys(ownOptions)));
+  checkNames(Object.fromEntries(similar), ownOptions);
   const emitter = localEmitter(options) as MQEmitter;
   const { on, removeListener, emit, close } = emitter;
   const id = randomUUID();

@@ -3,7 +3,7 @@
 import { inspect } from "node:util";
 import type { Message, MessageProvider, TopicHandler } from "qified";
 import { redactPayload } from "../api/messages/redaction.js";
-import { warnOfUnknown } from "../api/options/unknown-options.js";
+import { checkNames } from "../api/options/option-names.js";
 import { handlesOwnGaps } from "../api/subscribe/claim-options.js";
 import type { Peer, ReceivedMessage } from "../index.js";
 import { whileHolding } from "./drain.js";
@@ -32,7 +32,7 @@ export class HearsayMessageProvider implements MessageProvider {
   readonly #stops = new Map<string, AbortController>();
 
   constructor(peer: Peer, options: HearsayMessageProviderOptions = {}) {
-    warnOfUnknown("HearsayMessageProvider", options, { id: true, prefix: true });
+    checkNames(options, { id: true, prefix: true });
     const { id = "hearsay", prefix = "qified/" } = options;
     this.#peer = peer;
     this.#messenger = new Messenger(peer);

@@ -10,7 +10,7 @@ import type {
   Session,
   SocketId,
 } from "socket.io-adapter";
-import { warnOfUnknown } from "../api/options/unknown-options.js";
+import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../index.js";
 import { Adapter, ClusterAdapter, MessageType } from "./socket.io/library.js";
 import { eventPacket, type KeptSession, type ServerMessage, type WrittenOptions } from "./socket.io/messages.js";
@@ -54,7 +54,7 @@ export interface HearsayAdapter extends ClusterAdapterType {
  * The peer stays open when the server is closed.
  */
 export function createAdapter(peer: Peer, options: HearsayAdapterOptions = {}): (namespace: unknown) => HearsayAdapter {
-  warnOfUnknown("createAdapter", options, { key: true, requestsTimeout: true, retain: true });
+  checkNames(options, { key: true, requestsTimeout: true, retain: true });
   const { key = "socket.io", requestsTimeout = 5_000, retain = true } = options;
   const servers = new WeakMap<object, Servers>();
   // Socket.IO calls this function with `new`, so it can't be an arrow function.

@@ -1,6 +1,6 @@
 /** The metrics of a peer in the registry of its application. */
 import { HearsayError } from "../api/errors.js";
-import { warnOfUnknown } from "../api/options/unknown-options.js";
+import { checkPlainNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { Metrics } from "../http/metrics.js";
 import type { MetricsRegistry } from "../http/metrics-registry.js";
@@ -28,7 +28,7 @@ import { watchOf } from "./checks.js";
 export function registerMetrics(peer: Peer, registry: MetricsRegistry): () => void;
 export function registerMetrics(peer: Peer, registry: MetricsRegistry, options?: unknown): () => void {
   const watch = watchOf(peer);
-  warnOfUnknown("registerMetrics", options, {}, watch.warn);
+  checkPlainNames(options, {});
   if (typeof registry?.registerMetric !== "function") {
     throw new HearsayError("bad-option", "registry must be a Registry of prom-client, such as its export `register`");
   }

@@ -2,7 +2,7 @@
 
 import type { Batch } from "../core/model/batch.js";
 import { abortError, HearsayError } from "./errors.js";
-import { warnOfUnknown } from "./options/unknown-options.js";
+import { withCheckedNames } from "./options/option-names.js";
 import { reassembled } from "./outbound/multipart.js";
 import type { PeerServices } from "./peer-services.js";
 import type { PeerRunner } from "./runner.js";
@@ -56,18 +56,18 @@ export function beginReading(
         isExact = false;
         for (const topic of interests) fanout.subscribed(now, topic, isExact);
       },
-      ready: (options) => {
-        warnOfUnknown(`${reader}.ready`, options, {}, runner.warn);
-        if (ready !== undefined) return ready.promise;
-        ready = deferred();
-        const onKnown = services.schedule.resuming(() => {
-          if (!core.isSkippingHistory) ready!.resolve();
-          else until(() => !core.isSkippingHistory).then(ready!.resolve, failReady);
-        });
-        if (isEnded) failReady();
-        else runner.call((_core, later) => fanout.propagateInterest(later, onKnown));
-        return ready.promise;
-      },
+      ready: (options) =>
+        withCheckedNames(options, {}, () => {
+          if (ready !== undefined) return ready.promise;
+          ready = deferred();
+          const onKnown = services.schedule.resuming(() => {
+            if (!core.isSkippingHistory) ready!.resolve();
+            else until(() => !core.isSkippingHistory).then(ready!.resolve, failReady);
+          });
+          if (isEnded) failReady();
+          else runner.call((_core, later) => fanout.propagateInterest(later, onKnown));
+          return ready.promise;
+        }),
     };
     if (history === "none") return { interest, since: now, replay: [] };
     // An evicted batch that waits for an earlier one still reaches an ordered reader.

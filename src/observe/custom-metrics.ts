@@ -1,6 +1,6 @@
 /** Gauges and counters that other code adds to the metrics and the dashboard of a peer. */
 import { HearsayError } from "../api/errors.js";
-import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
+import { checkPlainNames, type Known } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 
 /** A metric to show next to the peer's own. */
@@ -52,13 +52,13 @@ export function addMetrics(peer: Pick<Peer, "id">, metrics: readonly CustomMetri
     const fault = names.has(metric?.name) ? "was added before" : faultOf(metric ?? {});
     if (fault !== undefined)
       throw new HearsayError("bad-option", `the metric ${JSON.stringify(metric?.name)} ${fault}`);
-    warnOfUnknown("addMetrics", metric, {
+    checkPlainNames(metric, {
       name: true,
       help: true,
       type: true,
       aggregator: true,
       read: true,
-    } satisfies OptionNames<CustomMetric>);
+    } satisfies Known<CustomMetric>);
     names.add(metric.name);
   }
   if (names.size > metricsMax)

@@ -1,4 +1,5 @@
 /** Makes the spans of one peer. See https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/. */
+
 import {
   type Attributes,
   context,
@@ -8,6 +9,7 @@ import {
   type TracerProvider,
   trace,
 } from "@opentelemetry/api";
+import { checkNames } from "../api/options/option-names.js";
 import type { IncomingCall, MessageHeaders, OutgoingCall, Peer, ReceivedMessage } from "../index.js";
 import { version } from "../observe/version.js";
 import { creationContextOf, withContext } from "./headers.js";
@@ -73,12 +75,11 @@ const internal = "\u0001";
  * you put into the headers is kept; the span then has the client kind, and links to that context. Tracing never pushes
  * headers over their limit of 8 KiB. It first drops `baggage`, then `tracestate`, and then the other trace headers.
  *
- * @throws TypeError for an invalid argument
+ * @throws TypeError for an invalid argument; HearsayError `bad-option` for an unknown option
  */
 export function tracePeer(peer: Pick<Peer, "id" | "intercept">, options: TraceOptions = {}): PeerTracing {
-  const { tracerProvider = trace, template, ...unknown } = options;
-  const [name] = Object.keys(unknown);
-  if (name !== undefined) throw new TypeError(`there is no option ${name}; there are tracerProvider, template`);
+  checkNames(options, { tracerProvider: true, template: true });
+  const { tracerProvider = trace, template } = options;
   if (template !== undefined && typeof template !== "function") throw new TypeError("template must be a function");
   if (typeof peer?.intercept !== "function") throw new TypeError("tracePeer needs a peer of `await createPeer()`");
   const tracer = tracerProvider.getTracer("hearsay", version);

@@ -1,7 +1,7 @@
 /** Checks the options of a server, and reads its password and certificate. */
 import { BlockList, isIP } from "node:net";
 import { createSecureContext } from "node:tls";
-import { warnOfUnknown } from "../api/options/unknown-options.js";
+import { checkNames, checkPlainNames } from "../api/options/option-names.js";
 import { HearsayError } from "../index.js";
 import { guarded } from "../net/platform/process-warning.js";
 import { readTextFile } from "../net/platform/text-file.js";
@@ -50,8 +50,8 @@ export async function settingsOf(options: RedisOptions): Promise<Settings> {
   if (publishCount !== "local" && publishCount !== "network") {
     throw badOption(`publishCount must be "local" or "network", not ${JSON.stringify(publishCount)}`);
   }
-  warnOfUnknown("tls of serveRedis", tls, { cert: true, key: true }, options.onWarning);
-  warnOfUnknown("password of serveRedis", options.password, { file: true }, options.onWarning);
+  checkPlainNames(tls, { cert: true, key: true }, "tls");
+  checkPlainNames(options.password, { file: true }, "password");
   const place = placeOf(options);
   const password = await passwordOf(options.password, onWarning);
   if (!insecure) checkProtection(place, password !== undefined, tls !== undefined);
@@ -76,10 +76,8 @@ function checkProtection(place: Settings["place"], hasPassword: boolean, hasTls:
 
 function checkTypes(options: RedisOptions): void {
   if (typeof options !== "object" || options === null) throw badOption("options must be an object: { port: 6379 }");
+  checkNames(options, optionTypes);
   for (const [name, value] of Object.entries(options)) {
-    if (!Object.hasOwn(optionTypes, name)) {
-      throw badOption(`there is no option ${name}; there are ${Object.keys(optionTypes).join(", ")}`);
-    }
     const wanted = optionTypes[name as keyof RedisOptions];
     const type = value === null ? "null" : typeof value;
     if (value !== undefined && !wanted.includes(type))

@@ -1,5 +1,6 @@
 /** Checks of options that peers and seeds have in common, before anything is open. */
 import { HearsayError } from "../api/errors.js";
+import { checkNames } from "../api/options/option-names.js";
 import { quotedUnlessKey } from "../net/security/key-text.js";
 import { maxNetworkBytes } from "./environment.js";
 
@@ -10,21 +11,22 @@ export function checkPort(port: number): void {
 }
 
 /** @throws HearsayError `bad-option` for unknown fields: if they were ignored, the peer would listen elsewhere */
-export function checkListen(listen: unknown, known: readonly string[] = ["port", "host"]): void {
+export function checkListen(listen: unknown, known: object = { port: true, host: true }): void {
   if (listen === undefined) return;
-  const names = typeof listen === "object" && listen !== null ? Object.keys(listen) : [""];
-  if (names.every((name) => known.includes(name))) return;
+  if (typeof listen === "object" && listen !== null && !Array.isArray(listen)) {
+    checkNames(listen, known, "listen");
+    return;
+  }
   throw new HearsayError(
     "bad-option",
     `listen must be an object, as { port: 7946, host: "0.0.0.0" }; not ${shapeOf(listen)}`,
   );
 }
 
-/** The values of an object are left out: a misplaced option may be the secret. */
+/** The items of an array are left out: a misplaced option may be the secret. */
 function shapeOf(value: unknown): string {
   if (typeof value === "string") return quotedUnlessKey(value);
-  if (Array.isArray(value)) return "an array";
-  return typeof value === "object" && value !== null ? `{ ${Object.keys(value).join(", ")} }` : String(value);
+  return Array.isArray(value) ? "an array" : String(value);
 }
 
 /** @throws HearsayError `bad-option` for an invalid network name */

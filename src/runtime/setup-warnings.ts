@@ -1,7 +1,10 @@
 /** Warnings about a setup that starts, but probably does not do what was meant. */
 import { isAbsolute } from "node:path";
+import { HearsayError } from "../api/errors.js";
 import { warnOnce } from "../net/platform/process-warning.js";
 import { mayListVariables, readVariable } from "../net/platform/read-variable.js";
+import { hasCredentials } from "../net/security/options.js";
+import type { SecurityOptions } from "../net/security/security-options.js";
 import { printable } from "../observe/format.js";
 import type { Logger } from "../observe/logger.js";
 import { logWarning } from "../observe/peer-logger.js";
@@ -63,14 +66,30 @@ export function warnOfOverriddenDirectory({ dataDir, logger }: GivenOptions): vo
   );
 }
 
-/** Names the variables that resemble one of ours. Their values are never printed, because one may be a secret. */
-export function warnOfMisspelledVariables(options: object, logger?: Logger): void {
+/**
+ * Reports the variables that resemble one of ours. Their values are never printed, because one may be a secret.
+ *
+ * Most only cause a warning, because applications and platforms have variables with our prefix too.
+ *
+ * @throws HearsayError `bad-option` if a typing error would leave the process without its data directory or credentials
+ */
+export function checkVariableNames(options: SecurityOptions, logger?: Logger): void {
   if (!mayListVariables()) return;
   for (const name of unknownVariables()) {
     const meant = closestVariable(name);
-    if (meant !== undefined && !isOfApplication(name, meant, options))
-      warn(`Hearsay does not read the variable ${name}: use ${meant}, if that is what you mean`, logger);
+    if (meant === undefined || isOfApplication(name, meant, options)) continue;
+    const fault = `Hearsay does not read the variable ${name}: use ${meant}`;
+    if (isMistyped(name, meant) && isVitalAndMissing(meant, options))
+      throw new HearsayError("bad-option", printable(`${fault}, or rename it if it means something else`));
+    warn(`${fault}, if that is what you mean`, logger);
   }
+}
+
+/** Whether a variable names the data directory or credentials, and nothing else does. */
+function isVitalAndMissing(variable: string, options: SecurityOptions): boolean {
+  // The option `dataDir` does not count, because programs often pass it only as a fallback for the variable.
+  if (variable === "HEARSAY_DATA_DIR") return !readVariable(variable);
+  return /^HEARSAY_(?:SECRET|TLS)/.test(variable) && !hasCredentials(options);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { afterEach, beforeAll, expect, test, vi } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { hearsayBusDriver } from "../../src/adapters/bentocache.js";
 import { hearsay } from "../../src/adapters/crossws.js";
 import { HearsayPubSub } from "../../src/adapters/graphql.js";
@@ -8,26 +8,18 @@ import { ClientHearsay, ServerHearsay } from "../../src/adapters/nestjs.js";
 import { HearsayMessageProvider } from "../../src/adapters/qified.js";
 import { createAdapter, Emitter } from "../../src/adapters/socket.io.js";
 import { createTestNetwork, type Peer } from "../../src/index.js";
-import { serveRedis } from "../../src/redis/index.js";
 import { closedAtEnd } from "../support/cleanup.js";
 
 let peer: Peer;
 beforeAll(async () => {
   peer = closedAtEnd(await createTestNetwork({ peers: 1 })).peers[0]!;
 });
-afterEach(() => void vi.restoreAllMocks());
 
-const spyOnWarnings = () => vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-
-/** Each call has valid options, including those that are passed through to the library. */
+/** Each call has valid options. */
 const calls: Record<string, (more: object) => unknown> = {
-  hearsayBusDriver: (more) => hearsayBusDriver({ peer, retryQueue: { enabled: true }, ...more }),
-  retryQueue: (more) => hearsayBusDriver({ peer, retryQueue: { maxSize: 1, retryInterval: false, ...more } }),
   crossws: (more) => hearsay({ peer, channel: "a", ...more }),
   HearsayPubSub: (more) => new HearsayPubSub(peer, { prefix: "a", history: "none", ...more }),
   subscribe: (more) => new HearsayPubSub(peer).subscribe("a", () => {}, { pattern: true, ...more }),
-  HearsayDiscoverer: (more) => new HearsayDiscoverer(peer, { heartbeatInterval: 1, ...more }),
-  mqemitter: (more) => mqemitter({ peer, topic: "a", concurrency: 1, wildcardOne: "*", ...more }),
   ServerHearsay: (more) => new ServerHearsay({ peer, gracefulShutdown: true, gracePeriod: 1, ...more }),
   ClientHearsay: (more) => new ClientHearsay({ peer, ...more }),
   HearsayMessageProvider: (more) => new HearsayMessageProvider(peer, { id: "a", prefix: "a", ...more }),
@@ -35,22 +27,25 @@ const calls: Record<string, (more: object) => unknown> = {
   Emitter: (more) => new Emitter(peer, { key: "a", ...more }),
 };
 
-test.each(Object.entries(calls))("%s warns once of an unknown option, without its value", (name, call) => {
-  const warn = spyOnWarnings();
-  for (const more of [{}, { password: "hunter2" }, { password: "hunter2" }]) call(more);
-  expect(warn.mock.calls.map(([message]) => message)).toEqual([expect.stringMatching(`${name}.*"password"`)]);
-  expect(warn.mock.calls[0]![0]).not.toContain("hunter2");
+test.each(Object.entries(calls))("%s refuses an unknown option, and does not show its value", async (_name, call) => {
+  await call({});
+  const error = await (async () => call({ password: "hunter2" }))().catch((thrown) => thrown);
+  expect(error).toMatchObject({ code: "bad-option", message: expect.stringContaining("there is no option password") });
+  expect(error.message).not.toContain("hunter2");
 });
 
 test("a subscription may have any option for triggerTransform", async () => {
-  const warn = spyOnWarnings();
-  await new HearsayPubSub(peer, { triggerTransform: (name) => name }).subscribe("a", () => {}, { path: [1] });
-  expect(warn).not.toHaveBeenCalled();
+  const pubSub = new HearsayPubSub(peer, { triggerTransform: (name) => name });
+  expect(await pubSub.subscribe("a", () => {}, { path: [1] })).toBeTypeOf("number");
 });
 
-test("serveRedis warns of unknown fields of tls and password", async () => {
-  const onWarning = vi.fn();
-  const options = { tls: { cert: "", key: "", requestCert: true }, password: { file: "", user: "a" } };
-  await expect(serveRedis(peer, { port: 0, onWarning, ...options })).rejects.toThrow("cannot read the file");
-  expect(onWarning.mock.calls.join()).toMatch(/tls.*"requestCert".*password.*"user"/);
+test("the options of another library are passed on, also those of a later version", () => {
+  const later = { addedLater: 1 };
+  expect(hearsayBusDriver({ peer, ...later }).options).toEqual(later);
+  expect(new HearsayDiscoverer(peer, { heartbeatInterval: 1, ...later })).toMatchObject({ opts: later });
+  expect(mqemitter({ peer, concurrency: 3, ...later }).concurrency).toBe(3);
+});
+
+test("mqemitter refuses a name that resembles one of ours", () => {
+  expect(() => mqemitter({ peer, topics: "a" } as never)).toThrow("there is no option topics (did you mean topic?)");
 });

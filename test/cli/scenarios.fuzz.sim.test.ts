@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { readScenario } from "../../src/cli/commands/sim/scenario-file.js";
 import { readTrace } from "../../src/cli/commands/sim/trace-file.js";
 import { Failure } from "../../src/cli/failure.js";
@@ -30,9 +30,6 @@ test("an edited scenario file is refused as wrong usage, or also works as an add
 });
 
 test("an edited address is refused with a RangeError, or its scenario has an address of its own", () => {
-  // Unlike a file, an address may have unknown fields, which only cause a warning.
-  const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warning.mockRestore());
   const edited = fc.oneof(
     mutatedText(scenarios.map(scenarioFragment), ["'", "(", ")", "!", "~", ":", ",", "%", "-", "null"]),
     mutatedJson(scenarios).map(scenarioFragment),

@@ -76,7 +76,7 @@ describe("hearsay sim", () => {
   test.each([
     [["--swarm", "1", "--without", "foo"], /Expected one of bandwidth, clog, corrupt/],
     [["--cores", "0"], /Expected a whole number from 1 to 1000000, or each/],
-    [["--cores", "2", "--cost", "frame=1"], /frame is unknown: the costs are handshakeMs/],
+    [["--cores", "2", "--cost", "frame=1"], /no option processors.costs.frame.*; there are handshakeMs/],
     [["--cost", "frameMs=1"], /--cost has no effect without --cores/],
     [["--overload", "8:1@2s"], /--overload has no effect without --cores/],
     [["--without", "crash"], /--without has no effect without --swarm/],

@@ -70,21 +70,21 @@ describe("a start", () => {
 
   test("names each misspelled variable once, without its value", async () => {
     const cwd = tempFolder();
-    const variables = { HEARSAY_DATA_DIR: cwd, HEARSAY_PEER: "hidden", HERSAY_SECRET: "hidden" };
+    const variables = { HEARSAY_DATA_DIR: cwd, HEARSAY_PEER: "hidden", HERSAY_NETWORK: "hidden" };
     expect((await warningsOf(cwd, "", variables)).map((line) => line.split("the variable ")[1]).sort()).toEqual([
       "HEARSAY_PEER: use HEARSAY_PEERS, if that is what you mean",
-      "HERSAY_SECRET: use HEARSAY_SECRET, if that is what you mean",
+      "HERSAY_NETWORK: use HEARSAY_NETWORK, if that is what you mean",
     ]);
   });
 
   test("gives its warnings and the full path to a logger instead", async () => {
     const cwd = tempFolder();
     const { stdout, stderr } = await run(cwd, programWith('{ dataDir: "data", logger: console }'), {
-      HEARSAY_DATADIR: "x",
+      HEARSAY_SEED: "x",
     });
     expect(stdout).toContain(`with the data directory ${join(cwd, "data")}`);
-    expect(stderr.match(/^.*(?:HEARSAY_DATADIR|created the data)/gm)).toEqual([
-      "hearsay: Hearsay does not read the variable HEARSAY_DATADIR",
+    expect(stderr.match(/^.*(?:HEARSAY_SEED|created the data)/gm)).toEqual([
+      "hearsay: Hearsay does not read the variable HEARSAY_SEED",
       "hearsay: created the data",
     ]);
   });

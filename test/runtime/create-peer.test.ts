@@ -29,15 +29,14 @@ test.each([
   [{ preset: "moon" }, `preset must be one of lan, wan, local, classic; not "moon"`],
   [{ directory: "half" }, `directory must be one of full, neighbors; not "half"`],
   [{ config: { directory: { directory: "half" } } }, `directory must be one of full, neighbors; not "half"`],
-  [{ config: { directory: { sweepMs: 1 } } }, "there is no config.directory.sweepMs"],
+  [{ config: { directory: { sweepMs: 1 } } }, expect.stringContaining("there is no option config.directory.sweepMs;")],
   [{ identity: "" }, "identity must be the path of a file"],
   [
     { seed: "127.0.0.1:5001" },
-    "there is no option seed; there are dataDir, service, stableName, zone, seeds, peers, listen, advertise, network, secret, tls, insecure, classic, history, tags, observer, maxPauseMs, preset, directory, identity, config, joinTimeoutMs, logger, signal, randomSeed",
+    "there is no option seed (did you mean seeds?); there are dataDir, service, stableName, zone, seeds, peers, listen, advertise, network, secret, tls, insecure, classic, history, tags, observer, maxPauseMs, preset, directory, identity, config, joinTimeoutMs, logger, signal, randomSeed",
   ],
-  [{ config: { overlay: { activeViewMx: 5 } } }, "there is no config.overlay.activeViewMx"],
   [{ listen: "127.0.0.1:79460" }, expect.stringContaining("expected a port, an IP, ip:port, or ip:first-last")],
-  [{ listen: { address: "127.0.0.1" } }, expect.stringContaining("listen must be an object")],
+  [{ listen: { address: "127.0.0.1" } }, expect.stringContaining("there is no option listen.address;")],
 ])("an invalid option is named in the error: %j", async (options, message) => {
   await expect(start(options as unknown as PeerOptions)).rejects.toMatchObject({ code: "bad-option", message });
 });

@@ -2,12 +2,16 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Registry } from "prom-client";
-import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { createAdmin, registerMetrics, serveAdmin } from "../../src/admin/index.js";
 import { Peer } from "../../src/api/peer.js";
+import { ProcessPeer } from "../../src/bullmq/register/process-peer.js";
 import { addMetrics, ClassicPeer, createSeed, createTestNetwork, Seed } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { tracePeer } from "../../src/otel/index.js";
+import { openQueue } from "../../src/queue/index.js";
+import { serveRedis } from "../../src/redis/index.js";
+import { openShards } from "../../src/shards/index.js";
 import * as sim from "../../src/sim/index.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
@@ -19,17 +23,16 @@ const typo = (valid: object = {}): never => ({ ...valid, tpyo: noop }) as never;
 const call = (target: object, method: string, ...args: unknown[]): unknown =>
   Reflect.apply(Reflect.get(target, method), target, args);
 
-let warnings: string[];
-let logged: string[];
 let peer: Peer;
 beforeEach(async () => {
-  [warnings, logged] = [[], []];
-  const spy = vi.spyOn(process, "emitWarning").mockImplementation((text) => void warnings.push(String(text)));
-  peer = await startTestPeer({ logger: { debug: noop, info: noop, error: noop, warn: (line) => logged.push(line) } });
-  return () => spy.mockRestore();
+  peer = await startTestPeer({});
 });
 
 type Calls = Record<string, () => unknown>;
+
+const tiny = sim.scenario({ peers: 1, seeds: 0, forMs: 0, calmMs: 0 });
+const withStep = (fault: sim.Fault): sim.Scenario => sim.scenario({ steps: [sim.at(0, fault)] });
+const network = async (options = {}) => closedAtEnd(await createTestNetwork({ peers: 1, ...options }));
 
 const rejecting: Calls = {
   publish: () => peer.publish("a", "", typo()),
@@ -60,16 +63,13 @@ const rejecting: Calls = {
   serveAdmin: () => serveAdmin(peer, typo()),
   tracePeer: () => tracePeer(peer, typo()),
   "processors.costs": () => sim.scenario({ processors: { cores: 1, costs: typo() } }),
-};
-
-const logging: Calls = {
   owner: () => peer.owner("a", typo()),
   follow: () => peer.follow("a", noop, typo()),
   answer: () => (call(peer, "answer", "a", noop, typo()) as () => void)(),
   latest: () => peer.latest("a", typo()),
   presence: () => call(peer, "presence", "a", typo()),
   on: () => peer.on("join", noop, typo()),
-  once: () => void peer.once("join", typo()).catch(noop),
+  once: () => peer.once("join", typo()),
   ready: () => peer.ready(typo({ atLeast: 1 })),
   caughtUp: () => peer.caughtUp(typo()),
   intercept: () => peer.intercept(typo({ calls: 0 })),
@@ -82,15 +82,18 @@ const logging: Calls = {
   setDefault: () => call(peer.latest("a"), "setDefault", "key", "", typo()),
   track: () => call(peer.presence("a"), "track", "key", "", typo()),
   registerMetrics: () => Reflect.apply(registerMetrics, undefined, [peer, new Registry(), typo()]),
-};
-
-const tiny = sim.scenario({ peers: 1, seeds: 0, forMs: 0, calmMs: 0 });
-const withStep = (fault: sim.Fault): sim.Scenario => sim.scenario({ steps: [sim.at(0, fault)] });
-const network = async (options = {}) => closedAtEnd(await createTestNetwork({ peers: 1, ...options }));
-const warning: Calls = {
   "Seed.start": async () => closedAtEnd(await Seed.start(typo({ host, port: 0 }))),
   "createSeed: config": async () => closedAtEnd(await createSeed({ config: typo() })),
   "ClassicPeer.start": async () => closedAtEnd(await ClassicPeer.start(typo({ host, port: 0, seeds: [] }))),
+  "ClassicPeer.start: config": () => ClassicPeer.start({ host, port: 0, seeds: [], config: typo() }),
+  serveRedis: () => serveRedis(peer, typo()),
+  "serveRedis: tls": () => serveRedis(peer, { tls: typo() }),
+  "serveRedis: password": () => serveRedis(peer, { password: typo() }),
+  openQueue: () => openQueue(peer, "a", typo()),
+  openShards: () => openShards(peer, "a", typo({ count: 1 })),
+  configurePeer: () => new ProcessPeer().configure(typo()),
+  "createTestNetwork: config": () => network({ config: { links: typo() } }),
+  "scenario: config": () => sim.scenario({ config: typo() }),
   "createPeer: secret": () => {
     const folder = mkdtempSync(join(tmpdir(), "hearsay-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -117,32 +120,36 @@ const warning: Calls = {
 };
 
 test.each(Object.entries(rejecting))("%s rejects an unknown option", async (_name, run) => {
-  await expect(async () => run()).rejects.toThrow("tpyo");
+  await expect(async () => run()).rejects.toMatchObject({
+    code: "bad-option",
+    message: expect.stringContaining("tpyo"),
+  });
 });
 
-test.each(Object.entries(logging))("%s logs an unknown option once", async (name, run) => {
-  await run();
-  await run();
-  expect(logged).toEqual([expect.stringContaining(`${name} ignores the unknown option "tpyo"`)]);
-  expect(warnings).toEqual([]);
+test.each([
+  [{ datadir: "data" }, "there is no option datadir (did you mean dataDir?); there are "],
+  [{ secert: undefined }, "there is no option secert (did you mean secret?); there are "],
+  [{ config: { overlay: { activeViewMx: 5 } } }, "config.overlay.activeViewMx (did you mean activeViewMax?)"],
+  [{ config: { links: { deafMaxMs: 5 } } }, "there is no option config.links.deafMaxMs; there are "],
+])("the error for %j has the nearest known name, if one is near", async (options, message) => {
+  await expect(startTestPeer(options as never)).rejects.toThrow(message);
 });
 
-test.each(Object.entries(warning))("%s warns once of an unknown option", async (_name, run) => {
-  await run();
-  await run();
-  expect(warnings).toEqual([expect.stringContaining("tpyo")]);
+test("the methods of a map or a subscription that return a promise reject it", async () => {
+  await expect(peer.latest("a").ready(typo())).rejects.toThrow("tpyo");
+  await expect(peer.latest("a").flush(typo())).rejects.toThrow("tpyo");
+  await expect(call(peer.subscribe("a"), "ready", typo())).rejects.toThrow("tpyo");
 });
 
 test("every method of a peer is tested above, or has no options", () => {
-  const others = Object.getOwnPropertyNames(Peer.prototype).filter((name) => !(name in rejecting || name in logging));
+  const others = Object.getOwnPropertyNames(Peer.prototype).filter((name) => !(name in rejecting));
   expect(others.sort().join(" ")).toBe(
     "counters electedPeer isAlone isDraining mayAnswer neighbors now off onDrain ownTopics setTags unref",
   );
 });
 
-test("valid options, and the arguments that a callback gets, cause no warning", () => {
+test("valid options, and the arguments that a callback gets, are accepted", () => {
   peer.owner("a", { where: { isSelf: true } });
   expect(["a", "b"].map(peer.presence.bind(peer))).toHaveLength(2);
   for (let randomSeed = 1; randomSeed <= 100; randomSeed++) sim.scenario(sim.swarmScenario(randomSeed));
-  expect([...logged, ...warnings]).toEqual([]);
 });

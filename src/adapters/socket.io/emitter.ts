@@ -1,6 +1,6 @@
 /** Sends to the clients of Socket.IO servers, from a process that is not a server. */
 import type { Room } from "socket.io-adapter";
-import { warnOfUnknown } from "../../api/options/unknown-options.js";
+import { checkNames } from "../../api/options/option-names.js";
 import type { Peer } from "../../index.js";
 import { MessageType } from "./library.js";
 import { eventPacket, type ServerMessage, type WrittenOptions } from "./messages.js";
@@ -26,7 +26,7 @@ export class Emitter<Events extends Record<keyof Events, (...args: never[]) => u
 
   /** @param options - `key`: must match the servers' `key`. Default: `socket.io` */
   constructor(peer: Peer, options: { readonly key?: string } = {}) {
-    warnOfUnknown("Emitter", options, { key: true });
+    checkNames(options, { key: true });
     const { key = "socket.io" } = options;
     this.servers = new Servers(peer, key);
   }

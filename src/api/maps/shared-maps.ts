@@ -94,10 +94,6 @@ export class SharedMaps implements MapSource, MapsWatcher {
     this.#report = report;
   }
 
-  get warn(): MapSource["warn"] {
-    return this.#schedule.runner.warn;
-  }
-
   /** Connects with the core that holds the entries. */
   start(): void {
     this.#state = this.#schedule.runner.call((core) => core.maps);

@@ -5,7 +5,7 @@ import type { PeerId } from "../../core/model/identity.js";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../../core/model/record.js";
 import { maxPauseLimitMs, reservedTags, withReservedTags } from "../../core/model/reserved-tags.js";
 import { HearsayError } from "../errors.js";
-import { choice } from "../options/option-names.js";
+import { checkNames, choice } from "../options/option-names.js";
 import { checkStableName } from "./stable-name.js";
 import { checkZone } from "./zones.js";
 
@@ -53,6 +53,8 @@ const traits = ["status", "dialect", "tags", "isSelf", "isObserver", "isDraining
 const statuses: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
 const dialects: readonly Dialect[] = ["native", "classic"];
 
+const filterNames = Object.fromEntries(traits.map((trait) => [trait, true]));
+
 /**
  * Makes a function that tells whether a peer is wanted.
  *
@@ -64,10 +66,7 @@ export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => bo
   if (typeof where !== "object" || where === null) {
     throw new HearsayError("bad-option", "where must be an object of filters, or a function");
   }
-  const unknown = Object.keys(where).find((name) => !traits.some((trait) => trait === name));
-  if (unknown !== undefined) {
-    throw new HearsayError("bad-option", `where has no filter ${unknown}; there are ${traits.join(", ")}`);
-  }
+  checkNames(where, filterNames, "where");
   const { status, dialect, isSelf, isObserver, isDraining } = where;
   const wanted = status === undefined ? undefined : [status].flat();
   for (const one of wanted ?? []) choice("status", one, statuses);

@@ -5,7 +5,7 @@ import type { Tags } from "../../core/model/record.js";
 import { environment } from "../../runtime/environment.js";
 import { given } from "../../runtime/option-checks.js";
 import type { PeerOptions } from "../../runtime/peer-options.js";
-import { warnOfMisspelledVariables } from "../../runtime/setup-warnings.js";
+import { checkVariableNames } from "../../runtime/setup-warnings.js";
 import { type StartedPeer, startPeer } from "../../runtime/start/start-peer.js";
 import type { VisitorContacts } from "./contacts.js";
 import { type SecretOptions, secretOf } from "./security.js";
@@ -37,8 +37,9 @@ export function startNative(
   more: PeerOptions = {},
   isResident?: boolean,
 ): Promise<StartedPeer> {
-  warnOfMisspelledVariables(secretOf(options));
-  return startPeer({ ...peerOptionsOf(contacts, options), ...more }, {}, isResident, placeholder);
+  const peerOptions = { ...peerOptionsOf(contacts, options), ...more };
+  checkVariableNames(peerOptions);
+  return startPeer(peerOptions, {}, isResident, placeholder);
 }
 
 /** The options of a command's peer. */

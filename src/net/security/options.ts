@@ -2,8 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../api/errors.js";
-import { checkNames } from "../../api/options/option-names.js";
-import { warnOfUnknown } from "../../api/options/unknown-options.js";
+import { checkNames, checkPlainNames } from "../../api/options/option-names.js";
 import { readVariable } from "../platform/read-variable.js";
 import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
@@ -97,7 +96,7 @@ async function certifiedSecurity(
 ): Promise<Security> {
   if (secret !== undefined) throw new HearsayError("bad-option", "secret and tls are both set: choose one");
   if (typeof tls !== "object" || tls === null) throw new HearsayError("bad-option", "tls must be { cert, key, ca }");
-  checkNames(tls, { cert: true, key: true, ca: true });
+  checkNames(tls, { cert: true, key: true, ca: true }, "tls");
   checkRuntime("tls");
   const certificates = await readCertificates(tls);
   if (hasExpired(certificates.expiresAt)) {
@@ -169,7 +168,7 @@ async function secretsOfVariables(options: SecurityOptions, warn?: Warn): Promis
 async function secretsOf(options: SecurityOptions, place: string, warn?: Warn): Promise<readonly string[] | undefined> {
   if (!hasCredentials(options)) return undefined;
   const { secret } = options;
-  warnOfUnknown("secret", secret, { file: true }, warn);
+  checkPlainNames(secret, { file: true }, "secret");
   if (typeof secret === "object" && secret !== null && "file" in secret) return readSecrets(secret.file, warn);
   const secrets = typeof secret === "string" ? [secret] : secret;
   if (!Array.isArray(secrets) || secrets.length === 0 || !secrets.every((one) => typeof one === "string")) {

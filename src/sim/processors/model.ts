@@ -1,5 +1,5 @@
 /** The CPUs of a virtual network, and what the work of a peer costs on them. */
-import { warnOfUnknown } from "../../api/options/unknown-options.js";
+import { checkNames } from "../../api/options/option-names.js";
 
 /** CPU time of each kind of work, in milliseconds. */
 export interface WorkCosts {
@@ -64,17 +64,15 @@ export const coresMax = 1_000_000;
 /** Highest cost of any kind of work, in milliseconds. With more, no link would come up. */
 const costMaxMs = 10_000;
 
-/** Throws a RangeError that names the first invalid value. */
+/** Throws a RangeError that names the first invalid value, or `bad-option` for an unknown name. */
 export function checkProcessors(model: ProcessorModel): void {
-  warnOfUnknown("processors", model, { cores: true, costs: true });
+  checkNames(model, { cores: true, costs: true }, "processors");
   const { cores, costs = {} } = model;
   if (cores !== "each" && !(Number.isInteger(cores) && cores >= 1 && cores <= coresMax)) {
     throw new RangeError(`processors.cores must be "each" or a whole number from 1 to ${coresMax}, not ${cores}`);
   }
+  checkNames(costs, workCosts, "processors.costs");
   for (const [name, ms] of Object.entries(costs)) {
-    if (!Object.hasOwn(workCosts, name)) {
-      throw new RangeError(`processors.costs.${name} is unknown: the costs are ${Object.keys(workCosts).join(", ")}`);
-    }
     if (!(typeof ms === "number" && ms >= 0 && ms <= costMaxMs)) {
       throw new RangeError(`processors.costs.${name} must be from 0 to ${costMaxMs}, not ${ms}`);
     }

@@ -2,7 +2,7 @@
 import type { JsonLimits } from "../../api/options/json-limits.js";
 import { checkProcessors } from "../processors/model.js";
 import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
-import { warnOfUnknownFields } from "./unknown-fields.js";
+import { checkFields } from "./unknown-fields.js";
 
 /** Maximum number of peers at the start, or in one step. */
 export const peersMax = 1_000_000;
@@ -30,7 +30,7 @@ export const scenarioJsonLimits: JsonLimits = { depthMax: 64, valuesMax: 1_000_0
 /** Throws a RangeError for the first value out of its range. It names a step by its index. */
 export function checkScenario(scenario: Scenario): void {
   const { randomSeed, peers, seeds, joinEveryMs, forMs, calmMs, network, workload, steps } = scenario;
-  warnOfUnknownFields(scenario);
+  checkFields(scenario);
   whole("randomSeed", randomSeed, 0, randomSeedMax);
   whole("peers", peers, 1, peersMax);
   whole("seeds", seeds, 0, seedsMax);

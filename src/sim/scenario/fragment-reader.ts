@@ -1,4 +1,5 @@
 /** Decodes and checks a scenario that `fragment.ts` has written into a URL. */
+import { HearsayError } from "../../api/errors.js";
 import { jsonExcess } from "../../api/options/json-limits.js";
 import { scenarioJsonLimits, scenarioMaxBytes } from "./checks.js";
 import { stands } from "./fragment.js";
@@ -25,7 +26,8 @@ export function scenarioOfFragment(fragment: string): Scenario {
     return scenario(parts as ScenarioParts);
   } catch (error) {
     if (error instanceof RangeError) throw error;
-    throw new RangeError("the scenario in the address is not one", { cause: error });
+    const fault = error instanceof HearsayError ? error.message : "the scenario in the address is not one";
+    throw new RangeError(fault, { cause: error });
   }
 }
 

@@ -25,7 +25,8 @@ export * from "./parts.js";
 /**
  * Makes a scenario from its parts and the defaults. Sorts the steps by time.
  *
- * @throws RangeError for a number out of its range, or a step after the end. The message names the place
+ * @throws RangeError for a number out of its range, or a step after the end. The message names the place.
+ *   HearsayError `bad-option` for an unknown field
  */
 export function scenario(parts: ScenarioParts): Scenario {
   const whole = withDefaults(parts);

@@ -1,6 +1,6 @@
 /** Reduces a scenario that violates a guarantee, while preserving the violation. */
 
-import { warnOfUnknown } from "../../api/options/unknown-options.js";
+import { checkNames } from "../../api/options/option-names.js";
 import { droppingItems, reduce, tryingVariants } from "./delta-debugging.js";
 import type { Scenario } from "./scenario.js";
 
@@ -26,7 +26,7 @@ export async function shrinkScenario(
   fails: (scenario: Scenario) => boolean | Promise<boolean>,
   options: ShrinkOptions,
 ): Promise<Scenario> {
-  warnOfUnknown("shrinkScenario", options, { runsMax: true, progress: true });
+  checkNames(options, { runsMax: true, progress: true });
   const { runsMax, progress } = options;
   const passes = [
     tryingVariants((one: Scenario) => simplifications.map((simpler) => simpler(one))),

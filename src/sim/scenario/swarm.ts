@@ -5,7 +5,7 @@
  * (Groce et al., ISSTA 2012).
  */
 
-import { warnOfUnknown } from "../../api/options/unknown-options.js";
+import { checkNames } from "../../api/options/option-names.js";
 import { type Random, sample, seededRandom } from "../../core/random.js";
 import { worldRegions } from "./latency.js";
 import { misdeeds } from "./model.js";
@@ -103,7 +103,7 @@ const overloadShare = 5;
  * simulates CPU time and overload. `without` also takes the names of hostile behaviors.
  */
 export function swarmScenario(randomSeed: number, limits: SwarmLimits = {}): Scenario {
-  warnOfUnknown("swarmScenario", limits, { peersMax: true, without: true });
+  checkNames(limits, { peersMax: true, without: true });
   const { peersMax = 24, without = [] } = limits;
   const plain = drawScenario(randomSeed, peersMax);
   // A separate generator, so that these draws don't change the scenarios without overload.

@@ -1,8 +1,9 @@
-/** Warns of misspelled fields in scenarios that are built in code. Scenario files have a strict schema instead. */
-import { type OptionNames, warnOfUnknown } from "../../api/options/unknown-options.js";
+/** Rejects misspelled fields in scenarios that are built in code. Scenario files have a strict schema instead. */
+import { checkNames, checkPlainNames, checkTunables, type Known } from "../../api/options/option-names.js";
+import { peerDefaults } from "../../core/config.js";
 import type { Bandwidth, Fault, LatencyModel, NetworkModel, Scenario, Workload } from "./model.js";
 
-const scenarioFields: OptionNames<Scenario> = {
+const scenarioFields: Known<Scenario> = {
   name: true,
   randomSeed: true,
   peers: true,
@@ -16,13 +17,13 @@ const scenarioFields: OptionNames<Scenario> = {
   config: true,
   steps: true,
 };
-const networkFields: OptionNames<NetworkModel> = {
+const networkFields: Known<NetworkModel> = {
   latency: true,
   lossRate: true,
   bandwidth: true,
   undialableShare: true,
 };
-const workloadFields: OptionNames<Workload> = {
+const workloadFields: Known<Workload> = {
   everyMs: true,
   bytes: true,
   from: true,
@@ -31,11 +32,11 @@ const workloadFields: OptionNames<Workload> = {
   shareEveryMs: true,
   unretainedEveryMs: true,
 };
-const bandwidthFields: OptionNames<Bandwidth> = { linkBytesPerS: true, peerBytesPerS: true };
+const bandwidthFields: Known<Bandwidth> = { linkBytesPerS: true, peerBytesPerS: true };
 
 /** The fields of each member of a tagged union, without the tag. */
 type FieldsByTag<Union extends Record<Tag, string>, Tag extends string> = {
-  readonly [Member in Union as Member[Tag]]: OptionNames<Omit<Member, Tag>>;
+  readonly [Member in Union as Member[Tag]]: Known<Omit<Member, Tag>>;
 };
 
 const latencyFields: FieldsByTag<LatencyModel, "kind"> = {
@@ -70,23 +71,25 @@ const faultFields: FieldsByTag<Fault, "do"> = {
   corrupt: { who: true, misdeed: true },
 };
 
-/** Warns once of each unknown field, at any depth. `config` and `processors` have checks of their own. */
-export function warnOfUnknownFields(scenario: Scenario): void {
-  const { network, workload, steps } = scenario;
-  warnOfUnknown("scenario", scenario, scenarioFields);
-  warnOfUnknown("scenario.network", network, networkFields);
-  warnOfUnknown("scenario.network.bandwidth", network.bandwidth, bandwidthFields);
-  warnOfUnknown("scenario.workload", workload, workloadFields);
-  warnOfLatency(network.latency);
-  for (const step of steps) {
-    warnOfUnknown(`the step ${step.do}`, step, { do: true, atMs: true, ...faultFields[step.do] });
-    if (step.do === "latency") warnOfLatency(step.latency);
+/** Throws for an unknown field at any depth. `processors` has a check of its own. */
+export function checkFields(scenario: Scenario): void {
+  const { network, workload, config, steps } = scenario;
+  checkNames(scenario, scenarioFields);
+  checkNames(network, networkFields, "network");
+  checkPlainNames(network.bandwidth, bandwidthFields, "network.bandwidth");
+  checkNames(workload, workloadFields, "workload");
+  checkLatency(network.latency, "network.latency");
+  checkTunables(config, peerDefaults);
+  for (const [index, step] of steps.entries()) {
+    const path = `steps[${index}]`;
+    checkNames(step, { do: true, atMs: true, ...faultFields[step.do] }, path);
+    if (step.do === "latency") checkLatency(step.latency, `${path}.latency`);
     for (const name of ["who", "from", "to"]) {
-      warnOfUnknown(`${step.do}.${name}`, Reflect.get(step, name), { count: true, share: true, peers: true });
+      checkPlainNames(Reflect.get(step, name), { count: true, share: true, peers: true }, `${path}.${name}`);
     }
   }
 }
 
-function warnOfLatency(model: LatencyModel): void {
-  warnOfUnknown(`the latency model ${model.kind}`, model, { kind: true, ...latencyFields[model.kind] });
+function checkLatency(model: LatencyModel, path: string): void {
+  checkNames(model, { kind: true, ...latencyFields[model.kind] }, path);
 }

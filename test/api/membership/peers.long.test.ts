@@ -145,7 +145,10 @@ describe("peers({ where })", () => {
   });
 
   test.each([
-    [{ state: "alive" }, "where has no filter state; there are status, dialect, tags, isSelf, isObserver, isDraining"],
+    [
+      { state: "alive" },
+      "there is no option where.state (did you mean status?); there are status, dialect, tags, isSelf, isObserver, isDraining",
+    ],
     ["alive", "where must be an object of filters, or a function"],
     [null, "where must be an object of filters, or a function"],
     [{ status: "alve" }, `status must be one of alive, suspect, dead, left; not "alve"`],

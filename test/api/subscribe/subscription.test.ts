@@ -345,7 +345,7 @@ test("API misuse that would be silently ignored throws an error with advice", ()
   };
   expect(wrong(() => peer.subscribe("news", (() => {}) as never))).toMatch(/read messages with for await/);
   expect(wrong(() => peer.subscribe("news", { histroy: "none" } as never))).toMatch(
-    /^there is no option histroy; there are order, history/,
+    /^there is no option histroy \(did you mean history\?\); there are order, history/,
   );
   expect(wrong(() => peer.subscribe("news", "none" as never))).toBe("options must be an object, not string");
   expect(wrong(() => peer.on("message" as never, () => {}))).toBe(

@@ -1,6 +1,7 @@
 /** Reads a scenario from a JSON file, and explains what is invalid. */
 
 import * as z from "zod";
+import { HearsayError } from "../../../api/errors.js";
 import { jsonExcess } from "../../../api/options/json-limits.js";
 import { peerConfig } from "../../../core/config.js";
 import { readTextFileSync } from "../../../net/platform/text-file.js";
@@ -140,11 +141,12 @@ export function readScenario(path: string, randomSeed?: number): Scenario {
   );
 }
 
-/** Turns a RangeError into a usage failure, whose message begins with `place`. */
+/** Turns a RangeError or an unknown option into a usage failure, whose message begins with `place`. */
 export function rangeChecked<Result>(make: () => Result, place = ""): Result {
   try {
     return make();
   } catch (error) {
-    throw error instanceof RangeError ? usageFailure(place + error.message) : error;
+    const isWrongUse = error instanceof RangeError || (error instanceof HearsayError && error.code === "bad-option");
+    throw isWrongUse ? usageFailure(place + error.message) : error;
   }
 }
