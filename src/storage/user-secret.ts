@@ -6,14 +6,13 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The user's secret".
  */
-import { lstatSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { join } from "node:path";
-import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import { whenUnlocked } from "../net/platform/file-locks.js";
 import { mayReadPath, mayReadUser, mayUsePath } from "../net/platform/permissions.js";
-import { authorityOf, createSecret } from "../net/security/secret.js";
-import { readSecrets } from "../net/security/secret-texts.js";
+import { createSecret, isCreatedSecret } from "../net/security/secret.js";
 import { createOnce } from "./data-directory/layout.js";
 
 /** A secret that Hearsay has generated. */
@@ -33,8 +32,10 @@ const processKey = "hearsay.secret";
  */
 export async function userSecret(inUse?: string, folderOf: () => string = userFolder): Promise<GeneratedSecret> {
   try {
-    return { secret: await storedSecret(folderOf(), inUse ?? createSecret()) };
+    return { secret: await storedSecret(folderOf(), inUse) };
   } catch (error) {
+    // Few processes get here, and an import would cost every start some milliseconds.
+    const { getEnvironmentData, setEnvironmentData } = process.getBuiltinModule("node:worker_threads");
     if (getEnvironmentData(processKey) === undefined) setEnvironmentData(processKey, createSecret());
     return { secret: getEnvironmentData(processKey) as string, obstacle: (error as Error).message };
   }
@@ -50,16 +51,17 @@ function userFolder(): string {
   return process.platform === "win32" ? join(userInfo().homedir, ".hearsay") : `/tmp/hearsay-${process.geteuid!()}`;
 }
 
-async function storedSecret(folder: string, proposal: string): Promise<string> {
+async function storedSecret(folder: string, inUse: string | undefined): Promise<string> {
   if (!mayReadPath(folder)) throw new Error(`this process may not read ${folder}`);
   const file = join(folder, "secret");
-  const mayWrite = mayUsePath(folder);
-  if (mayWrite) await mkdir(folder, 0o700).catch((error) => error.code === "EEXIST" || Promise.reject(error));
+  const creates = !existsSync(file) && mayUsePath(folder);
+  if (creates) await mkdir(folder, 0o700).catch((error) => error.code === "EEXIST" || Promise.reject(error));
   mustBePrivate(folder);
-  if (mayWrite) await createOnce(file, `${proposal}\n`);
-  const [secret] = await readSecrets(file);
-  await authorityOf(secret!).catch(() => Promise.reject(new Error(`${file} is damaged, and can be deleted`)));
-  return secret!;
+  if (creates) await createOnce(file, `${inUse ?? createSecret()}\n`);
+  // No person writes this file, so its checksum is enough. The checks for their mistakes would slow down every start.
+  const secret = (await whenUnlocked(async () => readFileSync(file, "utf8"))).trim();
+  if (!isCreatedSecret(secret)) throw new Error(`${file} is damaged, and can be deleted`);
+  return secret;
 }
 
 /** Anyone can create a folder in /tmp, and so could plant a secret that they know. Windows keeps homes private. */

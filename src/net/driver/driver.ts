@@ -142,11 +142,16 @@ export class Driver<C extends Core<AnyMessage>, Event> {
       keepAliveInitialDelay: keepAliveMs,
     });
     server.maxConnections = options.connectionsMax ?? 4_096;
-    await listen(server, options).catch((error: unknown) => {
+    let driver: Driver<C, Event>;
+    try {
+      await listen(server, options);
+      // This throws if the runtime refuses the options for TLS. An open port would then keep the process running.
+      driver = new Driver<C, Event>(options, owner, server);
+    } catch (error) {
+      server.close();
       options.security?.onClose?.();
       throw error;
-    });
-    const driver = new Driver<C, Event>(options, owner, server);
+    }
     driver.#loop.start(make(driver.#effects(), driver.port));
     const { port } = driver;
     const isAt = (ip: string) => leadsBack(server.address(), ip, port);

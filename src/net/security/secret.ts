@@ -85,12 +85,22 @@ async function keySeedOf(text: string): Promise<Buffer> {
   );
 }
 
-function randomOf(secret: string): Buffer {
+/** Whether a text is a complete and unchanged result of {@link createSecret}. */
+export function isCreatedSecret(text: string): boolean {
+  return text.startsWith(secretPrefix) && checkedRandomOf(text) !== undefined;
+}
+
+function checkedRandomOf(secret: string): Buffer | undefined {
   const decoded = Buffer.from(secret.slice(secretPrefix.length), "base64url");
   const random = decoded.subarray(0, randomLength);
   const isWhole =
     decoded.length === randomLength + checksumLength && decoded.subarray(randomLength).equals(checksumOf(random));
-  if (isWhole) return random;
+  return isWhole ? random : undefined;
+}
+
+function randomOf(secret: string): Buffer {
+  const random = checkedRandomOf(secret);
+  if (random !== undefined) return random;
   throw new HearsayError(
     "bad-option",
     `the secret with ${secretPrefix} is incomplete, or has a typo or quotation marks around it`,

@@ -115,7 +115,7 @@ export class Security {
   readonly generatedFor: string | undefined;
   #trust: Trust;
   /** Shared by all dials, because creating it takes longer than a handshake. */
-  #context: SecureContext;
+  #context: SecureContext | undefined;
   #server: Server | undefined;
   /** Called when existing links may no longer be accepted: see {@link accepts}. */
   onRevalidate: (() => void) | undefined;
@@ -129,7 +129,9 @@ export class Security {
   constructor(trust: Trust, generatedFor?: string) {
     this.generatedFor = generatedFor;
     this.#trust = trust;
-    this.#context = dialContextOf(trust);
+    // Given files that TLS can't use must fail here. A process with a generated secret is often alone and never dials,
+    // and `listen` shows whether its runtime refuses the same options.
+    if (generatedFor === undefined) this.#context = dialContextOf(trust);
   }
 
   get id(): PeerId {
@@ -198,6 +200,7 @@ export class Security {
   dial(to: TcpNetConnectOpts | { readonly socket: Socket }): TLSSocket {
     // `allowHalfOpen` is for the inner socket. Node.js accepts it here, its types don't. `noDelay` does not work here.
     const own = { allowHalfOpen: true, checkServerIdentity: () => undefined, rejectUnauthorized: false };
+    this.#context ??= dialContextOf(this.#trust);
     return connect({ ...to, ...own, secureContext: this.#context } as ConnectionOptions).setNoDelay(true);
   }
 
