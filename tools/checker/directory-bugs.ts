@@ -61,7 +61,7 @@ export const directoryBugs = {
     to: "return this.#isLinked(channel);",
   }),
   // The same holder calls the worker first, which ends their session, and then refuses the result.
-  "refused-last-report": directoryBug("no job repeated", 410_144, {
+  "refused-last-report": directoryBug("no job repeated", 100_001, {
     file: "src/queue/leader/worker-link.ts",
     from: "(!this.isReconciled && session === this.#endedSession)",
     to: "false",
