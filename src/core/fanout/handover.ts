@@ -123,8 +123,9 @@ export class Handover {
   #search(now: number): boolean {
     const { members, topics } = this.#sources.sessions.context;
     const patienceMs = this.#io.delays.gossipMs(patienceMaxMs);
+    const isOver = (since: number): boolean => now >= this.#io.load.deadline(since, patienceMs);
     // A peer that has just been answered is about to leave, and its departure is a part of the inheritance.
-    if ([...this.#testators].some(([id, at]) => now < at + patienceMs && members.isPresent(id))) return true;
+    if ([...this.#testators].some(([id, at]) => members.isPresent(id) && !isOver(at))) return true;
     this.#estate ??= this.#gather(now);
     const all = [...this.#asked.values()];
     if (all.some(({ state }) => state === "done")) return false;
@@ -135,7 +136,7 @@ export class Handover {
       topics.announce(now);
     }
     const open = all.filter(({ isOpen }) => isOpen);
-    const isLate = ({ progressAt }: Heir): boolean => now >= progressAt + patienceMs;
+    const isLate = ({ progressAt }: Heir): boolean => isOver(progressAt);
     for (const heir of open) heir.step(now, isLate(heir));
     if (now >= this.#deadline(now, open)) return false;
     if (!open.every(isLate)) return true;
@@ -149,15 +150,19 @@ export class Handover {
     return open.length + candidates.length > 0 || !this.#sources.isDirectoryKnown();
   }
 
-  /** When to give up. While other peers leave, an heir has a queue of them, so that counts as progress. */
+  /**
+   * When to give up. While other peers leave, an heir has a queue of them, so that counts as progress. Many processes
+   * that exit together can overload their machine, so the time in which this one could not run doesn't count.
+   */
   #deadline(now: number, open: readonly Heir[]): number {
     const { present } = this.#sources.sessions.context.members;
+    const { load, delays } = this.#io;
     if (present < this.#present) this.#shrankAt = now;
     this.#present = present;
     const ends = open
       .filter(({ hasAccepted }) => hasAccepted)
-      .map(({ progressAt }) => Math.max(progressAt, this.#shrankAt) + transferMs);
-    return Math.max(this.#beganAt + this.#io.delays.pathTimeoutMs(searchMs, searchTrips), ...ends);
+      .map(({ progressAt }) => load.deadline(Math.max(progressAt, this.#shrankAt), transferMs));
+    return Math.max(load.deadline(this.#beganAt, delays.pathTimeoutMs(searchMs, searchTrips)), ...ends);
   }
 
   #gather(now: number): Estate {
