@@ -23,7 +23,7 @@ const recentMs = 60_000;
  *
  * Invariants:
  * - Announcements are requested at most once per batch.
- * - A session does not become unreachable while its peer is suspect.
+ * - A session becomes unreachable only after a whole timeout in which its peer was not suspect.
  *
  * Specification: docs/internals/protocol/broadcast.md#incomplete-fan-out
  */
@@ -37,6 +37,8 @@ export class StallMonitor {
   readonly #zoneRelays: ZoneRelays;
   readonly #io: ComponentContext<FanoutEvent>;
   readonly #checkTimer: Timer;
+  /** The sessions whose peer was suspect when it last owed an ack. */
+  readonly #suspects = new WeakSet<Session>();
 
   constructor(
     config: PeerConfig,
@@ -68,6 +70,9 @@ export class StallMonitor {
         broadcastOut.stopWait();
         continue;
       }
+      // A process that resumes after a pause refutes the suspicion before it has read its backlog and acknowledged it.
+      if (session.isSuspect) this.#suspects.add(session);
+      else if (this.#suspects.delete(session)) broadcastOut.restartWait(now);
       if (this.#dialer.isUndialed(session)) broadcastOut.restartWait(now);
       else {
         broadcastOut.expectAck(now);
