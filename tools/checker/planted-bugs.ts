@@ -210,6 +210,12 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       },
     ],
   },
+  "unawaited-trees": {
+    needs: ({ slots }) => slots.length > 13 && slots.some(({ topic }) => topic === "invalidations"),
+    violates: "no false gap",
+    foundBy: 5_321,
+    edits: [{ file: "src/core/fanout/sender.ts", from: "this.trees.hasCapacity(now) && ", to: "" }],
+  },
   "starved-loop": {
     violates: "idle readers lose nothing",
     foundBy: 42,

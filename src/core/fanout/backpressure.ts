@@ -5,8 +5,11 @@ import { longAgo, type Timer } from "../timing/timers.js";
 
 /** A subscriber counts as prompt while it acknowledges at least this often. */
 const ackIntervalMaxMs = 500;
-/** The share of the publish timeout for which a subscriber may be silent, so that a frozen one fails no call. */
-const silenceShare = 0.75;
+
+/** How long a subscriber may be silent. It is less than the publish timeout, so that a frozen one fails no call. */
+export function silenceMaxMsOf(publishTimeoutMs: number): number {
+  return Math.floor(0.75 * publishTimeoutMs);
+}
 
 /** A subscriber with a backlog. Earlier silence does not count, because the subscriber could delay its acks. */
 interface Backlog {
@@ -24,9 +27,9 @@ interface Backlog {
  * overflows. Waiting ends when it can't help: the subscriber has gone silent, or its link is too slow for the topics
  * that it has asked for.
  *
- * There is no minimum rate, and the wait slows all topics of the publisher. Two more kinds of peers slow no publisher,
- * and emit `gap` if they fall behind retention: one that subscribes to none of the topics published so far, and one
- * that gets the batches through a tree (see `route-selector.ts`).
+ * There is no minimum rate, and the wait slows all topics of the publisher. A peer that subscribes to none of the topics
+ * published so far slows no publisher, and emits `gap` if it falls behind retention. For the batches that take a tree,
+ * see `tree-backpressure.ts`.
  *
  * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
  */
@@ -38,7 +41,7 @@ export class Backpressure {
 
   /** @param timer - makes the publisher check for capacity again */
   constructor(publishTimeoutMs: number, load: LocalLoad, timer: Timer) {
-    this.#silenceMaxMs = Math.floor(silenceShare * publishTimeoutMs);
+    this.#silenceMaxMs = silenceMaxMsOf(publishTimeoutMs);
     this.#load = load;
     this.#timer = timer;
   }

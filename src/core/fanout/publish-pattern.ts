@@ -3,8 +3,8 @@
  * peer that publishes now and then would spend more on handshakes than they ever save, and the network would end up with
  * a connection for every pair of peers. So such a peer uses a broadcast tree.
  *
- * A tree has no backpressure, though. If that peer suddenly publishes more than the others retain, a subscriber that
- * pauses for a moment would lose messages. So a burst does not wait for connections to be opened gradually.
+ * No queue holds a batch that takes a tree, though. If that peer suddenly publishes more than the others retain, a paused
+ * subscriber would lose messages. So a burst does not wait for connections to be opened gradually.
  */
 
 import { Queue } from "../collections/queue.js";
@@ -28,11 +28,10 @@ const occasional = { perSecond: 0.5, batches: 16 } as const;
 const steadyMs = 300_000;
 /** How long gradual dials take to connect a steady publisher to 256 peers. After that, a burst needs no special route. */
 const connectingMs = 60_000;
-/**
- * The *allowance* is the volume that a publisher may send at once, and then per second, without being in a burst. It is
- * this share of what peers retain, so that a subscriber can pause for ten seconds and still fetch what it has missed.
- */
+/** The *allowance* is the volume that a publisher may send at once without being in a burst: this share of retention. */
 const retentionShare = 0.1;
+/** Below this rate, retention outlasts the gradual dials, so a paused subscriber can still fetch what it has missed. */
+const allowancesPerSecond = 1 / 8;
 /** Limit for the allowance in bytes, because a burst begins by sending that much again to each peer. */
 const allowanceMaxBytes = 262_144;
 /** After this time, a tree has delivered a batch even if it had to be repaired. */
@@ -53,8 +52,8 @@ export class PublishPattern {
   readonly #allowance: { readonly messages: number; readonly bytes: number };
   readonly #batches = new TokenBucket(occasional.perSecond, occasional.batches);
   /** Counts in allowances. */
-  readonly #volume = new TokenBucket(1, 1);
-  /** The newest batches that may have taken a tree, up to two allowances. */
+  readonly #volume = new TokenBucket(allowancesPerSecond, 1);
+  /** The newest batches that have taken a tree, up to two allowances. */
   readonly #recent = new Queue<RecentBatch>();
   #recentVolume = 0;
   #steadyUntil = longAgo;
@@ -74,21 +73,26 @@ export class PublishPattern {
     return now < this.#steadyUntil ? "steady" : "occasional";
   }
 
-  /** Whether the publisher is occasional, or its gradual dials may not have reached all peers yet. */
-  mayTakeTree(now: number): boolean {
-    return now >= this.#steadyUntil || (now >= this.#burstUntil && now < this.#connectedAt);
-  }
-
   /** Counts a batch that is about to be sent. */
   add(now: number, batch: Batch): void {
-    const volume = Math.max(batch.count / this.#allowance.messages, queuedBytesOf(batch) / this.#allowance.bytes);
+    const volume = this.#volumeOf(batch);
     const isBulk = !this.#volume.take(now, Math.min(1, volume)) || volume > 1;
     if (!this.#batches.take(now, 1) || isBulk) {
       if (now >= this.#steadyUntil) this.#connectedAt = now + connectingMs;
       this.#steadyUntil = now + steadyMs;
     }
     if (isBulk) this.#burstUntil = this.#connectedAt;
-    else if (this.mayTakeTree(now)) this.#remember(now, batch, volume);
+  }
+
+  /** Notes a batch that has taken a tree, for {@link takeRecent}. Only those before a burst are sent again. */
+  remember(at: number, batch: Batch): void {
+    if (at < this.#burstUntil) return;
+    const { origin, epoch, seq } = batch;
+    const volume = this.#volumeOf(batch);
+    this.#recent.push({ origin, epoch, seq, at, volume });
+    this.#recentVolume += volume;
+    // The bucket admits one batch beyond the allowance.
+    while (this.#recentVolume > 2) this.#recentVolume -= this.#recent.shift()!.volume;
   }
 
   /**
@@ -105,10 +109,7 @@ export class PublishPattern {
     return recent;
   }
 
-  #remember(at: number, { origin, epoch, seq }: Batch, volume: number): void {
-    this.#recent.push({ origin, epoch, seq, at, volume });
-    this.#recentVolume += volume;
-    // The bucket admits one batch beyond the allowance.
-    while (this.#recentVolume > 2) this.#recentVolume -= this.#recent.shift()!.volume;
+  #volumeOf(batch: Batch): number {
+    return Math.max(batch.count / this.#allowance.messages, queuedBytesOf(batch) / this.#allowance.bytes);
   }
 }

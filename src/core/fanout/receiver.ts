@@ -6,12 +6,15 @@ import { queuedBytesOf } from "../session/broadcast-receiver.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import type { FanoutSubject } from "../session/subject.js";
+import { stallResolutionMs } from "../timing/ack-delay.js";
 import { longAgo, type Timer } from "../timing/timers.js";
 import { type FanoutEvent, relayEventOf } from "./events.js";
 import type { InterestRounds } from "./interest-rounds.js";
+import { decodePosition, encodePosition } from "./positions.js";
 import type { FanoutSources } from "./route-selector.js";
 import { holdMs } from "./sender.js";
 import type { SubscriptionTimes } from "./subscription-times.js";
+import type { TreeBackpressure } from "./tree-backpressure.js";
 import type { ZoneForwarder } from "./zone-forwarder.js";
 import type { ZoneRelays } from "./zone-relays.js";
 
@@ -22,6 +25,7 @@ const earlyMaxBytes = 16_777_216;
 interface ReceiverSources extends FanoutSources {
   readonly rounds: InterestRounds;
   readonly subscriptionTimes: SubscriptionTimes;
+  readonly trees: TreeBackpressure;
   readonly zoneRelays: ZoneRelays;
   readonly forwarder: ZoneForwarder;
 }
@@ -150,6 +154,9 @@ export class FanoutReceiver {
     const session = this.#table.open({ id, epoch, address });
     session.markReached();
     switch (subject.type) {
+      case "position":
+        this.#receivePosition(now, session, frame);
+        break;
       case "loss-report":
         this.#receiveLosses(now, session, frame);
         break;
@@ -212,6 +219,18 @@ export class FanoutReceiver {
       this.#io.emit(now, { type: "fanout-received", batch, ageMs, isForAll });
       if (forward !== undefined) this.#io.emit(now, relayEventOf(batch, forward));
     } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: broadcastIn.dateUnretained(now - ageMs) });
+  }
+
+  #receivePosition(now: number, session: Session, frame: Direct): void {
+    const position = decodePosition(frame);
+    if (position === "question") {
+      const isBusy = this.#context.links.stalledMs > stallResolutionMs;
+      // The publisher asks again, so an answer needs no retry.
+      session.reliableOut.send(now, encodePosition({ seq: this.#sources.frontier(frame.batch), isBusy }), () => {});
+    } else if (position !== undefined) {
+      this.#sources.trees.onPosition(now, session, position);
+      this.#io.emit(now, { type: "fanout-capacity" });
+    }
   }
 
   #receiveLosses(now: number, session: Session, frame: Direct): void {

@@ -1,5 +1,5 @@
 import type { ComponentContext } from "../component.js";
-import type { PublishConfig } from "../config.js";
+import type { PeerConfig } from "../config.js";
 import { transferPauseMs } from "../links/connection.js";
 import type { Batch } from "../model/batch.js";
 import type { Forward } from "../model/message.js";
@@ -13,6 +13,8 @@ import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { Backpressure } from "./backpressure.js";
 import type { BandwidthEstimator } from "./bandwidth-estimator.js";
+import type { FanoutSources } from "./route-selector.js";
+import { TreeBackpressure } from "./tree-backpressure.js";
 
 /** How long a retained batch is buffered for a peer that does not subscribe to it. */
 export const holdMs = 250;
@@ -36,6 +38,7 @@ export type FanoutSenderEvent = { readonly type: "fanout-acked"; readonly batch:
  * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
  */
 export class FanoutSender {
+  readonly trees: TreeBackpressure;
   readonly #sessions: Sessions;
   readonly #bandwidth: BandwidthEstimator;
   readonly #io: ComponentContext<FanoutSenderEvent>;
@@ -53,8 +56,8 @@ export class FanoutSender {
   #lastAcker: BroadcastSender | undefined;
 
   constructor(
-    config: PublishConfig,
-    sessions: Sessions,
+    config: PeerConfig,
+    { sessions, retained }: Pick<FanoutSources, "sessions" | "retained">,
     bandwidth: BandwidthEstimator,
     io: ComponentContext<FanoutSenderEvent>,
   ) {
@@ -65,7 +68,13 @@ export class FanoutSender {
     this.#askTimer = io.timers.add("ask-all-readers", (now) => this.askAll(now));
     this.#askRestTimer = io.timers.add("ask-remaining-readers", (now) => this.#askRest(now));
     this.#checkTimer = io.timers.get("check-readers");
-    this.#backpressure = new Backpressure(config.publishTimeoutMs, io.load, this.#checkTimer);
+    this.#backpressure = new Backpressure(config.publish.publishTimeoutMs, io.load, this.#checkTimer);
+    this.trees = new TreeBackpressure(config, sessions, this.#checkTimer, (now, session, seq) => {
+      const { contact, epoch } = sessions.context.self;
+      const batch = retained({ origin: contact.id, epoch, seq });
+      if (batch !== undefined) this.send(now, batch, true, false, [session]);
+      return batch;
+    });
   }
 
   /** Whether batches may be buffered for non-subscribers. */
@@ -80,7 +89,7 @@ export class FanoutSender {
       this.#checkTimer.setBy(fullUntil);
       return false;
     }
-    return this.#backpressure.hasCapacity(now);
+    return this.trees.hasCapacity(now) && this.#backpressure.hasCapacity(now);
   }
 
   /**
@@ -289,7 +298,8 @@ export class FanoutSender {
         isPresent && reach === "healthy" && link?.isCongested === false && (isRetained || lane.filter.isInterestKnown)
       );
     };
-    const quickest = this.#lastAcker !== undefined && isAble(this.#lastAcker) ? this.#lastAcker : undefined;
+    const last = readers.find(({ broadcastOut }) => broadcastOut === this.#lastAcker)?.broadcastOut;
+    const quickest = last !== undefined && isAble(last) ? last : undefined;
     if (quickest?.filter.reads(topics, isRetained)) return quickest;
     const able = readers.map(({ broadcastOut }) => broadcastOut).filter(isAble);
     const lasting = able.filter(({ remote }) => !this.#isObserver(remote));

@@ -13,8 +13,9 @@ interface Subscription {
 }
 
 /**
- * The subscribers of an occasional publisher, which has no sessions with most peers. They are looked up for each batch,
- * because a process that subscribes later has received nothing, and must not slow the publisher.
+ * The subscribers of the batches that have taken a tree. An occasional publisher has no sessions with most of them. They
+ * are looked up for each batch, because a process that subscribes later has received nothing, and must not slow the
+ * publisher.
  *
  * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
  */

@@ -144,6 +144,11 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     this.connect(now, session);
   }
 
+  override fail(now: number, dial: Dial, reason: DownReason): void {
+    dial.session.dialFailed(this.isConnected(dial));
+    super.fail(now, dial, reason);
+  }
+
   override remove(dial: Dial): void {
     dial.session.dialEnded();
     this.io.admission.dials.release(this.io.clock.now, dial.session);

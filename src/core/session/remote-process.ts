@@ -107,6 +107,8 @@ export abstract class RemoteProcess {
   /** Connections with IDs up to this one may be stuck. The reliable lane avoids them until a dial succeeds. */
   protected stuckUpTo = longAgo;
   #relay: Neighbor | undefined;
+  /** What dials and connections have shown about the process's port. Once it has accepted, that is final. */
+  #port: "untried" | "failed" | "accepted" = "untried";
 
   constructor({ id, address, epoch }: PeerProcess, context: LaneContext) {
     this.process = { id, address, epoch };
@@ -126,6 +128,14 @@ export abstract class RemoteProcess {
   get isListed(): boolean {
     const { members } = this.#context;
     return members.isPresent(this.process.id) && members.get(this.process.id)?.epoch === this.process.epoch;
+  }
+
+  /**
+   * Whether a dial has failed, and none has ever reached the process's port. The port of a paused process still accepts,
+   * so this points to a firewall, and waiting would not help.
+   */
+  get isOutOfReach(): boolean {
+    return this.#port === "failed";
   }
 
   get isSuspect(): boolean {
@@ -204,6 +214,11 @@ export abstract class RemoteProcess {
     this.#writable.isDialing = true;
   }
 
+  /** The dial has failed. `isAccepted`: it had a connection, but no valid hello arrived. */
+  dialFailed(isAccepted: boolean): void {
+    if (this.#port !== "accepted") this.#port = isAccepted ? "accepted" : "failed";
+  }
+
   /** The dial has succeeded, failed or been canceled. */
   dialEnded(): void {
     this.#writable.isDialing = false;
@@ -211,6 +226,7 @@ export abstract class RemoteProcess {
 
   protected setLink(link: PooledConnection | undefined): void {
     this.#writable.link = link;
+    if (link !== undefined) this.#port = "accepted";
   }
 
   protected setPresent(isPresent: boolean): void {

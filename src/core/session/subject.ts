@@ -16,6 +16,8 @@ export type FanoutSubject =
   | { readonly type: "relayed-batch"; readonly seq: number }
   /** The sender's subscriptions have changed, but it has no connection on which to send this version of them. */
   | { readonly type: "interest-changed"; readonly version: number }
+  /** A question for a subscriber's position, or its answer: see `positions.ts`. */
+  | { readonly type: "position" }
   /** Unretained messages were lost: see `loss-report.ts`. */
   | { readonly type: "loss-report" };
 
@@ -27,14 +29,16 @@ export type Subject =
   | { readonly type: "reply"; readonly seq: number }
   | FanoutSubject;
 
-/** No request ever has this sequence number. */
+/** No request ever has these sequence numbers. */
 const lossReportNumber = Number.MAX_SAFE_INTEGER;
+const positionNumber = lossReportNumber - 1;
 const application: Subject = { type: "application" };
 
 /** Decodes `about`. Every value is valid. */
 export function subjectOf({ kind, about }: Pick<Direct, "kind" | "about">): Subject {
   if (about === 0) return application;
   if (about === lossReportNumber) return { type: "loss-report" };
+  if (about === positionNumber) return { type: "position" };
   if (kind !== "message") return { type: "reply", seq: about };
   return about < unretainedSeqMin
     ? { type: "interest-changed", version: about }
@@ -51,12 +55,14 @@ export function encodeSubject(subject: Subject): number {
       return subject.seq;
     case "interest-changed":
       return subject.version;
+    case "position":
+      return positionNumber;
     case "loss-report":
       return lossReportNumber;
   }
 }
 
-/** Whether a frame is queued as a reply, and so is kept for an absent receiver. This includes loss reports. */
+/** Whether a frame is queued as a reply, and so is kept for an absent receiver. So are loss reports and positions. */
 export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolean {
   return about !== 0 && kind !== "message";
 }

@@ -323,7 +323,8 @@ export class Components {
     const chooseTree = (now: number) => this.plumtree.trees.choose(now, epoch, false).id;
     const countBytes: FanoutSources["countBytes"] = (link, counter) => effects.countBytes?.(link, counter);
     const retained: FanoutSources["retained"] = (id) => history.get(id)?.batch;
-    const fanning = { ...shared, sessions: this.sessions, chooseTree, countBytes, retained };
+    const frontier: FanoutSources["frontier"] = (id) => history.frontier(id.origin, id.epoch);
+    const fanning = { ...shared, sessions: this.sessions, chooseTree, countBytes, retained, frontier };
     this.fanout = new DirectFanout(config, fanning, io);
     const { plumtree, fanout } = this;
     const isAlone = () => this.overlay.isAlone;

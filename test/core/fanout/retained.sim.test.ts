@@ -230,7 +230,8 @@ describe("the fallback to gossip", () => {
 
   test("a first large burst uses slow start, and stays on direct fan-out as acks show a fast uplink", async () => {
     const { world, publisher } = await settled(16);
-    await world.run(5_000);
+    // A burst would first resend a message that has taken a tree in the last ten seconds.
+    await world.run(10_000);
     const { got } = world.read(world.peers[5]!);
     world.frames = [];
     const all = upTo(15).map(() => world.publish(publisher, "news", { bytes: 60_000 }));
@@ -258,8 +259,16 @@ describe("the fallback to gossip", () => {
     expect(got).toEqual(upTo(15));
   });
 
+  test("up to 13 peers, a large message takes no tree, where a busy or lost peer would delay it", async () => {
+    const { world, publisher } = await settled(13);
+    await world.until(Promise.all(upTo(3).map(() => world.publish(publisher, "news", { bytes: 1_000_000 }))));
+    await world.run(1_000);
+    expect([world.count(["straight"]), world.count(["gossip"])]).toEqual([3 * 12, 0]);
+  });
+
   test("a burst loses nothing when its large payloads take a tree", async () => {
-    const { world, publisher } = await settled(8, { history: { retainedPerOriginMax: 20, reorderMax: 32 } });
+    const { world, publisher } = await settled(14, { history: { retainedPerOriginMax: 20, reorderMax: 32 } });
+    await world.run(5_000);
     const readers = world.peers.slice(5).map((peer) => world.read(peer));
     world.network.setBandwidth({ linkBytesPerS: 20_000_000 });
     const all = upTo(150).map((i) => world.publish(publisher, "news", { bytes: i % 30 === 1 ? 700_000 : 33_000 }));

@@ -1,5 +1,4 @@
 /** Adds subscribers that read only one of a publisher's topics. */
-import { smallNetworkMax } from "../../../src/core/model/members.js";
 import { Dice } from "./dice.js";
 import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
 import { type Call, isKind, messageKinds, type Plan, type Slot, type Step, topicOf } from "./plan.js";
@@ -17,9 +16,8 @@ export function withPartialReaders(plan: Plan, mayLimitBandwidth: boolean): Plan
   const dice = new Dice(plan.randomSeed * 547 + 31);
   const narrowed = dice.oneIn(7) ? narrowSubscriptions(dice, plan) : plan;
   const { slots } = plan;
-  // A fast peer must acknowledge the rows, a large network would take long, and one slow link is enough.
-  const mayExport =
-    slots.length > 1 && slots.length < smallNetworkMax && slots.every(({ bytesPerS }) => bytesPerS === undefined);
+  // A fast peer must acknowledge the rows, and one slow link is enough.
+  const mayExport = slots.length > 1 && slots.every(({ bytesPerS }) => bytesPerS === undefined);
   return dice.oneIn(14) && mayExport && mayLimitBandwidth ? bulkExport(dice, narrowed) : narrowed;
 }
 

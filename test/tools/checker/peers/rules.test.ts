@@ -286,18 +286,15 @@ describe("a gap", () => {
     ]);
   });
 
-  test("is explained by a slow link if the publisher may have used a tree, which has no backpressure", () => {
+  test("is explained by a slow link only above 256 peers, whatever route the messages may have taken", () => {
     const isReportedWith = (others: number, outage?: Outage) => {
       const slots = [{}, { bytesPerS: 100_000 }, ...Array.from({ length: others }, () => ({}))];
       const story = new Story(slots, { retainedMaxBytes: 1_000 });
       story.call(21_005, 1, { kind: "enqueue", bytes: 2_000 });
       return isReported(outage ? story.outage(20_000, outage) : story, "publish");
     };
-    expect([isReportedWith(11), isReportedWith(12), isReportedWith(4, partition(0, [2]))]).toEqual([
-      true,
-      false,
-      false,
-    ]);
+    expect([isReportedWith(12), isReportedWith(4, partition(0, [2])), isReportedWith(254)]).toEqual([true, true, true]);
+    expect(isReportedWith(255)).toBe(false);
   });
 
   test("is explained by a full reorder buffer only if the gap's own publisher has filled it", () => {

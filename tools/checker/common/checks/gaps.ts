@@ -14,6 +14,8 @@ import { type Violation, violation } from "./violation.js";
 const missingMaxMs = 30_000;
 /** The backlog at which a publisher waits for a slow subscriber, unless the subscriber reads most of that backlog. */
 const waitAtBytes = 31_457_280;
+/** In a larger network, a publisher waits for no subscriber of retained messages. */
+const waitingPeersMax = 256;
 
 /** A `gap` occurs only if a fault or a documented limit explains the loss. */
 export function* noFalseGap(history: History): Iterable<Violation> {
@@ -62,7 +64,7 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
 /**
  * Whether a publisher may outrun a reader on a slow link. A publisher waits for a subscriber that is held up only by
  * topics that it doesn't read. It does not wait for a process that reads none of its topics, or that has subscribed to
- * more than its link can carry. And it waits only with direct fan-out, because a broadcast tree has no backpressure.
+ * more than its link can carry.
  */
 function isLeftBehind(
   history: History,
@@ -72,7 +74,7 @@ function isLeftBehind(
   gap: LineOf<"gap">,
 ): boolean {
   if (!mayHaveSlowLink(history, reader, publisher)) return false;
-  if (gap.first < unretainedSeqMin && mayFallBackToTree(history, publisher, lost.at, gap.at)) return true;
+  if (gap.first < unretainedSeqMin && mayLackTreeBackpressure(history, reader, publisher, lost.at, gap.at)) return true;
   const wanted = publisher.calls.filter(({ plan, called }) => isSubscribed(reader.slot, plan) && isBefore(called, gap));
   const wantedBytes = wanted.reduce((sum, call) => sum + bytesOf(call), 0);
   return followsSince(reader, publisher) > lost.at || 2 * wantedBytes > waitAtBytes;
@@ -85,9 +87,20 @@ function mayHaveSlowLink({ plan }: History, reader: ProcessRecord, publisher: Pr
   return [reader.slot, ...relays].some(({ bytesPerS }) => bytesPerS !== undefined);
 }
 
-/** Bulk data takes a tree in a large network, and any retained message does while a peer is unreachable. */
-function mayFallBackToTree(history: History, publisher: ProcessRecord, fromMs: number, toMs: number): boolean {
+/**
+ * Whether the messages may have taken a tree on which the publisher does not wait. It waits up to 256 peers, if neither
+ * side runs release 1.2. Bulk data takes a tree in a large network, and any retained message does while a peer is
+ * unreachable.
+ */
+function mayLackTreeBackpressure(
+  history: History,
+  reader: ProcessRecord,
+  publisher: ProcessRecord,
+  fromMs: number,
+  toMs: number,
+): boolean {
   const others = runningDuring(history, fromMs - detectionMs, toMs).filter((one) => one !== publisher);
+  if ([reader, publisher].every(({ spawned }) => spawned.release !== "1.2")) return others.length >= waitingPeersMax;
   return (
     others.length >= smallNetworkMax || others.some((one) => wasDisconnected(history, publisher, one, fromMs, toMs))
   );
