@@ -69,7 +69,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   },
   // A leaving host waits for a stalled one, until its drain times out.
   "shard-never-offered": {
-    ...bug("graceful shutdown", 1_000_001, "handover", "canKeep === true", "canKeep === null"),
+    ...bug("graceful shutdown", 1_000_001, "handover", "({ canKeep }) => canKeep)", "() => false)"),
     needs: (plan) => has(plan, "stall-in-drain"),
   },
   // A host that can't open its shards keeps them.
