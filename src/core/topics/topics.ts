@@ -186,11 +186,6 @@ export class Topics implements ReplicatedSet {
     return this.#config.directory === "full";
   }
 
-  /** Whether peers lack the table. */
-  get isMixed(): boolean {
-    return !this.isReplicated;
-  }
-
   /**
    * Whether a peer must be asked directly for its subscriptions. This applies to observers without a log, and to all
    * peers unless the table {@link isReplicated}.
