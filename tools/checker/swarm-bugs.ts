@@ -160,8 +160,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a peer that was declared dead never comes back",
     file: "src/core/directory/directory.ts",
-    from: "if (this.#isBack(record)) {",
-    to: "if (this.#isBack(record)) { return;",
+    from: "if (isBack && !isItself && !this.table.isPresent(neighbor.contact.id)) return;",
+    to: "if (isBack) return;",
     violates: "everyone agrees",
     foundBy: 2,
   },

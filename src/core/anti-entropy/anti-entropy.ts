@@ -114,12 +114,12 @@ export class AntiEntropy {
     this.#timer = io.timers.add("compare-with-neighbor", (now) => this.timeout(now));
   }
 
-  /** Adds a neighbor. `goesFirst`: whether this side starts the exchange of digests. */
-  neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
+  /** Adds a neighbor. `goesFirst`: whether this side starts the exchange of digests, for these `sets`. */
+  neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean, sets: readonly SetName[] = setNames): void {
     this.#neighbors.set(neighbor, { answersLeft: answersMax, sentAllAt: new Map(), last: undefined, lastAt: 0 });
     this.markActive(now);
     if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
-    if (goesFirst) this.compare(neighbor);
+    if (goesFirst) this.compare(neighbor, sets);
   }
 
   neighborDown(neighbor: Neighbor): void {

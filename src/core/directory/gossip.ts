@@ -77,7 +77,8 @@ export class DirectoryGossip {
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */
   spreadRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
     const at = this.#throttle.nextAt(now, kind === "refutation" ? urgentBurst : burst);
-    this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
+    const to = this.#io.neighbors.filter((neighbor) => neighbor !== from);
+    this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, to);
   }
 
   /** A neighbor has sent a record that was already known, so the record need not be forwarded to that neighbor. */
@@ -86,14 +87,27 @@ export class DirectoryGossip {
     if (rumor !== undefined && !isNewer(rumor.item, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);
   }
 
-  /** Passes an accusation on to all neighbors but `from`. `all` are the known accusations of its subject. */
+  /**
+   * Passes an accusation on to all neighbors but `from`. `all` are the known accusations of its subject.
+   *
+   * If the accuser is listed as dead, only the accused gets it, because any other neighbor would discard it. When a
+   * partition ends, that applies to all accusations from the other side.
+   */
   spreadAccusation(now: number, accusation: Accusation, from?: Neighbor, all: readonly Accusation[] = []): void {
-    const key = `${accusation.subject}${accusation.accuser}`;
     // A killed process has many accusers. Flooding each accusation would delay the two that suffice for a verdict.
     const at = isSurplus(accusation, all)
       ? now + this.holdMs
       : this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);
-    this.#spread(at, this.#accusations, key, accusation, from);
+    const isValid = this.#table.isPresent(accusation.accuser);
+    const to = this.#io.neighbors.filter((one) => one !== from && (isValid || one.contact.id === accusation.subject));
+    this.#spread(at, this.#accusations, keyOf(accusation), accusation, to);
+  }
+
+  /** A neighbor has sent an accusation, so the same one need not be forwarded to that neighbor. */
+  onAccusationFrom(neighbor: Neighbor, accusation: Accusation): void {
+    const rumor = this.#accusations.get(keyOf(accusation));
+    if (rumor?.item.incarnation !== accusation.incarnation || rumor.item.evidence !== accusation.evidence) return;
+    rumor.to = rumor.to.filter((other) => other !== neighbor);
   }
 
   flush(now: number): void {
@@ -103,7 +117,7 @@ export class DirectoryGossip {
     // Flush waiting topic pages now too, so that they share the socket writes.
     if (this.#topicsTimer.isOn) this.#topicsTimer.setBy(now);
     const records = [...this.#records.values()];
-    const accusations = [...this.#accusations.values()];
+    const accusations = [...this.#accusations.values()].filter(({ item }) => !this.#isRefuted(item));
     this.#records.clear();
     this.#accusations.clear();
     for (const neighbor of this.#io.neighbors) {
@@ -130,18 +144,20 @@ export class DirectoryGossip {
     return all.length * messageMaxBytes;
   }
 
-  #spread<Item>(
-    at: number,
-    rumors: Map<string, Rumor<Item>>,
-    key: string,
-    item: Item,
-    from: Neighbor | undefined,
-  ): void {
-    const to = this.#io.neighbors.filter((neighbor) => neighbor !== from);
+  /** Whether the accused has renewed its record since. Its new record is on the way, and voids the accusation. */
+  #isRefuted({ subject, incarnation }: Accusation): boolean {
+    return this.#table.get(subject)?.incarnation !== incarnation;
+  }
+
+  #spread<Item>(at: number, rumors: Map<string, Rumor<Item>>, key: string, item: Item, to: readonly Neighbor[]): void {
     if (to.length === 0) return;
     rumors.set(key, { item, to });
     this.#timer.setBy(at);
   }
+}
+
+function keyOf({ subject, accuser }: Accusation): string {
+  return `${subject}${accuser}`;
 }
 
 function itemsFor<Item>(neighbor: Neighbor, rumors: readonly Rumor<Item>[]): Item[] {

@@ -142,6 +142,13 @@ export class DirectoryTable implements Members {
     return this.#notes.get(id)?.accusations ?? none;
   }
 
+  /** What a peer has said against those that are suspect now. */
+  *accusationsBy(accuser: PeerId): Iterable<Accusation> {
+    for (const { status, accusations } of this.#notes.values()) {
+      if (status === "suspect") yield* accusations.filter((one) => one.accuser === accuser);
+    }
+  }
+
   /** Whether a peer's entry is sent to neighbors. False if it died or left long ago. */
   isReplicated(id: PeerId): boolean {
     return this.#records.has(id) && this.#notes.get(id)?.isReplicated !== false;

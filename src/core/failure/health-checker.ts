@@ -91,11 +91,11 @@ const untestedFactor = 3;
 const hangUpShare = 1 / 8;
 const indirectProbesMax = 3;
 /**
- * Each death that this peer witnesses adds this many fast sweep steps. One death costs the network a few dozen checks.
- * If half of all peers die, each of the dead is checked about ten times.
+ * The sweep runs fast for this many steps after the last death that this peer has witnessed. One death costs the network
+ * a few dozen checks. The steps of several deaths don't add up: once no more deaths are found, they would only dial
+ * living peers, and each such dial costs a handshake.
  */
-const hurriedPerDeath = 8;
-const hurriedMax = 40;
+const hurriedSteps = 8;
 /** In a large network, only one regular sweep step in this many may open a new connection. */
 const turnsPerDial = 4;
 /** Factor for the sweep's interval while it runs faster. */
@@ -285,8 +285,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   }
 
   /** Speeds up the sweep after a death or a sign of a partition, because more peers may be affected. */
-  speedUpSweep(now: number, turns = hurriedPerDeath): void {
-    this.#hurried = Math.min(hurriedMax, this.#hurried + turns);
+  speedUpSweep(now: number, turns = hurriedSteps): void {
+    this.#hurried = Math.max(this.#hurried, turns);
     this.rescheduleSweep(now);
   }
 

@@ -1,5 +1,6 @@
 import type { DropReason } from "../membership/overlay-context.js";
 import type { Neighbor } from "../model/identity.js";
+import { setNames } from "../model/message.js";
 import type { Components, EventOf } from "./components.js";
 import type { NatRoutes } from "./nat-routes.js";
 
@@ -67,7 +68,10 @@ export class NeighborRoutes {
     directory.neighborUp(now, neighbor);
     maps.neighborUp(now, neighbor);
     const goesFirst = gaps.isSkippingBacklog || !maps.isKnown || self.contact.id < neighbor.contact.id;
-    antiEntropy.neighborUp(now, neighbor, goesFirst);
+    // A neighbor that is listed as dead can't revive other peers, so the member lists are compared at its readmission.
+    const isBack = directory.isListedAsDead(neighbor.contact.id, neighbor.epoch);
+    const sets = setNames.filter((set) => set !== "directory" || !isBack);
+    antiEntropy.neighborUp(now, neighbor, goesFirst, sets);
     catchUp.neighborUp(now, neighbor);
     finalSync.neighborUp(now, neighbor);
     classic.becameNative(now, neighbor.contact.address);

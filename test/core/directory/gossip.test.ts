@@ -6,6 +6,7 @@ import type { Accusation, PeerRecord } from "../../../src/core/model/record.js";
 import { partIo } from "../../support/component/context.js";
 
 const record = { id: "a", address: "10.0.0.1:5000", tags: {}, secrets: [] } as unknown as PeerRecord;
+const table = { present: 64, get: () => record, isPresent: () => true } as unknown as DirectoryTable;
 const accusation = (evidence: string) => ({ subject: "a", accuser: "b", evidence }) as unknown as Accusation;
 
 test.each<[string, number, (news: DirectoryGossip) => void]>([
@@ -16,7 +17,7 @@ test.each<[string, number, (news: DirectoryGossip) => void]>([
 ])("after a burst of news, %s is sent at once %i more times", (_name, count, tell) => {
   const { io, neighbors, sent, run } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
-  const news = new DirectoryGossip(50, { present: 64 } as DirectoryTable, io);
+  const news = new DirectoryGossip(50, table, io);
   const repeat = (step: () => void) => {
     for (let left = 10; left > 0; left--) {
       step();
@@ -39,14 +40,14 @@ test.each<[string, number, (news: DirectoryGossip) => void]>([
   neighbors.push({ link: 1 } as Neighbor);
   for (let now = 0; now <= 10_000; now += 1_000) io.load.penalize(now);
   io.timers.run(10_000);
-  tell(new DirectoryGossip(50, { present: 64 } as DirectoryTable, io));
+  tell(new DirectoryGossip(50, table, io));
   expect(io.timers.next).toBe(at);
 });
 
 test("two refused connections are sent at once, and further ones share a frame", () => {
   const { io, neighbors, sent, run } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
-  const news = new DirectoryGossip(50, { present: 64 } as DirectoryTable, io);
+  const news = new DirectoryGossip(50, table, io);
   const all = [];
   for (const accuser of "bcdefghi") {
     all.push({ ...accusation("refused"), accuser });

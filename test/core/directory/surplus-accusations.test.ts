@@ -43,7 +43,9 @@ function memberList(size: number) {
 
 test.each([
   [33, "refused", 3],
-  [33, "silent", 8],
+  [33, "silent", 4],
+  [33, "unresponsive", 4],
+  [32, "silent", 8],
   [32, "refused", 8],
 ])("among %i peers, eight accusations with the evidence %s cost %i signature checks", (size, evidence, checks) => {
   expect(memberList(size).hear(evidence, 8)).toBe(checks);
@@ -54,6 +56,13 @@ test("an accuser that is itself suspect does not make others superfluous", () =>
   hear("refused", 3);
   table.accuse(0, recordOf(10), []);
   expect(hear("refused", 3)).toBe(1);
+});
+
+test("a silent suspect's accusers make only the same evidence superfluous, and only while they are alive", () => {
+  const { table, hear } = memberList(60);
+  expect([hear("unresponsive", 5), hear("silent", 5)]).toEqual([4, 4]);
+  table.accuse(0, recordOf(10), []);
+  expect([hear("unresponsive", 3), hear("refused", 4)]).toEqual([1, 3]);
 });
 
 test("once a peer is dead, only the first report that it was unresponsive is checked", () => {

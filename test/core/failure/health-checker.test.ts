@@ -362,3 +362,16 @@ test("a busy peer of a large network puts off its sweep", () => {
   runUnder("calm", io.timers, 300_000, 600_000);
   expect(dialed.length).toBeGreaterThan(0);
 });
+
+test("after many deaths at once, the sweep runs fast for no longer than after one", () => {
+  const checksAfter = (deaths: number): number => {
+    const { checker, table, io, run } = scene();
+    for (let number = 10; number < 60; number++)
+      table.put(1_000, { ...record, id: idOf(number), address: addressOf(number) });
+    io.timers.get("check-next-peer").set(100_000);
+    for (let left = deaths; left > 0; left--) checker.speedUpSweep(1_000);
+    run(6_000);
+    return checker.checkCount;
+  };
+  expect([checksAfter(1), checksAfter(20)]).toEqual([8, 8]);
+});
