@@ -25,6 +25,7 @@ import { longAgo, never, type Timer } from "../timing/timers.js";
 import { AccusationDamping } from "./accusation-damping.js";
 import { AccuserQuorum, saysGone, silentAccusersMin } from "./accuser-quorum.js";
 import { Connectivity } from "./connectivity.js";
+import { Desertion } from "./desertion.js";
 import type { UntestedPeers } from "./untested-peers.js";
 
 /** Events of {@link Suspicion}. */
@@ -157,6 +158,7 @@ export class Suspicion {
   readonly connectivity: Connectivity;
   readonly #cases = new Map<PeerId, Case>();
   readonly #quorum: AccuserQuorum;
+  readonly #desertion = new Desertion();
   #nextReviewAt = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -274,6 +276,8 @@ export class Suspicion {
 
   /** A peer has renewed its record. Earlier accusations no longer count. */
   onRecordRenewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
+    if (record.hasLeft && this.#io.neighbors.some(({ contact }) => contact.id === record.id))
+      this.#desertion.onNeighborLeft(now);
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
@@ -443,7 +447,7 @@ export class Suspicion {
     const silentSince = Math.max(firstAgreedAt, progressAt);
     const silentMs = delays.timeoutMs(accusations[0]!.subject, silentSince, silentGraceMs, refutationTrips);
     const usualAt = isGone
-      ? load.afterTurns(goneAt, graceMs, goneTurns)
+      ? Math.max(load.afterTurns(goneAt, graceMs, goneTurns), this.#desertion.waitsUntil(goneAt))
       : Math.max(pauseEndsAt, load.afterTurns(silentSince, silentMs, silentTurns));
     const factor = this.damping.factor(now, isGone, this.#sources.members.possibleAccusers);
     return factor === 1 ? usualAt : Math.max(usualAt, load.after(agreedAt, Math.min(doubtMaxMs, graceMs * factor)));

@@ -93,6 +93,12 @@ seededRuns("an heir that closes a moment later hands over what it has inherited"
   await expectOnly(exits, 24);
 });
 
+seededRuns("four peers that stay declare none of forty dead that close at once", 6, async (randomSeed) => {
+  const { scripts, expectOnly } = await startFleet(randomSeed, { scripts: 40, services: 4, latencyMs: [10, 50] });
+  const exits = scripts.map((script) => script.close());
+  await expectOnly(exits, 0);
+});
+
 test("a peer that crashes while the others leave is still declared dead", async () => {
   const { network, services, scripts } = await startFleet(1, { scripts: 16, services: 3 });
   const dead: string[] = [];
@@ -133,4 +139,15 @@ test("a peer whose only others are its neighbors closes without a handover", asy
 
 test("the question to an heir has expired, so a peer that doesn't know it shows it to no listener", () => {
   expect(isExpired(readNote(heirQuestion.note), () => 1)).toBe(true);
+});
+
+seededRuns("a stall of the whole machine does not use up the time for the handover", 2, async (randomSeed) => {
+  const { network, services, scripts, expectOnly } = await startFleet(randomSeed, { scripts: 16 });
+  await network.until(Promise.all(scripts.map((script) => script.publish("reports", "done"))));
+  const exits = scripts.map((script) => script.close());
+  await network.advance(1);
+  for (const peer of [...services, ...scripts]) network.freeze(peer);
+  await network.advance(1_500);
+  for (const peer of [...services, ...scripts]) network.thaw(peer);
+  await expectOnly(exits, 16);
 });
