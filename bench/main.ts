@@ -55,6 +55,7 @@ interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir
 interface GossipFlags extends Omit<GossipOptions, "script" | "progress"> {
   readonly json?: boolean;
   readonly quick?: boolean;
+  readonly seconds?: number;
   readonly rivals: boolean;
 }
 
@@ -100,27 +101,29 @@ program.addCommand(compareCommand).addCommand(everydayCommand);
 program
   .command("gossip")
   .description("traffic, zones, failures, packet loss and a partition, beside Serf and gossipsub (Linux, as root)")
-  .option("--peers <n>", "number of processes, each in its own network namespace", integer(4, 24), 12)
+  .option("--peers <n>", "number of processes, each in its own network namespace", integer(4, 64), 12)
   .option("--systems <list>", `some of ${gossipSystems.join(", ")}`, someOf("Systems", gossipSystems), [
     ...usualGossipSystems,
   ])
   .option("--parts <list>", "the scenes to play", someOf("Parts", gossipParts), [...gossipParts])
   .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 100), 3)
-  .option("--minutes <n>", "limit for the whole run", integer(1, 600), 120)
+  .option("--seconds <n>", "the length of `messages`, and of each fault after its onset (default: 30)", integer(1, 600))
+  .option("--together", "run the systems at the same time, which suits bytes and late deliveries, but not times")
+  .option("--minutes <n>", "limit for the whole run", integer(1, 600), 240)
   .option("--quick", "play each scene for a few seconds only, to see whether everything runs")
   .addOption(
     new Option("--build <dir>", "the built checkout or package that runs as hearsay")
       .argParser(buildFolder)
       .default(ownBuild, "this one"),
   )
-  .option("--baseline <dir>", "another one, such as the last release, which takes turns too", buildFolder)
+  .option("--baseline <dir>", "another one, which takes turns too", buildFolder)
   .addOption(nodeOption())
   .option("--no-rivals", "leave out Serf, and gossipsub, whose packages would be installed first")
   .option("--json", "print one JSON object for each round, system and part")
-  .action(async ({ json, quick, rivals, ...plan }: GossipFlags) => {
+  .action(async ({ json, quick, seconds, rivals, ...plan }: GossipFlags) => {
     const named = new Set(plan.baseline === undefined ? plan.systems : [...plan.systems, "baseline" as const]);
     const systems = gossipSystems.filter((name) => named.has(name) && (rivals || !isRival(name)));
-    const script = quick ? quickScript : fullScript;
+    const script = { ...(quick ? quickScript : fullScript), ...(seconds && { measureMs: 1_000 * seconds }) };
     report(await benchGossip({ ...plan, systems, script, progress }), gossipTable, json);
   });
 

@@ -11,8 +11,8 @@ import { Observations, type Published, type Requested } from "./observations.js"
 import type { Member, StartMember } from "./systems.js";
 
 const messageBytes = 200;
-const publishIntervalMs = 250;
-const requestIntervalMs = 25;
+const usualMessagesPerS = 4;
+const requestIntervalMs = 40;
 const pollMs = 10;
 const joinLimitMs = 60_000;
 
@@ -34,6 +34,9 @@ export class Cluster {
   readonly #members = new Map<number, Member>();
   readonly #failure = new AbortController();
   readonly #signal: AbortSignal;
+  #published = 0;
+  /** Whether all members have published together since the last one started. */
+  #isWarm = false;
 
   constructor(hosts: Hosts, startMember: StartMember, signal: AbortSignal, progress: (line: string) => void) {
     this.hosts = hosts;
@@ -52,6 +55,12 @@ export class Cluster {
     }
   }
 
+  /** Lets the members publish for a while, unless they have done so before. */
+  async warmUp(forMs: number): Promise<void> {
+    if (!this.#isWarm) await this.publishFor(forMs);
+    this.#isWarm = true;
+  }
+
   /** Kills a member. Its host stays up, and so refuses connections. */
   kill(place: number): void {
     this.#members.get(place)!.process.kill("SIGKILL");
@@ -66,11 +75,12 @@ export class Cluster {
   }
 
   /** Lets the members take turns to publish, at a steady rate. */
-  async publishFor(forMs: number): Promise<Published[]> {
+  async publishFor(forMs: number, messagesPerS = usualMessagesPerS): Promise<Published[]> {
+    const publishIntervalMs = 1_000 / messagesPerS;
     const messages: Published[] = [];
     const startedAt = performance.now();
     while (messages.length * publishIntervalMs < forMs) {
-      const message = this.seen.onPublish(messages.length % this.#members.size, performance.now());
+      const message = this.seen.onPublish(this.#published++ % this.#members.size, performance.now());
       this.#members.get(message.from)!.publish(message.id, fillerFor(message.id));
       messages.push(message);
       await this.pause(startedAt + messages.length * publishIntervalMs - performance.now());
@@ -132,6 +142,7 @@ export class Cluster {
   }
 
   #start(place: number): void {
+    this.#isWarm = false;
     this.seen.onStart(place);
     const member = this.#startMember(this.hosts, place, {
       onMember: (other, isAlive) => this.seen.onMember(place, other, isAlive),

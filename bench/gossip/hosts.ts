@@ -12,8 +12,11 @@ const zones = 3;
 /** nftables counts bytes from the IP header on. */
 const ethernetHeaderBytes = 14;
 
-/** The incoming packets that a host drops: a random share of all, or all from some hosts. */
-export type Loss = { readonly percent: number } | { readonly from: readonly number[] };
+/** The incoming packets that a host drops: a random share of those from some hosts, or from all. */
+export interface Loss {
+  readonly percent: number;
+  readonly from?: readonly number[];
+}
 
 /** What a host has sent, including the headers of Ethernet, IP and TCP or UDP. */
 export interface Sent {
@@ -82,6 +85,15 @@ export class Hosts {
     await Promise.all(this.places.map((place) => feed(this.command(place, "nft", "-f", "-"), rulesOf(lossOf(place)))));
   }
 
+  /** Limits what each host can send, or removes that limit. Packets wait for up to 400 ms, and are then dropped. */
+  async limitUplinks(bytesPerS: number | undefined): Promise<void> {
+    const step =
+      bytesPerS === undefined
+        ? `qdisc del dev ${device} root`
+        : `qdisc add dev ${device} root tbf rate ${8 * bytesPerS}bit burst 4kb latency 400ms`;
+    await Promise.all(this.places.map((place) => feed(["tc", "-n", this.#nameOf(place), "-batch", "-"], [step])));
+  }
+
   /** The bytes that all hosts have sent to other zones so far, with the same headers as {@link Sent}. */
   async bytesBetweenZones(): Promise<number> {
     const listings = await Promise.all(
@@ -145,9 +157,9 @@ function rulesOf(loss: Loss | undefined): string[] {
     "flush chain ip loss arrival",
   ];
   if (loss === undefined) return rules;
-  const match =
-    "percent" in loss ? `numgen random mod 100 < ${loss.percent}` : `ip saddr { ${loss.from.map(ipOf).join(", ")} }`;
-  return [...rules, `add rule ip loss arrival iifname ${device} ${match} drop`];
+  const source = loss.from === undefined ? "" : `ip saddr { ${loss.from.map(ipOf).join(", ")} }`;
+  const share = loss.percent === 100 ? "" : `numgen random mod 100 < ${loss.percent}`;
+  return [...rules, `add rule ip loss arrival iifname ${device} ${source} ${share} drop`];
 }
 
 /** Runs a command with these lines as its input. @returns its output */

@@ -1,20 +1,19 @@
 /** The scenes of the gossip benchmark. Each begins with a whole cluster, and is the same for all systems. */
 import { quantile } from "../../tools/lab/experiments/rows.js";
 import type { Cluster, Cost } from "./cluster.js";
-import type { Loss } from "./hosts.js";
+import { during, type Fault, type FaultName, faultNames, faults, requestFaults } from "./faults.js";
 import { delaysOf, type Published } from "./observations.js";
-import type { Reading, Readings } from "./rows.js";
+import { lateMs, type Reading, type Readings } from "./rows.js";
 
 /** The parts, in the order in which they run. */
 export const gossipParts = [
   "idle",
   "messages",
-  "loss-1",
-  "loss-5",
+  ...faultNames,
+  "requests-5",
+  "requests-20",
   "kill",
   "freeze",
-  "lossy-peer",
-  "loss",
   "partition",
 ] as const;
 
@@ -27,17 +26,13 @@ export interface Script {
   readonly settleMs: number;
   /** The second period of `idle`. The slowest upkeep of a settled Hearsay repeats every 40 s. */
   readonly settledMs: number;
-  /** Messages before their cost is measured. */
+  /** Messages after a member's start, before anything is measured. Hearsay notices no loss in its first 10 s. */
   readonly warmUpMs: number;
-  /**
-   * The loss before the delays of `loss-1` and `loss-5` are measured. Hearsay notices no loss in a process's first 10 s,
-   * so a shorter time would make the figures depend on whether another part has run before.
-   */
-  readonly lossWarmUpMs: number;
-  /** The length of `messages` and `loss`. */
+  /** The beginning of a fault, which counts toward late and slowest deliveries, but not toward p99 and cost. */
+  readonly onsetMs: number;
+  /** The length of `messages`, and of each fault after its onset. */
   readonly measureMs: number;
-  /** The length of `loss-1`, `loss-5`, `lossy-peer` and `partition`. */
-  readonly faultMs: number;
+  readonly partitionMs: number;
   /** The longest wait until all have noticed a failure, or have the messages that they missed during a loss. */
   readonly limitMs: number;
   /** The longest wait for the messages of a partition. Serf fetches them in a full sync, which it makes every 30 s. */
@@ -48,10 +43,10 @@ export interface Script {
 export const fullScript: Script = {
   settleMs: 60_000,
   settledMs: 40_000,
-  warmUpMs: 6_000,
-  lossWarmUpMs: 20_000,
-  measureMs: 15_000,
-  faultMs: 30_000,
+  warmUpMs: 10_000,
+  onsetMs: 3_000,
+  measureMs: 30_000,
+  partitionMs: 30_000,
   limitMs: 20_000,
   catchUpLimitMs: 60_000,
 };
@@ -61,9 +56,9 @@ export const quickScript: Script = {
   settleMs: 2_000,
   settledMs: 2_000,
   warmUpMs: 1_000,
-  lossWarmUpMs: 1_000,
+  onsetMs: 1_000,
   measureMs: 3_000,
-  faultMs: 5_000,
+  partitionMs: 5_000,
   limitMs: 10_000,
   catchUpLimitMs: 10_000,
 };
@@ -71,8 +66,19 @@ export const quickScript: Script = {
 /** The pause before a fault, in which a member that has returned finds its neighbors. */
 const faultPauseMs = 1_000;
 
+/** How long a fault outlasts its last message. Its end would otherwise shorten the slowest deliveries. */
+const tailMs = 5_000;
+
+type Scene = (cluster: Cluster, script: Script) => Promise<Readings>;
+
+const faultScenes = Object.fromEntries(
+  faultNames.map((name): [FaultName, Scene] => [name, (cluster, script) => publishUnder(cluster, script, name)]),
+) as Record<FaultName, Scene>;
+
 /** Plays a part, and returns its figures. */
-export const play: Readonly<Record<GossipPart, (cluster: Cluster, script: Script) => Promise<Readings>>> = {
+export const play: Readonly<Record<GossipPart, Scene>> = {
+  ...faultScenes,
+
   async idle(cluster, { settleMs, settledMs }) {
     const start = cluster.cost();
     await cluster.pause(settleMs);
@@ -94,7 +100,7 @@ export const play: Readonly<Record<GossipPart, (cluster: Cluster, script: Script
   },
 
   async messages(cluster, { warmUpMs, measureMs, limitMs }) {
-    await cluster.publishFor(warmUpMs);
+    await cluster.warmUp(warmUpMs);
     const crossedBefore = await cluster.hosts.bytesBetweenZones();
     const before = cluster.cost();
     const messages = await cluster.publishFor(measureMs);
@@ -123,33 +129,21 @@ export const play: Readonly<Record<GossipPart, (cluster: Cluster, script: Script
     return { freezeNoticedS: await timeToNotice(cluster, script, 1, (place) => cluster.freeze(place)) };
   },
 
-  async "loss-1"(cluster, script) {
-    const { deliveryMs, requestMs } = await delaysUnderLoss(cluster, script, 1);
-    return { loss1DeliveryMs: deliveryMs, ...(requestMs && { loss1RequestMs: requestMs }) };
-  },
+  "requests-5": (cluster, script) => requestUnder(cluster, script, "requests-5"),
 
-  async "loss-5"(cluster, script) {
-    const { deliveryMs, requestMs } = await delaysUnderLoss(cluster, script, 5);
-    return { loss5DeliveryMs: deliveryMs, ...(requestMs && { loss5RequestMs: requestMs }) };
-  },
+  "requests-20": (cluster, script) => requestUnder(cluster, script, "requests-20"),
 
-  async "lossy-peer"(cluster, { faultMs, limitMs }) {
-    const victim = Math.floor(cluster.hosts.places.length / 2);
-    const lossOf = (place: number) => (place === victim ? { percent: 50 } : undefined);
-    const { delivered, slowestS, deaths } = await publishThrough(cluster, lossOf, faultMs, limitMs);
-    return { lossyPeerDelivered: delivered, lossyPeerSlowestS: slowestS, lossyPeerDeaths: deaths };
-  },
-
-  async loss(cluster, { measureMs, limitMs }) {
-    const lossOf = () => ({ percent: 20 });
-    const { delivered, slowestS, deaths } = await publishThrough(cluster, lossOf, measureMs, limitMs);
-    return { lossDelivered: delivered, lossSlowestS: slowestS, lossDeaths: deaths };
-  },
-
-  async partition(cluster, { faultMs, catchUpLimitMs }) {
-    const lossOf = (place: number) => ({ from: cluster.hosts.places.filter((other) => other % 2 !== place % 2) });
-    const { delivered, caughtUpS } = await publishThrough(cluster, lossOf, faultMs, catchUpLimitMs);
-    return { partitionDelivered: delivered, partitionCaughtUpS: caughtUpS };
+  async partition(cluster, { partitionMs, catchUpLimitMs }) {
+    const { hosts, seen } = cluster;
+    await cluster.pause(faultPauseMs);
+    await hosts.drop((place) => ({ percent: 100, from: hosts.places.filter((other) => other % 2 !== place % 2) }));
+    const messages = await cluster.publishFor(partitionMs);
+    await hosts.drop(() => undefined);
+    const caughtUpMs = await timeUntilDelivered(cluster, messages, catchUpLimitMs);
+    return {
+      partitionDelivered: { value: 100 * seen.deliveredShare(messages) },
+      partitionCaughtUpS: seconds(caughtUpMs ?? catchUpLimitMs, catchUpLimitMs),
+    };
   },
 };
 
@@ -167,59 +161,57 @@ async function timeToNotice(
   return seconds(noticedMs ?? limitMs, limitMs);
 }
 
-/**
- * The 99th percentiles of deliveries and requests while every host loses a share of its packets. The loss begins with
- * the warm-up, so these are the delays of a lasting loss, without those at its onset.
- */
-async function delaysUnderLoss(
-  cluster: Cluster,
-  { lossWarmUpMs, faultMs, limitMs }: Script,
-  percent: number,
-): Promise<{ readonly deliveryMs: Reading; readonly requestMs: Reading | undefined }> {
-  const traffic = (forMs: number) => Promise.all([cluster.publishFor(forMs), cluster.requestFor(forMs)]);
-  await cluster.hosts.drop(() => ({ percent }));
-  await traffic(lossWarmUpMs);
-  const [messages, requests] = await traffic(faultMs);
-  const unanswered = () => requests.filter(({ answeredAt }) => answeredAt === undefined);
-  await cluster.timeUntil(() => cluster.seen.deliveredShare(messages) === 1 && unanswered().length === 0, limitMs);
+/** Publishes while a fault lasts, and then waits for the deliveries. */
+async function publishUnder(cluster: Cluster, script: Script, name: FaultName): Promise<Readings> {
+  const { seen } = cluster;
+  const fault: Fault = faults[name];
+  await cluster.warmUp(script.warmUpMs);
+  const deathsBefore = seen.deaths;
+  const { all, lasting, before, after } = await during(cluster, fault, async () => {
+    const onset = await cluster.publishFor(script.onsetMs, fault.messagesPerS);
+    const before = cluster.cost();
+    const lasting = await cluster.publishFor(script.measureMs, fault.messagesPerS);
+    const after = cluster.cost();
+    const all = [...onset, ...lasting];
+    await timeUntilDelivered(cluster, all, tailMs);
+    return { all, lasting, before, after };
+  });
+  await timeUntilDelivered(cluster, all, script.limitMs);
+  // A delivery that is still missing has taken at least until now.
   const now = performance.now();
-  await cluster.hosts.drop(() => undefined);
-  const answersMs = requests.flatMap(({ at, answeredAt }) => (answeredAt === undefined ? [] : answeredAt - at));
-  const waitsMs = unanswered().map(({ at }) => now - at);
+  const waitsMs = seen.waitsOf(all, now);
+  const delaysMs = [...delaysOf(all), ...waitsMs];
+  const due = lasting.length * (cluster.hosts.places.length - 1);
   return {
-    deliveryMs: p99Of(delaysOf(messages), cluster.seen.waitsOf(messages, now)),
-    requestMs: requests.length === 0 ? undefined : p99Of(answersMs, waitsMs),
+    [`${name}.p99Ms`]: p99Of(delaysOf(lasting), seen.waitsOf(lasting, now)),
+    [`${name}.slowestMs`]: { value: Math.max(...delaysMs), isLowerBound: waitsMs.length > 0 },
+    [`${name}.late`]: { value: (100 * delaysMs.filter((ms) => ms > lateMs).length) / delaysMs.length },
+    [`${name}.bytes`]: { value: (after.bytes - before.bytes) / due },
+    [`${name}.cpuMs`]: { value: (after.cpuMs - before.cpuMs) / due },
+    [`${name}.missing`]: { value: waitsMs.length },
+    [`${name}.deaths`]: { value: seen.deaths - deathsBefore },
   };
+}
+
+/** Makes requests while a fault lasts. A system without requests has no figures. */
+async function requestUnder(cluster: Cluster, script: Script, name: keyof typeof requestFaults): Promise<Readings> {
+  await cluster.warmUp(script.warmUpMs);
+  return during(cluster, requestFaults[name], async () => {
+    await cluster.requestFor(script.onsetMs);
+    const requests = await cluster.requestFor(script.measureMs);
+    if (requests.length === 0) return {};
+    const unanswered = () => requests.filter(({ answeredAt }) => answeredAt === undefined);
+    await cluster.timeUntil(() => unanswered().length === 0, tailMs);
+    const answersMs = requests.flatMap(({ at, answeredAt }) => (answeredAt === undefined ? [] : answeredAt - at));
+    const waitsMs = unanswered().map(({ at }) => performance.now() - at);
+    return { [`${name}.p99Ms`]: p99Of(answersMs, waitsMs) };
+  });
 }
 
 /** The 99th percentile of all times. `waitsMs` belong to what is still missing, which takes at least that long. */
 export function p99Of(doneMs: readonly number[], waitsMs: readonly number[]): Reading {
   const value = quantile([...doneMs, ...waitsMs], 0.99);
   return { value, isLowerBound: waitsMs.some((ms) => ms <= value) };
-}
-
-/** Publishes during a loss of packets, ends the loss, and waits for the deliveries. */
-async function publishThrough(
-  cluster: Cluster,
-  lossOf: (place: number) => Loss | undefined,
-  forMs: number,
-  limitMs: number,
-): Promise<Record<"delivered" | "slowestS" | "deaths" | "caughtUpS", Reading>> {
-  await cluster.pause(faultPauseMs);
-  const deathsBefore = cluster.seen.deaths;
-  await cluster.hosts.drop(lossOf);
-  const messages = await cluster.publishFor(forMs);
-  await cluster.hosts.drop(() => undefined);
-  const caughtUpMs = await timeUntilDelivered(cluster, messages, limitMs);
-  // A message that is still missing has taken at least until now.
-  const missing = messages.filter((message) => cluster.seen.deliveredShare([message]) < 1);
-  const slowestMs = Math.max(...delaysOf(messages), ...missing.map(({ at }) => performance.now() - at));
-  return {
-    delivered: { value: 100 * cluster.seen.deliveredShare(messages) },
-    slowestS: { value: slowestMs / 1_000, isLowerBound: missing.length > 0 },
-    deaths: { value: cluster.seen.deaths - deathsBefore },
-    caughtUpS: seconds(caughtUpMs ?? limitMs, limitMs),
-  };
 }
 
 function timeUntilDelivered(cluster: Cluster, messages: Published[], limitMs: number): Promise<number | undefined> {

@@ -1,6 +1,33 @@
 /** The figures of the gossip benchmark, and their table. */
+import { lastRelease } from "../../tools/build/release.js";
 import { median } from "../statistics.js";
+import { type FaultName, faultNames, faults, requestFaults } from "./faults.js";
 import type { GossipSystem } from "./systems.js";
+
+/** A delivery that takes longer is late. This is just below what TCP's shortest timeout adds. */
+export const lateMs = 150;
+
+type Format = readonly [title: string, decimals: number];
+
+/** The figures that each fault has. */
+const faultFormats = {
+  p99Ms: ["p99 (ms)", 0],
+  slowestMs: ["slowest delivery (ms)", 0],
+  late: [`deliveries over ${lateMs} ms (%)`, 1],
+  bytes: ["bytes per delivery", 0],
+  cpuMs: ["CPU per delivery (ms)", 2],
+  missing: ["missing deliveries", 0],
+  deaths: ["false deaths", 0],
+} as const;
+
+const formatsOfFaults = Object.fromEntries(
+  faultNames.flatMap((name) =>
+    Object.entries(faultFormats).map(([figure, [title, decimals]]): [string, Format] => [
+      `${name}.${figure}`,
+      [`${faults[name].title}: ${title}`, decimals],
+    ]),
+  ),
+) as Record<`${FaultName}.${keyof typeof faultFormats}`, Format>;
 
 /** The title of each figure, and its number of decimals. */
 const formats = {
@@ -16,28 +43,19 @@ const formats = {
   idleMiB: ["The same: memory (MiB)", 0],
   killNoticedS: ["A kill is known to all (s)", 2],
   freezeNoticedS: ["A freeze is known to all (s)", 1],
-  loss1DeliveryMs: ["All lose 1% of their packets: p99 of deliveries (ms)", 0],
-  loss1RequestMs: ["The same: p99 of requests (ms)", 0],
-  loss5DeliveryMs: ["All lose 5% of their packets: p99 of deliveries (ms)", 0],
-  loss5RequestMs: ["The same: p99 of requests (ms)", 0],
-  lossDelivered: ["All lose 20% of their packets: delivered (%)", 2],
-  lossSlowestS: ["The same: slowest delivery (s)", 1],
-  lossDeaths: ["The same: false deaths", 0],
-  lossyPeerDelivered: ["One peer loses 50%: delivered (%)", 2],
-  lossyPeerSlowestS: ["The same: slowest delivery (s)", 1],
-  lossyPeerDeaths: ["The same: false deaths", 0],
+  ...formatsOfFaults,
+  "requests-5.p99Ms": [`${requestFaults["requests-5"].title}: p99 of requests (ms)`, 0],
+  "requests-20.p99Ms": [`${requestFaults["requests-20"].title}: p99 of requests (ms)`, 0],
   partitionDelivered: ["Partition: delivered in the end (%)", 2],
   partitionCaughtUpS: ["The same: caught up after it ends (s)", 1],
 } as const;
-
-/** These figures jump by TCP's timeout once one packet in a hundred waits for it, so a median alone would mislead. */
-const ranged: readonly (keyof Readings)[] = ["loss1DeliveryMs", "loss1RequestMs", "loss5DeliveryMs", "loss5RequestMs"];
 
 const systemTitles: Readonly<Record<GossipSystem, string>> = {
   hearsay: "Hearsay",
   working: "Hearsay in a working application",
   zones: "Hearsay with zones",
   trees: "Hearsay, trees only",
+  release: `Release ${lastRelease.version}`,
   baseline: "Baseline",
   serf: "Serf",
   gossipsub: "gossipsub",
@@ -65,7 +83,7 @@ export interface GossipRow {
   readonly met: false | null;
 }
 
-/** Formats the medians of the rounds as a Markdown table for docs/performance.md, followed by the failures. */
+/** Formats the medians and ranges of the rounds as a Markdown table for docs/performance.md, followed by the failures. */
 export function gossipTable(rows: readonly GossipRow[]): string {
   const systems = [...new Set(rows.map(({ system }) => system))];
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
@@ -74,9 +92,7 @@ export function gossipTable(rows: readonly GossipRow[]): string {
     const measured = rows.filter(({ readings }) => figure in readings);
     const readingsOf = (system: GossipSystem): Reading[] =>
       measured.flatMap((row) => (row.system === system ? row.readings[figure]! : []));
-    const cells = systems
-      .map(readingsOf)
-      .map((all) => shown(medianOf(all), decimals) + (ranged.includes(figure) ? rangeOf(all, decimals) : ""));
+    const cells = systems.map(readingsOf).map((all) => shown(medianOf(all), decimals) + rangeOf(all, decimals));
     return measured.length === 0 ? [] : [line([title, ...cells])];
   });
   const failures = rows.flatMap(({ round, system, part, failure }) =>
@@ -93,10 +109,11 @@ function medianOf(readings: readonly Reading[]): Reading | undefined {
   return readings.find(({ value }) => value === middle);
 }
 
-/** The lowest and the highest reading in parentheses, or nothing for a single round. */
+/** The lowest and the highest reading in parentheses, or nothing if the rounds agree. */
 function rangeOf(readings: readonly Reading[], decimals: number): string {
   const sorted = readings.toSorted((one, other) => one.value - other.value);
-  return sorted.length < 2 ? "" : ` (${shown(sorted[0], decimals)}–${shown(sorted.at(-1), decimals)})`;
+  const [lowest, highest] = [shown(sorted[0], decimals), shown(sorted.at(-1), decimals)];
+  return lowest === highest ? "" : ` (${lowest}–${highest})`;
 }
 
 function shown(reading: Reading | undefined, decimals: number): string {

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { hasRelease, lastRelease } from "../../tools/build/release.js";
 import { workerEnvironment } from "../harness/workspace.js";
 import { installRivals, isInPath, rivalsNeed, runsRivals } from "../systems/install.js";
 import { type Hosts, ipOf, placeOf, zoneOf } from "./hosts.js";
@@ -11,15 +12,24 @@ import { type Hosts, ipOf, placeOf, zoneOf } from "./hosts.js";
 /**
  * The systems, in the order of their columns. In a network of this size, `hearsay` uses direct fan-out. `working` is
  * Hearsay in an application that works in short slices, `zones` is Hearsay whose peers know their zones, `trees` has
- * only the broadcast trees of a large network, and `baseline` is another build.
+ * only the broadcast trees of a large network, `release` is the last release, and `baseline` is another build.
  */
-export const gossipSystems = ["hearsay", "working", "zones", "trees", "baseline", "serf", "gossipsub"] as const;
+export const gossipSystems = [
+  "hearsay",
+  "working",
+  "zones",
+  "trees",
+  "release",
+  "baseline",
+  "serf",
+  "gossipsub",
+] as const;
 
 /**
- * The systems that play all parts unless others are named. `working` matters mainly for the parts `loss-1` and `loss-5`,
+ * The systems that play all parts unless others are named. `working` matters mainly for the parts with loss,
  * and `trees` for `messages`.
  */
-export const usualGossipSystems: readonly GossipSystem[] = ["hearsay", "zones", "serf", "gossipsub"];
+export const usualGossipSystems: readonly GossipSystem[] = ["hearsay", "zones", "release", "serf", "gossipsub"];
 
 /** The name of a system. */
 export type GossipSystem = (typeof gossipSystems)[number];
@@ -65,6 +75,8 @@ export interface Programs {
   readonly build: string;
   /** The one that runs as `baseline`. */
   readonly baseline?: string | undefined;
+  /** The one that runs as `release`, once it is built. */
+  readonly release?: string | undefined;
   /** The Node.js binary for Hearsay and gossipsub. */
   readonly node: string;
 }
@@ -79,6 +91,7 @@ type Report =
 /** Says what a system lacks on this machine, and how to get it. Undefined if it can run. */
 export function lackOf(system: GossipSystem, { node, baseline }: Programs): string | undefined {
   if (system === "baseline" && baseline === undefined) return "--baseline must name its build";
+  if (system === "release" && !hasRelease(lastRelease)) return "this clone lacks it: run git fetch --unshallow";
   if (system === "serf" && !isInPath("serf")) return "serf is not in PATH (Debian: apt install serf)";
   if (system !== "gossipsub" || runsRivals(node)) return undefined;
   const how = "micromamba create -p DIR -c conda-forge nodejs, then --node DIR/bin/node";
@@ -88,7 +101,7 @@ export function lackOf(system: GossipSystem, { node, baseline }: Programs): stri
 /** Installs a system's packages if necessary, and makes a key for its members. */
 export async function prepareSystem(
   system: GossipSystem,
-  { build, baseline, node }: Programs,
+  { build, baseline, release, node }: Programs,
   progress: (line: string) => void,
 ): Promise<StartMember> {
   const key = randomBytes(32).toString("base64");
@@ -97,8 +110,10 @@ export async function prepareSystem(
     case "working":
     case "zones":
     case "trees":
+    case "release":
     case "baseline": {
-      const library = pathToFileURL(resolve(system === "baseline" ? baseline! : build, "lib/index.js")).href;
+      const folder = system === "baseline" ? baseline! : system === "release" ? release! : build;
+      const library = pathToFileURL(resolve(folder, "lib/index.js")).href;
       const config = system === "trees" ? { broadcast: { straightPeersMax: 0 } } : undefined;
       const work = system === "working" ? applicationWork : undefined;
       return onNode(system, node, "./hearsay.mjs", { library, secret: key, contacts, config, work });

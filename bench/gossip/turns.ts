@@ -1,6 +1,6 @@
 /**
- * Gives each system its turn, round after round. A system runs alone, because the others would take its CPU, and
- * neither a failure nor a hang of one costs the others their figures.
+ * Gives each system its turn, round after round. By default a system runs alone, because the others would take its CPU.
+ * Neither a failure nor a hang of one costs the others their figures.
  */
 import { BenchError } from "../harness/workspace.js";
 import type { GossipPart } from "./parts.js";
@@ -20,6 +20,8 @@ export interface Turns {
   readonly systems: readonly GossipSystem[];
   readonly parts: readonly GossipPart[];
   readonly rounds: number;
+  /** Whether all systems of a round share one turn. That is faster, and good enough for counts of bytes and of delays. */
+  readonly together?: boolean | undefined;
   /** The limit for all turns together. Each turn gets an equal share of the time that is left. */
   readonly limitMs: number;
   /** Sets up a system. The signal aborts when its time is up. */
@@ -33,14 +35,16 @@ export interface Turns {
 export async function takeTurns(plan: Turns): Promise<GossipRow[]> {
   const endsAt = performance.now() + plan.limitMs;
   const rows: GossipRow[] = [];
-  let turnsLeft = plan.rounds * plan.systems.length;
+  const turns = plan.together ? [plan.systems] : plan.systems.map((system) => [system]);
+  let turnsLeft = plan.rounds * turns.length;
   for (let round = 1; round <= plan.rounds; round++) {
-    for (const system of plan.systems) {
+    for (const systems of turns) {
       const timeUp = new AbortController();
       const shareMs = (endsAt - performance.now()) / turnsLeft--;
       const timer = setTimeout(() => timeUp.abort(new BenchError("its share of --minutes was used up")), shareMs);
       const signal = AbortSignal.any([plan.signal, timeUp.signal]);
-      rows.push(...(await playTurn({ ...plan, signal }, round, system)));
+      const played = await Promise.all(systems.map((system) => playTurn({ ...plan, signal }, round, system)));
+      rows.push(...played.flat());
       clearTimeout(timer);
     }
   }

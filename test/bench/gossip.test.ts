@@ -9,7 +9,7 @@ import { takeTurns } from "../../bench/gossip/turns.js";
 const readings = { killNoticedS: { value: 1 } };
 
 /** Gives two systems ten minutes for two parts. `play` gets the name of the scene, and the signal of the turn. */
-async function played(play, { signal = new AbortController().signal, rounds = 1 } = {}) {
+async function played(play, { signal = new AbortController().signal, rounds = 1, together = false } = {}) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const steps = [];
@@ -17,6 +17,7 @@ async function played(play, { signal = new AbortController().signal, rounds = 1 
     systems: ["serf", "gossipsub"],
     parts: ["kill", "freeze"],
     rounds,
+    together,
     limitMs: 600_000,
     signal,
     progress() {},
@@ -39,6 +40,13 @@ test("each system runs alone in its turn, and each round has new members", async
   expect(failures).toEqual(new Array(8).fill(undefined));
   const round = ["open serf", "close serf", "open gossipsub", "close gossipsub"];
   expect(steps).toEqual([...round, ...round]);
+});
+
+test("systems that run together share one turn, and all of its time", async () => {
+  const play = () => new Promise((resolve) => setTimeout(resolve, 290_000, readings));
+  const { steps, failures } = await played(play, { together: true });
+  expect(failures).toEqual(new Array(4).fill(undefined));
+  expect(steps).toEqual(["open serf", "open gossipsub", "close serf", "close gossipsub"]);
 });
 
 test("after a part has failed, the next one gets new members, and the other system keeps its figures", async () => {
@@ -82,16 +90,22 @@ test("the table has the medians of the rounds, marks lower bounds and missing fi
   expect(table.split("\n")).toEqual([
     "| | Hearsay | Serf |",
     "|---|---|---|",
-    "| Bytes per delivery | 1,234 | – |",
+    "| Bytes per delivery | 1,234 (800–9,000) | – |",
     "| A freeze is known to all (s) | – | over 20 |",
     "",
     "Serf has no figures for messages in round 2: member 2 has ended",
   ]);
 });
 
-test("the table gives a p99 under loss with the range of its rounds", () => {
-  const rows = [47, 241, 43].map((value) => ({ system: "working", readings: { loss5RequestMs: { value } } }));
-  expect(gossipTable(rows).split("\n").at(-1)).toBe("| The same: p99 of requests (ms) | 47 (43–241) |");
+test("the table names the fault of a figure, and gives no range where the rounds agree", () => {
+  const rows = [47, 241, 43].map((value) => ({
+    system: "working",
+    readings: { "loss-20.p99Ms": { value }, "loss-20.deaths": { value: 0 } },
+  }));
+  expect(gossipTable(rows).split("\n").slice(2)).toEqual([
+    "| 20% loss: p99 (ms) | 47 (43–241) |",
+    "| 20% loss: false deaths | 0 |",
+  ]);
 });
 
 test("missing deliveries count toward the p99, which is then a lower bound", () => {
