@@ -10,13 +10,16 @@ export interface Columns {
 }
 
 /** In order of preference: if there is an `IP` column, a `Host` column is only a label. */
-const hostTitles = [/^(?:seed)?(?:ip|(?:ip)?address)$/, /^(?:seed)?host(?:name)?$/];
-const portTitle = /^(?:seed)?port(?:number)?$/;
+const hostTitles = [
+  /^(?:seed|node|peer|server|host)?(?:ip(?:v[46])?(?:addr(?:ess)?|port)?|addr(?:ess)?)$/,
+  /^(?:seed|node|peer|server)?host(?:name)?$/,
+];
+const portTitle = /^(?:seed|node|peer|server|tcp)?port(?:number|num|no)?$/;
 
 /** The columns of a header with commas, semicolons or tabs. Undefined if the line is not one, or is ambiguous. */
 export function columnsOf(header: string): Columns | undefined {
   for (const delimiter of [";", ",", "\t"]) {
-    const titles = cellsOf(header, delimiter).map((cell) => cell.toLowerCase().replace(/[\s_-]/g, ""));
+    const titles = cellsOf(header, delimiter).map((cell) => cell.toLowerCase().replace(/[\s_.:<>-]/g, ""));
     const find = (title: RegExp): number[] => titles.flatMap((one, index) => (title.test(one) ? [index] : []));
     const [host, ...otherHosts] = hostTitles.map(find).find(({ length }) => length > 0) ?? [];
     const [port, ...otherPorts] = find(portTitle);

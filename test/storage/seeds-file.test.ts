@@ -84,6 +84,10 @@ test.each([
   "Name\tIP\tPort\nthe first\t127.0.0.1\t5001\n\t127.0.0.1\t5002",
   'Note,Host,Admin Port,Port\n"rack #1, ""top""",127.0.0.1,8080,5001\n"","","",""\n,127.0.0.1,8080,5002 # new',
   "Node,IP,Port\nalpha,127.0.0.1,5001\nbeta,127.0.0.1,5002",
+  ...["IPv4", "IP Addr.", "Node IP", "Host Address"].map(
+    (title) => `Host,${title},Port\nseed1,127.0.0.1,5001\nseed2,127.0.0.1,5002`,
+  ),
+  "Server IP,Port No.,Rack\n127.0.0.1,5001,1\n127.0.0.1,5002,2",
   "Address,Node ID\n127.0.0.1:5001,1\n127.0.0.1:5002,2",
   'IP;Port;"Rack, row"\n127.0.0.1;5001;1,2\n127.0.0.1;5002;"a;b"',
 ])("extra columns are ignored in %j", async (text) => {
