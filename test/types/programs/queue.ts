@@ -2,6 +2,7 @@
 import { type BackoffOptions, createPeer, json } from "hearsay";
 import {
   type AddDefaults,
+  type FailedJob,
   type Job,
   type JobInfo,
   openQueue,
@@ -33,6 +34,15 @@ mail.work((job) => job.json().from);
 const untyped = await openQueue(await createPeer(), "anything");
 for (const payload of ["text", new Uint8Array(1), json([1])]) await untyped.add(payload);
 untyped.work((job) => job.json<Mail>().to);
+untyped.work((job: Job<Mail>) => job.json().to);
+untyped.work((job: QueueJob<Mail>) => job.data.to);
+(await untyped.get("a")) satisfies JobInfo<Mail> | undefined;
+for await (const job of untyped.list("waiting")) job satisfies JobInfo<Mail>;
+for await (const job of untyped.failed()) job satisfies FailedJob<Mail>;
+// @ts-expect-error
+mail.work((job: Job<{ path: string }>) => job.data.path);
+export const runAll = <Data>(queue: Queue<Data>, handler: (job: Job<Data>) => void) => queue.work(handler);
+export const find = <Data>(queue: Queue<Data>): Promise<JobInfo<Data> | undefined> => queue.get("a");
 
 const resize = await openQueue<{ path: string }, { width: number }>(await createPeer(), "resize");
 resize.work(async (job: QueueJob<{ path: string }>) => ({ width: job.data.path.length }));
