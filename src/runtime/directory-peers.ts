@@ -8,6 +8,7 @@ import type { Contact } from "../core/model/identity.js";
 import type { PeerCore } from "../core/peer-core.js";
 import { onSharedNetwork } from "../net/addresses/shared-network.js";
 import { canReadToEnd } from "../net/connections/read-to-end.js";
+import { causeOf, type Refusal } from "../net/connections/refusals.js";
 import { machineId, networkNamespace } from "../net/platform/machine.js";
 import type { Security } from "../net/security/security.js";
 import { DiskDirectory } from "../storage/data-directory/directory.js";
@@ -48,6 +49,8 @@ export class DirectoryPeers {
   #unmet: readonly ProcessEntry[] = [];
   /** The placeholders that this peer has found at its start. */
   #placeholders: readonly ProcessEntry[] = [];
+  /** The processes that the last check has found missing, and has dialed. */
+  #dialed: readonly ProcessEntry[] = [];
 
   constructor(open: OpenDirectory, peer: DirectoryPeer) {
     const { contact, epoch, network } = peer.core.self;
@@ -151,6 +154,15 @@ export class DirectoryPeers {
     }
   }
 
+  /** Reports a process that is too old. It would otherwise count as silent, with advice that does not help. */
+  onRefusal(refused: Refusal): void {
+    if (refused.why !== "outdated" || !refused.isDialed) return;
+    const other = this.#dialed.find(({ address }) => routeTo(address, this.#open) === refused.remote);
+    if (other === undefined || this.#strangers.get(other.name)! >= reportAtCheck) return;
+    this.#strangers.set(other.name, reportAtCheck);
+    this.#peer.report("process-unreachable", `${this.#subjectOf(other)} is refused, because ${causeOf(refused)}`);
+  }
+
   #hasUnmetElders(): boolean {
     if (this.#unmet.length > 0 && (this.#peer.isEnded() || this.#hasJoined())) this.#unmet = [];
     return this.#unmet.length > 0;
@@ -208,6 +220,7 @@ export class DirectoryPeers {
   #meet(strangers: readonly ProcessEntry[]): void {
     this.#strangers = new Map(strangers.map(({ name }) => [name, (this.#strangers.get(name) ?? 0) + 1]));
     this.#unmet = this.#unmet.filter(({ name }) => this.#strangers.has(name));
+    this.#dialed = strangers;
     for (const other of strangers) {
       this.#connect(other);
       if (this.#strangers.get(other.name) !== reportAtCheck) continue;

@@ -45,6 +45,8 @@ export class PeerNetwork {
   readonly brokenInvariant: (invariant: string) => void;
   /** Called after this process was stopped or blocked for this long. */
   onStall: ((forMs: number) => void) | undefined;
+  /** Called after a connection was refused. */
+  onRefusal: ((refused: Refusal) => void) | undefined;
   readonly #setup: PeerSetup;
   readonly #services: PeerServices;
   readonly #watching: WatchOptions;
@@ -135,6 +137,7 @@ export class PeerNetwork {
       },
       onRefusal: (refused) => {
         this.joining.onRefusal(refused);
+        this.onRefusal?.(refused);
         this.refusals.add(reasonOf(refused));
         services.sink.notify(refusalEvent(refused));
       },
