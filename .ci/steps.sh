@@ -64,6 +64,7 @@ check_special_seeds() {
   step "slow zone checker" npm run -s check -- --runs "$1" --random-seed 910000
   # These plans lower the size from which a network counts as large.
   step "large network checker" npm run -s check -- --runs "$1" --random-seed 950000
+  step "exit checker" npm run -s check -- --runs "$1" --random-seed 985000
 }
 
 # The checks outside Vitest. Most of them use one core, so they run in two series. The ranges of random seeds
