@@ -35,6 +35,7 @@ import { sceneTable } from "./scene-figures.js";
 import { benchShards, type ShardsBenchOptions, shardParts } from "./shards.js";
 import { benchSizing, sizingTable } from "./sizing.js";
 import { benchSocketIo } from "./socket.io.js";
+import { benchStart, type StartOptions } from "./start.js";
 import { ownBuild } from "./systems/setup.js";
 
 interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir" | "progress"> {
@@ -289,6 +290,16 @@ program
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: RestartFlags) => {
     report(await benchRestart({ ...plan, progress }), restartTable, json);
+  });
+
+program
+  .command("start")
+  .description("the CPU time of the import and of a start without options, compared with the last release (Linux)")
+  .option("--rounds <n>", "turns of each build; the result is the median", integer(1, 1_000), 101)
+  .option("--baseline <dir>", "a built checkout or package, in place of the last release", buildFolder)
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json, ...plan }: { json?: boolean } & StartOptions) => {
+    report(await benchStart(plan), restartTable, json);
   });
 
 program
