@@ -281,7 +281,9 @@ describe("the option processors", () => {
   test("an invalid CPU model is rejected with the reason", async () => {
     await expect(createTestNetwork({ processors: { cores: 0 } })).rejects.toThrow(/processors.cores must be/);
     expect(() => scenario({ processors: { cores: 1, costs: { frameMs: -1 } } })).toThrow(/costs.frameMs must be/);
-    expect(() => scenario({ processors: { cores: 1, costs: { frame: 1 } as never } })).toThrow(/frame is unknown/);
+    expect(() => scenario({ processors: { cores: 1, costs: { frame: 1 } as never } })).toThrow(
+      /no option processors.costs.frame /,
+    );
     expect(() => scenario({ steps: [at(0, overload(4, 1_000))] })).toThrow(/steps\[0\] \(overload\) needs processors/);
     await using network = await createTestNetwork();
     expect(() => network.overload(network.peers[0]!, 4)).toThrow(/needs a network with the option processors/);

@@ -49,7 +49,7 @@ test.each([
   ["a secret beside them", { secret: "0123456789abcdef", tls: whole }, /choose one/],
   ["no files", { tls: undefined }, /tls must be { cert, key, ca }/],
   ["a file without a name", { tls: { cert, key, ca: undefined } }, /tls.ca is missing/],
-  ["a word that means nothing", { tls: { ...whole, passphrase: "x" } }, /no option passphrase/],
+  ["a word that means nothing", { tls: { ...whole, passphrase: "x" } }, /no option tls.passphrase/],
   ["a file that is not there", { tls: { cert, key, ca: "/nowhere/ca.crt" } }, /tls.ca can't be read/],
   ["a key in place of a certificate", { tls: { cert: key, key, ca } }, /tls.cert holds no certificate/],
   [
