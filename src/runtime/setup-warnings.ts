@@ -79,17 +79,18 @@ export function checkVariableNames(options: SecurityOptions, logger?: Logger): v
     const meant = closestVariable(name);
     if (meant === undefined || isOfApplication(name, meant, options)) continue;
     const fault = `Hearsay does not read the variable ${name}: use ${meant}`;
-    if (isMistyped(name, meant) && isVitalAndMissing(meant, options))
+    if (replacesVitalSetting(name, meant, options))
       throw new HearsayError("bad-option", printable(`${fault}, or rename it if it means something else`));
     warn(`${fault}, if that is what you mean`, logger);
   }
 }
 
-/** Whether a variable names the data directory or credentials, and nothing else does. */
-function isVitalAndMissing(variable: string, options: SecurityOptions): boolean {
+/** Whether a variable is meant to name the data directory or credentials, and nothing else does. */
+function replacesVitalSetting(name: string, meant: string, options: SecurityOptions): boolean {
   // The option `dataDir` does not count, because programs often pass it only as a fallback for the variable.
-  if (variable === "HEARSAY_DATA_DIR") return !readVariable(variable);
-  return /^HEARSAY_(?:SECRET|TLS)/.test(variable) && !hasCredentials(options);
+  if (meant === "HEARSAY_DATA_DIR") return !readVariable(meant);
+  // A longer name, such as `HEARSAY_SECRET_ARN`, may say where an application fetches its secret when it needs one.
+  return /^HEARSAY_(?:SECRET|TLS)/.test(meant) && isMistyped(name, meant) && !hasCredentials(options);
 }
 
 /**
