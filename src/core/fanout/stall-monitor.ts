@@ -1,6 +1,7 @@
 import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
 import { lastOfBatch } from "../model/batch.js";
+import { maxPauseMsOf } from "../model/reserved-tags.js";
 import { ackDelayMs } from "../session/broadcast-receiver.js";
 import type { Dialer } from "../session/dialer.js";
 import type { Session, SessionContext } from "../session/session.js";
@@ -9,6 +10,7 @@ import { gridMs, type Sessions } from "../session/sessions.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { FanoutEvent } from "./events.js";
 import type { InterestRounds } from "./interest-rounds.js";
+import { encodePosition } from "./positions.js";
 import type { FanoutSender } from "./sender.js";
 import type { ZoneRelays } from "./zone-relays.js";
 
@@ -24,6 +26,7 @@ const recentMs = 60_000;
  * Invariants:
  * - Announcements are requested at most once per batch.
  * - A session becomes unreachable only after a whole timeout in which its peer was not suspect.
+ * - A subscriber that has declared a pause becomes unreachable only a whole timeout after another route has reached it.
  *
  * Specification: docs/internals/protocol/broadcast.md#incomplete-fan-out
  */
@@ -39,6 +42,8 @@ export class StallMonitor {
   readonly #checkTimer: Timer;
   /** The sessions whose peer was suspect when it last owed an ack. */
   readonly #suspects = new WeakSet<Session>();
+  /** For stalled subscribers that may be paused: the state of the question that tests whether any route reaches them. */
+  readonly #questions = new WeakMap<Session, "open" | "acked">();
 
   constructor(
     config: PeerConfig,
@@ -146,9 +151,12 @@ export class StallMonitor {
   #overdue(now: number, session: Session): void {
     this.#zoneRelays.doubt(now, session);
     session.broadcastOut.restartWait(now);
-    // No other route would reach a suspect either, so keep its queue until it is cleared or declared dead.
-    if (session.reach === "healthy" || session.isSuspect) {
-      if (session.reach === "healthy") session.markStalled();
+    // No other route would reach a suspect or a paused process either, so keep its queue.
+    if (session.reach === "healthy" || session.isSuspect || this.#mayBePaused(session)) {
+      if (session.reach === "healthy") {
+        session.markStalled();
+        this.#questions.delete(session);
+      } else if (!session.isSuspect) this.#tryOtherRoutes(now, session);
       session.broadcastOut.markLagging();
       this.requestAnnouncements(now, session);
       return;
@@ -160,6 +168,34 @@ export class StallMonitor {
     // The reply to this request will show that a connection works again.
     session.interest.request(now);
     this.#context.connect(now, session);
+  }
+
+  /**
+   * Whether a pause that a stalled subscriber has declared may explain its silence. The suspicion can arrive later than
+   * the second timeout, and a relay holds less than the queue does. A paused process still accepts dials.
+   */
+  #mayBePaused(session: Session): boolean {
+    const { reach, broadcastOut, isOutOfReach, process } = session;
+    if (reach !== "stalled" || !broadcastOut.isSubscriber || isOutOfReach) return false;
+    return maxPauseMsOf(this.#context.members.get(process.id)) > 0 && this.#questions.get(session) !== "acked";
+  }
+
+  /**
+   * Tells a cut link from a pause, so that relaying need not wait until the declared pause has passed. It sends a
+   * question in the reliable lane, which tries a new connection and relays. Only the ack matters, not the answer.
+   */
+  #tryOtherRoutes(now: number, session: Session): void {
+    if (this.#questions.has(session)) return;
+    this.#questions.set(session, "open");
+    session.detach(now);
+    session.reliableOut.send(now, encodePosition("question"), (then, isAcked) => {
+      if (!isAcked) this.#questions.delete(session);
+      else {
+        this.#questions.set(session, "acked");
+        // The process may have just resumed, and needs time to read its backlog.
+        if (session.reach === "stalled") session.broadcastOut.restartWait(then);
+      }
+    });
   }
 
   /**
