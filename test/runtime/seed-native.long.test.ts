@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
 import type { Hello, Message } from "../../src/core/model/message.js";
-import { sessionCapability } from "../../src/core/model/message.js";
+import { heartbeatCapability, sessionCapability } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
 import { Driver } from "../../src/net/driver/driver.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
@@ -23,7 +23,12 @@ async function registering(index: number, seeds: readonly Address[]) {
     { event() {}, onRefusal() {} },
     (effects, port) => {
       const contact = { id: idOf(index), address: joinAddress(loopback, port)! };
-      const self = { contact, epoch: 1, network: environment.network, capabilities: sessionCapability };
+      const self = {
+        contact,
+        epoch: 1,
+        network: environment.network,
+        capabilities: sessionCapability | heartbeatCapability,
+      };
       return new RegisteringCore(self, seededRandom(index), effects);
     },
   );

@@ -4,7 +4,7 @@ import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import type { HelloSelf } from "../../src/core/links/hello.js";
 import { Registration, type RegistrationEvent } from "../../src/core/membership/registration.js";
 import { type Address, parseAddress } from "../../src/core/model/address.js";
-import { type Message, sessionCapability } from "../../src/core/model/message.js";
+import { heartbeatCapability, type Message, sessionCapability } from "../../src/core/model/message.js";
 import type { Random } from "../../src/core/random.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { ToyCore } from "../support/core/toy-cores.js";
@@ -88,5 +88,8 @@ export function helloOf(
   ...more: Message[]
 ): Message[] {
   const self = { id: idOf(index), address };
-  return [{ type: "hello", version: 1, network, capabilities: sessionCapability, self, epoch }, ...more];
+  return [
+    { type: "hello", version: 1, network, capabilities: sessionCapability | heartbeatCapability, self, epoch },
+    ...more,
+  ];
 }
