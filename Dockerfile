@@ -4,14 +4,14 @@
 #   docker run --read-only -p 5001:5001 -v "$HOME/secret.txt:/run/secrets/hearsay:ro" \
 #     hearsay seed --port 5001 --secret-file /run/secrets/hearsay
 
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts
 COPY . .
 RUN npm run build
 
-FROM node:24-slim
+FROM node:26-slim
 ENV NODE_ENV=production
 WORKDIR /hearsay
 COPY package.json LICENSE ./

@@ -12,8 +12,7 @@ x-hearsay: &hearsay
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   secrets: [hearsay, http-token]
-  environment: &environment
-    # One name for each deployment, so that two deployments never merge.
+  environment: &environment # One name for each deployment, so that two deployments never merge.
     HEARSAY_NETWORK: example-compose
     HEARSAY_SECRET_FILE: /run/secrets/hearsay
     HEARSAY_HTTP_TOKEN_FILE: /run/secrets/http-token

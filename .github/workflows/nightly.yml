@@ -20,7 +20,7 @@ jobs:
         # Some tests build earlier releases.
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - name: Search
         # As root: some tests create network namespaces.
         run: sudo env "PATH=$PATH" CI=true bash .ci/search 330m

@@ -22,7 +22,7 @@ jobs:
         # A test upgrades from the last release.
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - name: Install micromamba for .ci/deployment
         if: ${{ inputs.full }}
         uses: mamba-org/setup-micromamba@v3
@@ -42,7 +42,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - name: Install and build
         run: npm ci
       - run: npm run lint

@@ -46,7 +46,7 @@ function heard(payload) {
 function respond(payload) {
   if (job.handlerMs === 0) return payload;
   const start = process.cpuUsage();
-  for (let used = { user: 0, system: 0 }; used.user + used.system < 1_000 * job.handlerMs; )
+  for (let used = { user: 0, system: 0 }; used.user + used.system < 1_000 * job.handlerMs;)
     used = process.cpuUsage(start);
   return payload;
 }

@@ -57,7 +57,7 @@ const orders = {
   },
   async drain(expected) {
     const isDone = () => sender.open === 0 && receiver.report.delivered >= expected[place];
-    for (const deadline = now() + drainTimeoutMs; !isDone() && now() < deadline; ) await pause(5);
+    for (const deadline = now() + drainTimeoutMs; !isDone() && now() < deadline;) await pause(5);
   },
   report: () => ({
     ...sender.report,

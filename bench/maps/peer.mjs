@@ -91,7 +91,7 @@ const orders = {
   },
   /** Waits until signing in the background has ended. */
   async rest() {
-    for (let busy = 1; busy > 0.5; ) {
+    for (let busy = 1; busy > 0.5;) {
       const before = performance.eventLoopUtilization();
       await sleep(200);
       busy = performance.eventLoopUtilization(before).utilization;

@@ -42,7 +42,7 @@ const commands = {
     for (const queue of queues) {
       if (retained > 0) await queue.configure({ keepCompleted: { count: retained } });
       if (runs) queue.work(() => {}, { concurrency: batch });
-      for (let added = 0; added < jobs; ) {
+      for (let added = 0; added < jobs;) {
         const add = () => queue.add(String(added++).padEnd(jobBytes, "x"), patient);
         await Promise.all(Array.from({ length: Math.min(batch, jobs - added) }, add));
         if (runs) await until(async () => (await queue.status()).totals.completed === added, 1);

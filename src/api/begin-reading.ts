@@ -6,7 +6,6 @@ import { withCheckedNames } from "./options/option-names.js";
 import { reassembled } from "./outbound/multipart.js";
 import type { PeerServices } from "./peer-services.js";
 import type { PeerRunner } from "./runner.js";
-import { deferred } from "./scheduling/waiting.js";
 import type { ReaderInterest, SubscriptionRequest } from "./subscribe/subscription.js";
 
 /** What a new reader needs from its peer. */
@@ -37,7 +36,7 @@ export function beginReading(
     const { fanout } = core;
     let { isExact } = filter;
     let isEnded = false;
-    let ready: ReturnType<typeof deferred<void>> | undefined;
+    let ready: PromiseWithResolvers<void> | undefined;
     const failReady = (): void =>
       ready?.reject(signal?.aborted ? abortError(signal) : new HearsayError("closed", `the ${reader} has ended`));
     const unsubscribe = (): void => {
@@ -59,7 +58,7 @@ export function beginReading(
       ready: (options) =>
         withCheckedNames(options, {}, () => {
           if (ready !== undefined) return ready.promise;
-          ready = deferred();
+          ready = Promise.withResolvers<void>();
           const onKnown = services.schedule.resuming(() => {
             if (!core.isSkippingHistory) ready!.resolve();
             else until(() => !core.isSkippingHistory).then(ready!.resolve, failReady);

@@ -19,9 +19,6 @@ export const pollsAfterImmediate: boolean = !isDeno;
 /** Bun's `process.getActiveResourcesInfo` omits immediates. */
 export const listsImmediates: boolean = !isBun;
 
-/** Bun's `AsyncLocalStorage` has the method that turns promise hooks on, but no hooks. */
-export const mayUsePromiseHooks: boolean = !isBun;
-
 /** Deno prompts for all permissions before it reads `/proc`. */
 export const mayReadProc: boolean = !isDeno;
 

@@ -4,7 +4,6 @@
  * for earlier removals, and a removal for earlier adds.
  */
 import { HearsayError } from "../api/errors.js";
-import { deferred } from "../api/scheduling/waiting.js";
 import { waitMsOf } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 
@@ -16,7 +15,7 @@ interface Run {
   readonly kind: Kind;
   /** Resolves when the previous run has ended. Undefined if there was none to wait for. */
   readonly start: Promise<void> | undefined;
-  readonly end: ReturnType<typeof deferred<void>>;
+  readonly end: PromiseWithResolvers<void>;
   open: number;
 }
 
@@ -40,7 +39,7 @@ export class CallOrder {
   ): (...args: Args) => Promise<Value> {
     return async (...args) => {
       if (this.#last?.kind !== kind || kind === "alone")
-        this.#last = { kind, start: this.#last?.end.promise, end: deferred(), open: 0 };
+        this.#last = { kind, start: this.#last?.end.promise, end: Promise.withResolvers<void>(), open: 0 };
       const run = this.#last;
       const { start } = run;
       run.open++;

@@ -1,6 +1,5 @@
 /** Claims jobs for one `Worker`, and lets it sleep until the leader has another one. */
 import type { JobJson, WorkerOptions } from "bullmq";
-import { deferred } from "../api/scheduling/waiting.js";
 import { type Claims, type ClaimTerms, checkedKey, extensionOf, type Grant } from "../queue/internal.js";
 import type { Connection } from "./connection.js";
 import type { FailureWarnings, WatchedWorker } from "./failure-warnings.js";
@@ -134,7 +133,7 @@ export class Fetcher {
    */
   async #pauseAfterError(): Promise<void> {
     if (this.#worker?.closing) return;
-    const { promise, resolve } = deferred();
+    const { promise, resolve } = Promise.withResolvers<void>();
     this.#errorPauses.add(resolve);
     await Promise.race([promise, this.#connection.clock.sleep(errorPauseMs)]);
     this.#errorPauses.delete(resolve);

@@ -219,7 +219,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       // BullMQ takes its timestamp after it has computed `byPattern`, which may have passed by then.
       const begunAt = every ? calledAt : Math.min(calledAt, byPattern);
       let old = await readAdvanced(connection, name, begunAt);
-      for (let takenSlots = 0; ; ) {
+      for (let takenSlots = 0; ;) {
         const now = connection.clock.now();
         const dueAt = every
           ? intervalDueAt(repeat, old, now)

@@ -92,14 +92,7 @@ export const unknownPort = 9;
 
 /** Every message of the classic protocol. */
 export type ClassicMessage =
-  | Registration
-  | PeerList
-  | ConnectRequest
-  | ConnectAccepted
-  | LivenessRequest
-  | LivenessReply
-  | Gossip
-  | DeathReport;
+  Registration | PeerList | ConnectRequest | ConnectAccepted | LivenessRequest | LivenessReply | Gossip | DeathReport;
 
 /**
  * Formats a time as seconds since 1970 with six decimals, as the original programs do. `sequence` (0–999) distinguishes

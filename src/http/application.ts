@@ -229,7 +229,7 @@ function headersOf({ req }: Context<Env>): Record<string, string> {
 
 function queryOf(context: Context<Env>): Record<string, string | string[]> {
   const queries = Object.entries(context.req.queries());
-  return Object.fromEntries(queries.map(([name, values]) => [name, values.length === 1 ? values[0]! : values]));
+  return Object.fromEntries(queries.map(([name, values = []]) => [name, values.length === 1 ? values[0]! : values]));
 }
 
 function validated(schema: Route["query"], value: unknown): unknown {

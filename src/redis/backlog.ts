@@ -31,7 +31,7 @@ export class Backlog {
       this.#buffers.push(piece);
       return;
     }
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       if (this.#end === this.#block.length) this.#newBlock();
       const room = this.#block.length - this.#end;
       this.#end += this.#block.write(piece.slice(at, at + room), this.#end, "latin1");

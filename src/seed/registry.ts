@@ -48,8 +48,7 @@ interface Registered extends RegisteredView, Place {
  * has changed, because a later process of that peer is registered elsewhere.
  */
 export type Outcome =
-  | { readonly type: "new" | "renewed" | "stale" }
-  | { readonly type: "moved"; readonly from: Address };
+  { readonly type: "new" | "renewed" | "stale" } | { readonly type: "moved"; readonly from: Address };
 
 /** The registrations of one seed. */
 export class Registry {

@@ -58,7 +58,7 @@ export async function writeWhole(
  * @throws the errors of Node.js
  */
 export async function writeAll(file: FileHandle, bytes: Uint8Array, position?: number): Promise<void> {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const at = position === undefined ? null : position + done;
     done += (await file.write(bytes, done, bytes.length - done, at)).bytesWritten;
   }

@@ -22,14 +22,6 @@ const never = (): Promise<never> => new Promise(() => {});
 const ignore = (): void => {};
 const pair = async () => (await linkedPeers(2)) as [Peer, Peer];
 
-function deferred<Value = void>() {
-  let resolve!: (value: Value | PromiseLike<Value>) => void;
-  const promise = new Promise<Value>((settle) => {
-    resolve = settle;
-  });
-  return { promise, resolve };
-}
-
 type Handler = () => unknown;
 
 async function nest(own: Peer, other: Peer, handler: Handler, gracefulShutdown = false) {
@@ -113,7 +105,7 @@ const libraries: Record<string, (own: Peer, other: Peer, handler: Handler) => Pr
 describe.each(Object.entries(libraries))("%s", (_name, start) => {
   test("may await the drain, indirectly and after other awaits", async () => {
     const [own, other] = await pair();
-    const { promise, resolve } = deferred<string>();
+    const { promise, resolve } = Promise.withResolvers<string>();
     const shutDown = async (): Promise<string> => {
       await sleep(5);
       return (await own.drain(unlimited).catch(String)) ?? "resolved";
@@ -124,7 +116,7 @@ describe.each(Object.entries(libraries))("%s", (_name, start) => {
 
   test("may return the drain after other awaits", async () => {
     const [own, other] = await pair();
-    const isDraining = deferred();
+    const isDraining = Promise.withResolvers();
     await start(own, other, async () => {
       await sleep(5);
       isDraining.resolve();
@@ -136,7 +128,7 @@ describe.each(Object.entries(libraries))("%s", (_name, start) => {
 
   test("that starts the drain without waiting for it is finished first", async () => {
     const [own, other] = await pair();
-    const started = deferred();
+    const started = Promise.withResolvers();
     let isFinished = false;
     await start(own, other, async () => {
       own.drain(unlimited).catch(ignore);
@@ -154,7 +146,7 @@ describe.each(Object.entries(libraries))("%s", (_name, start) => {
     const logger = { debug: ignore, info: ignore, error: ignore, warn: (...parts: unknown[]) => warnings.push(parts) };
     const own = await startTestPeer({ logger });
     const other = await startTestPeer({ peers: [own.address] });
-    const started = deferred();
+    const started = Promise.withResolvers();
     await start(own, other, () => {
       started.resolve();
       return never();
@@ -169,7 +161,7 @@ describe.each(Object.entries(libraries))("%s", (_name, start) => {
 
 test("several handlers may await the drain or return it, and it still waits for the others", async () => {
   const [own, other] = await pair();
-  const [pubsub, started] = [new HearsayPubSub(own), deferred()];
+  const [pubsub, started] = [new HearsayPubSub(own), Promise.withResolvers()];
   let drained: Promise<void> | undefined;
   let isFinished = false;
   await pubsub.subscribe("t", () => (drained = own.drain(unlimited)));
@@ -188,7 +180,7 @@ test("several handlers may await the drain or return it, and it still waits for 
 
 test("a handler that awaits another peer's drain still delays the drain of its own peer", async () => {
   const [own, other] = await pair();
-  const started = deferred();
+  const started = Promise.withResolvers();
   let isFinished = false;
   await libraries["a GraphQL subscriber"]!(own, other, async () => {
     await other.drain();
@@ -204,7 +196,7 @@ test("a handler that awaits another peer's drain still delays the drain of its o
 test("an MQEmitter listener may call back after the drain, which does not wait for it", async () => {
   const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
   const [sender, receiver] = network.peers as [Peer, Peer];
-  const drained = deferred();
+  const drained = Promise.withResolvers();
   mqemitter({ peer: receiver }).on("t", (_message, done) => drained.resolve(receiver.drain().then(() => done())));
   const start = network.now;
   mqemitter({ peer: sender }).emit({ topic: "t" });
@@ -215,7 +207,7 @@ test("an MQEmitter listener may call back after the drain, which does not wait f
 test("a handler that awaits the drain from a callback does not fail it", async () => {
   const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
   const [other, own] = network.peers as [Peer, Peer];
-  const drained = deferred();
+  const drained = Promise.withResolvers();
   const handler = () => new Promise((resolve) => queueMicrotask(() => drained.resolve(own.drain().then(resolve))));
   await network.until(libraries["a GraphQL subscriber"]!(own, other, handler));
   await expect(network.until(drained.promise)).resolves.toBeUndefined();
@@ -241,7 +233,7 @@ test("a drain waits for a slow MQEmitter listener, also next to one that takes n
 
 /** A handler that runs until the test lets it finish. */
 function pausedHandler() {
-  const [started, resumed] = [deferred(), deferred()];
+  const [started, resumed] = [Promise.withResolvers(), Promise.withResolvers()];
   return {
     started: started.promise,
     handler: async (): Promise<string> => {
@@ -284,7 +276,7 @@ test.each([
   ["long before", 60_000],
 ])("a drain does not wait for a Moleculer action that awaits it %s its call times out", async (_when, timeout) => {
   const [own, other] = await pair();
-  const drained = deferred();
+  const drained = Promise.withResolvers();
   // It keeps the drain open until the shorter timeout has passed.
   own.onDrain(() => new Promise((resolve) => setTimeout(resolve, 300)));
   const caller = await moleculer(own, other, async () => {
@@ -301,7 +293,7 @@ describe("NestJS", () => {
     async (how) => {
       const [own, other] = await pair();
       const { server, client } = await nest(own, other, () => new BehaviorSubject(1), true);
-      const first = deferred();
+      const first = Promise.withResolvers();
       const reading = client.send("call", "").subscribe({ next: () => first.resolve(), error: ignore });
       await first.promise;
       const closed = server.close();
@@ -333,7 +325,7 @@ describe("NestJS", () => {
   ])("a drain %s whose client has died", async (_title, handle, state) => {
     const network = closedAtEnd(await createTestNetwork({ peers: 3 }));
     const [own, other] = network.peers as [Peer, Peer];
-    const [started, work] = [deferred(), deferred()];
+    const [started, work] = [Promise.withResolvers(), Promise.withResolvers()];
     const server = new ServerHearsay({ peer: own });
     server.addHandler("call", async () => {
       started.resolve();
@@ -368,7 +360,7 @@ describe("NestJS", () => {
 
   test("an Observable that never emits does not fail the drain after its client has left", async () => {
     const [own, other] = await pair();
-    const started = deferred();
+    const started = Promise.withResolvers();
     await libraries["a NestJS request handler"]!(own, other, () => {
       started.resolve();
       return NEVER;
@@ -380,7 +372,7 @@ describe("NestJS", () => {
 
   test("a graceful close still waits for a handler whose client has given up", async () => {
     const [own, other] = await pair();
-    const started = deferred();
+    const started = Promise.withResolvers();
     let isFinished = false;
     const handler = async (): Promise<void> => {
       started.resolve();
@@ -419,7 +411,7 @@ describe("node-cron", () => {
     ["destroyed", "before the decision"],
   ])("a drain does not wait for a run whose task is %s %s", async (how, when) => {
     const peer = await startTestPeer({});
-    const [coordinator, asked] = [new HearsayRunCoordinator(peer), deferred()];
+    const [coordinator, asked] = [new HearsayRunCoordinator(peer), Promise.withResolvers()];
     const shouldRun = coordinator.shouldRun.bind(coordinator);
     vi.spyOn(coordinator, "shouldRun").mockImplementation((key) => {
       asked.resolve();
@@ -435,7 +427,7 @@ describe("node-cron", () => {
 
   test("with a wrapper that forwards only shouldRun, a drain waits for the run and no longer", async () => {
     const peer = await startTestPeer({});
-    const [coordinator, started] = [new HearsayRunCoordinator(peer), deferred()];
+    const [coordinator, started] = [new HearsayRunCoordinator(peer), Promise.withResolvers()];
     let isFinished = false;
     const handler = async (): Promise<void> => {
       started.resolve();

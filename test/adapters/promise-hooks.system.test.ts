@@ -7,12 +7,7 @@ import { isPackage } from "../../tools/build/packages.js";
 import { others, type Runtime } from "../environments/runtimes.js";
 
 const file = "test/adapters/versions/promise-hooks/dist/program.mjs";
-const newer = others["a newer Node.js"];
-const runtimes: Record<string, Runtime> = {
-  "this Node.js": [process.execPath],
-  ...others,
-  ...(newer && { "a newer Node.js without context frames": [...newer, "--no-async-context-frame"] }),
-};
+const runtimes: Record<string, Runtime> = { "Node.js": [process.execPath], ...others };
 
 beforeAll(async () => {
   const input = "test/adapters/promise-hooks-program.ts";

@@ -5,5 +5,5 @@ export const burst: readonly string[] = Array.from({ length: 250 }, (_, index) =
 
 /** Blocks the event loop, as a handler that computes. */
 export function compute(forMs = 2): void {
-  for (const end = performance.now() + forMs; performance.now() < end; );
+  for (const end = performance.now() + forMs; performance.now() < end;);
 }

@@ -9,7 +9,6 @@ import { build } from "rolldown";
 import { describe, expect, test } from "vitest";
 import { isPackage } from "../../tools/build/packages.js";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { hasNoOthers, others } from "../environments/runtimes.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { runToEnd } from "../support/exit-codes.js";
 import { until } from "../support/patience.js";
@@ -37,11 +36,11 @@ async function bundle(input: string, folder: string, sources = "src"): Promise<s
 const program = "test/adapters/program.ts";
 
 /** Starts two programs. Each must hear all that the other one sends, and each run of their task takes place once. */
-async function expectTogether(files: readonly [string, string], execPath = process.execPath): Promise<void> {
+async function expectTogether(files: readonly [string, string]): Promise<void> {
   const env = { ...process.env, HEARSAY_SECRET: randomBytes(32).toString("base64url") };
   const start = async (file: string, ...args: string[]) => {
     const lines: string[] = [];
-    const child = killedAtEnd(fork(file, args, { env, execPath, execArgv: [] }));
+    const child = killedAtEnd(fork(file, args, { env, execArgv: [] }));
     child.on("message", (line: string) => lines.push(line));
     const after = (word: string) => lines.flatMap((line) => (line.startsWith(word) ? [line.slice(word.length)] : []));
     await until(() => after("address ").length > 0 || child.exitCode !== null, `${file} starts`);
@@ -92,11 +91,9 @@ describe("other versions of the libraries", () => {
     await expectTogether([file, file]);
   });
 
-  // They need Node.js 22.
-  const hasNewerNode = isCi || !hasNoOthers || Number.parseInt(process.versions.node, 10) >= 22;
-  test.runIf(isInstalled("newest") && hasNewerNode)("the newest ones work", async () => {
+  test("the newest ones work", async () => {
     const file = await bundle(program, folderOf("newest"));
-    await expectTogether([file, file], others["a newer Node.js"]?.[0]);
+    await expectTogether([file, file]);
   });
 
   test.runIf(isInstalled("unsupported")).each([

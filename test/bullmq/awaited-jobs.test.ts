@@ -1,6 +1,5 @@
 /** Drains of a process whose jobs call `waitUntilFinished` for jobs that the same process must run. */
 import { expect, test } from "vitest";
-import { deferred } from "../../src/api/scheduling/waiting.js";
 import { createBackendFactory } from "../../src/bullmq/index.js";
 import { createPeer } from "../../src/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
@@ -13,7 +12,7 @@ async function shop() {
   const [parcels, events] = [app.queue("parcels"), app.events("parcels")];
   await events.waitUntilReady();
   const done: string[] = [];
-  const [started, paused] = [deferred(), deferred()];
+  const [started, paused] = [Promise.withResolvers(), Promise.withResolvers()];
   const packer = app.worker(async ({ name }) => void done.push(name), {}, "parcels");
   packer.on("paused", paused.resolve);
   const ship = async ({ name }) => {
@@ -41,7 +40,7 @@ test("a drain finishes a responder that awaits a delayed job, which itself await
   const app = bullOn(createBackendFactory(peer));
   const [parcels, events] = [app.queue("parcels"), app.events("parcels")];
   const run = async (name: string) => (await parcels.add(name, {}, { delay: 20 })).waitUntilFinished(events);
-  const [started, paused] = [deferred(), deferred()];
+  const [started, paused] = [Promise.withResolvers(), Promise.withResolvers()];
   const pack = async ({ name }) => (name === "outer" ? `outer of ${await run("inner")}` : name);
   const packer = app.worker(pack, { concurrency: 2 }, "parcels");
   packer.on("paused", paused.resolve);
@@ -62,7 +61,11 @@ async function reportForRequest(report: () => Promise<void>) {
   const peer = closedAtEnd(await createPeer({ dataDir: tempFolder() }));
   const app = bullOn(createBackendFactory(peer));
   const [reports, events] = [app.queue("reports"), app.events("reports")];
-  const [mailStarted, reportStarted, paused] = [deferred(), deferred(), deferred()];
+  const [mailStarted, reportStarted, paused] = [
+    Promise.withResolvers(),
+    Promise.withResolvers(),
+    Promise.withResolvers(),
+  ];
   const reporter = app.worker(() => Promise.all([reportStarted.resolve(), report()]), {}, "reports");
   reporter.on("paused", paused.resolve);
   const mailer = app.worker(() => Promise.all([mailStarted.resolve(), reportStarted.promise]), {}, "mail");
@@ -80,7 +83,7 @@ test("a job that no handler awaits does not make the drain fail if it outlasts t
 });
 
 test("a job that no handler awaits is completed if it ends before the timeout", async () => {
-  const released = deferred();
+  const released = Promise.withResolvers();
   const { peer, reporter, mailer } = await reportForRequest(() => released.promise);
   const completed: string[] = [];
   mailer.on("completed", () => setTimeout(released.resolve, 200));

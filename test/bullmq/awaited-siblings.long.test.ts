@@ -1,7 +1,6 @@
 /** Which of BullMQ's jobs a drain starts besides those that `waitUntilFinished` awaits. */
 import { expect, test } from "vitest";
 import { extensionKey } from "../../src/api/extension.js";
-import { deferred } from "../../src/api/scheduling/waiting.js";
 import { createBackendFactory } from "../../src/bullmq/index.js";
 import { createPeer } from "../../src/index.js";
 import { numbers } from "../queue/support/world.js";
@@ -24,7 +23,7 @@ async function drainDuring(
   for (const emitter of [parcels, events]) emitter.setMaxListeners(0);
   await Promise.all([events.waitUntilReady(), parcels.pause()]);
   const starts: string[] = [];
-  const [paused, drained] = [deferred(), deferred<void>()];
+  const [paused, drained] = [Promise.withResolvers(), Promise.withResolvers<void>()];
   const packer = app.worker(async ({ name }) => pack(starts[starts.push(name) - 1]), { concurrency }, "parcels");
   packer.on("paused", paused.resolve);
   await packer.waitUntilReady();
@@ -44,7 +43,7 @@ async function drainDuring(
 }
 
 test("a drain uses all slots for a loop of waitUntilFinished", async () => {
-  const allStarted = deferred();
+  const allStarted = Promise.withResolvers();
   async function order({ add, wait, drain }) {
     const jobs = await Promise.all(numbers(5).map(add));
     await drain();
@@ -75,7 +74,7 @@ test("a drain warns if it overtakes a step from before its start", async () => {
 });
 
 test("a sibling that outlasts the timeout does not make the drain fail, although another worker stays open for it", async () => {
-  const endlessStarted = deferred();
+  const endlessStarted = Promise.withResolvers();
   const pack = (name: string) =>
     name === "short" ? endlessStarted.promise : new Promise(() => endlessStarted.resolve());
   async function order({ add, wait, drain }) {
@@ -85,7 +84,7 @@ test("a sibling that outlasts the timeout does not make the drain fail, although
   }
   // The worker of the orders stays open only if a job of another queue is running when the drain begins.
   async function withMail(tools) {
-    const mailStarted = deferred();
+    const mailStarted = Promise.withResolvers();
     tools.app.worker(() => Promise.all([mailStarted.resolve(), endlessStarted.promise]), {}, "mail");
     await tools.app.queue("mail").add("welcome", {});
     await mailStarted.promise;

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { hasNoOthers, others, within } from "../environments/runtimes.js";
+import { hasNoOthers, within } from "../environments/runtimes.js";
 import { patienceMs } from "../support/patience.js";
 import { bullProject } from "./project.js";
 
@@ -34,10 +34,9 @@ async function run(code: string, program: string, ...args: string[]): Promise<st
   return stdout + stderr;
 }
 
-const nodes = [process.execPath, ...(others["a newer Node.js"] ?? [])];
 const allPassed = /# pass [1-9]\d*\n# fail 0\n# cancelled 0\n/;
 
-test.each(nodes)("the mock timers of node:test control the test backend, in %s", async (node) => {
+test("the mock timers of node:test control the test backend", async () => {
   const code = `${nodeTimers}
     defineCases(test, createTestBackendFactory, {
       install: (now) => mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now }),
@@ -46,10 +45,10 @@ test.each(nodes)("the mock timers of node:test control the test backend, in %s",
       skip: (ms) => mock.timers.tick(ms),
       advance,
     });`;
-  expect(await run(code, node, "--test-reporter=tap")).toMatch(allPassed);
+  expect(await run(code, process.execPath, "--test-reporter=tap")).toMatch(allPassed);
 });
 
-test.each(nodes)("the test backend follows the timers of node:test if Date is real, in %s", async (node) => {
+test("the test backend follows the timers of node:test if Date is real", async () => {
   const code = `${nodeTimers}
     const assert = require("node:assert/strict");
     const { Queue, setDefaultBackendFactory, Worker } = require("bullmq");
@@ -68,7 +67,7 @@ test.each(nodes)("the test backend follows the timers of node:test if Date is re
       await worker.close();
       await queue.close();
     });`;
-  expect(await run(code, node, "--test-reporter=tap")).toMatch(allPassed);
+  expect(await run(code, process.execPath, "--test-reporter=tap")).toMatch(allPassed);
 });
 
 test.skipIf(hasNoOthers)(

@@ -199,7 +199,7 @@ export class MixedWorld extends ClassicWorld {
 
   /** Every Hearsay peer renews its registration each ten seconds, a tenth of them each second. */
   override run(forMs: number): void {
-    for (const end = this.now + forMs; this.now < end; ) {
+    for (const end = this.now + forMs; this.now < end;) {
       super.run(Math.min(secondMs - (this.now % secondMs), end - this.now));
       if (this.now % secondMs !== 0) continue;
       this.#ticks++;

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { itemLines } from "../../src/cli/commands/queue/export-format.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
@@ -31,7 +31,7 @@ async function read(chunks: readonly Buffer[]): Promise<string[] | string> {
 test("an edited export is refused at a line, or what it holds can be exported and read again", async () => {
   const edited = mutatedJson(samples.map((bytes) => linesOf(bytes).map((line) => JSON.parse(line))));
   await fc.assert(
-    fc.asyncProperty(edited, async (lines) => {
+    fc.property(edited, async (lines) => {
       const found = await read([Buffer.from(lines.map((line) => JSON.stringify(line)).join("\n"))]);
       if (Array.isArray(found)) expect(await read([Buffer.from(`${header}\n${found.join("")}`)])).toEqual(found);
     }),
@@ -40,13 +40,13 @@ test("an edited export is refused at a line, or what it holds can be exported an
 
 test("a damaged export gives the same items or the same refusal, in any chunks", async () => {
   await fc.assert(
-    fc.asyncProperty(mutatedBytes(fc.constantFrom(...samples)), chunkPlaces, async (bytes, places) => {
+    fc.property(mutatedBytes(fc.constantFrom(...samples)), chunkPlaces, async (bytes, places) => {
       expect(await read(chunksOf(bytes, places))).toEqual(await read([bytes]));
     }),
   );
 });
 
-test("text in each encoding is split into its lines in any chunks, and long lines are reported", () => {
+test("text in each encoding is split into its lines in any chunks, and long lines are reported", async () => {
   const line = fc.string({ unit: "grapheme", maxLength: 40 }).filter((text) => !/[\r\n]/.test(text));
   const encodings = [
     (text: string) => Buffer.from(text),
@@ -54,7 +54,7 @@ test("text in each encoding is split into its lines in any chunks, and long line
     (text: string) => Buffer.from(text, "utf16le").swap16(),
   ];
   const file = [fc.array(line, { maxLength: 20 }), fc.constantFrom("\n", "\r\n", "\r"), fc.constantFrom(...encodings)];
-  fc.assert(
+  await fc.assert(
     fc.property(...file, chunkPlaces, (lines, end, encode, places) => {
       const splitter = new LineSplitter(100);
       const chunks = chunksOf(encode(`\ufeff${lines.map((one) => one + end).join("")}`), places);

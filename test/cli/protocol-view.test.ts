@@ -1,5 +1,5 @@
 /** The live view of a classic network, from the texts on the wire to the lines on the screen. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { expect, test } from "vitest";
@@ -237,9 +237,9 @@ test("a pause keeps the screen as it is, scrolls back, and loses nothing", () =>
   expect([view.others().at(-1), view.gossip()[1]]).toEqual(["p1 was killed", " hop 1  p2→p3"]);
 });
 
-test("the view fits every terminal, and keeps other peers' texts from controlling it", () => {
+test("the view fits every terminal, and keeps other peers' texts from controlling it", async () => {
   const sizes = fc.record({ columns: fc.integer({ min: 1, max: 200 }), rows: fc.integer({ min: 1, max: 70 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.integer({ min: 0, max: 45 }), fc.string({ unit: "grapheme" }), (size, peers, typed) => {
       const view = watching(peers);
       view.flood(

@@ -1,7 +1,7 @@
 /** The input of the simulator: scenario files, the playground's addresses, and traces. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { readScenario } from "../../src/cli/commands/sim/scenario-file.js";
 import { readTrace } from "../../src/cli/commands/sim/trace-file.js";
@@ -17,10 +17,10 @@ files.push(...releasedFiles(/scenario\.json$/));
 const scenarios = files.map((bytes) => JSON.parse(String(bytes)));
 const asJson = (value: unknown) => JSON.parse(JSON.stringify(value));
 
-test("an edited scenario file is refused as wrong usage, or also works as an address", () => {
+test("an edited scenario file is refused as wrong usage, or also works as an address", async () => {
   const path = join(tempFolder(), "scenario.json");
   const edited = mutatedJson(scenarios).map((parts) => JSON.stringify(parts));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(edited, edited, mutatedBytes(fc.constantFrom(...files))), (content) => {
       writeFileSync(path, content);
       const read = unlessRefused(Failure, () => readScenario(path));
@@ -29,12 +29,12 @@ test("an edited scenario file is refused as wrong usage, or also works as an add
   );
 });
 
-test("an edited address is refused with a RangeError, or its scenario has an address of its own", () => {
+test("an edited address is refused with a RangeError, or its scenario has an address of its own", async () => {
   const edited = fc.oneof(
     mutatedText(scenarios.map(scenarioFragment), ["'", "(", ")", "!", "~", ":", ",", "%", "-", "null"]),
     mutatedJson(scenarios).map(scenarioFragment),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(edited, (fragment) => {
       const read = unlessRefused(RangeError, () => scenarioOfFragment(fragment));
       if (read !== undefined) expect(asJson(scenarioOfFragment(scenarioFragment(read)))).toEqual(asJson(read));
@@ -42,7 +42,7 @@ test("an edited address is refused with a RangeError, or its scenario has an add
   );
 });
 
-test("a damaged trace gives lines in the order of time, until one is refused as wrong usage", () => {
+test("a damaged trace gives lines in the order of time, until one is refused as wrong usage", async () => {
   const path = join(tempFolder(), "trace.ndjson");
   const traces = releasedFiles(/trace\.ndjson$/);
   const edited = mutatedJson(
@@ -56,7 +56,7 @@ test("a damaged trace gives lines in the order of time, until one is refused as 
     mutatedBytes(fc.constantFrom(...traces)),
     edited.map((lines) => lines.map((line) => JSON.stringify(line)).join("\n")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(content, (bytes) => {
       writeFileSync(path, bytes);
       const times = [];

@@ -1,6 +1,6 @@
 /** What users type: flags, variables, env files and keys. */
 import { InvalidArgumentError } from "commander";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseEnvFile } from "../../src/cli/commands/doctor/env-file.js";
 import * as values from "../../src/cli/options/values.js";
@@ -23,8 +23,8 @@ test.each([
   ["a list of counts", values.countsValue(1, 1_000), ["1, 20,300"], String],
   ["a tag", values.tagValues, ["zone=a", "__proto__=b"], (tags) => Object.entries(tags)[0].join("=")],
   ["a message", values.messageValue, ["3#12", "c38e92e5#12"], ({ origin, seq }) => `${origin}#${seq}`],
-])("a flag with %s is refused, or its value can be written and read again", (_what, parse, samples, write) => {
-  fc.assert(
+])("a flag with %s is refused, or its value can be written and read again", async (_what, parse, samples, write) => {
+  await fc.assert(
     fc.property(mutatedText(samples, marks), (text) => {
       const value = unlessRefused(InvalidArgumentError, () => parse(text));
       if (value !== undefined) expect(parse(write(value))).toEqual(value);
@@ -32,8 +32,8 @@ test.each([
   );
 });
 
-test("a place to listen on has valid ports in order", () => {
-  fc.assert(
+test("a place to listen on has valid ports in order", async () => {
+  await fc.assert(
     fc.property(mutatedText(places, marks), (text) => {
       const { port = 0, lastPort = port } = readListenPlace(text) ?? {};
       expect(Number.isInteger(port) && port >= 0 && port <= lastPort && lastPort <= 65_535).toBe(true);
@@ -41,14 +41,14 @@ test("a place to listen on has valid ports in order", () => {
   );
 });
 
-test("each assignment of any env file has a line, and the value that Node.js reads", () => {
+test("each assignment of any env file has a line, and the value that Node.js reads", async () => {
   const sample = "# peers\nHEARSAY_SEEDS=a:1\r\nexport HEARSAY_SECRET='x\ny'\n\nHEARSAY_LISTEN = \"7946\" # port\n";
   const texts = mutatedText([sample], ["\n", "\r", "=", '"', "'", "`", "#", " ", "\ufeff", "export ", "__proto__"]);
   const files = fc.oneof(
     fc.tuple(texts, fc.constantFrom("utf8", "utf8", "utf16le")).map(([text, encoding]) => Buffer.from(text, encoding)),
     mutatedBytes(fc.constant(Buffer.from(sample))),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(files, (bytes) => {
       const { variables, assignments } = parseEnvFile(bytes);
       for (const { name, line, actual } of assignments) {
@@ -59,10 +59,10 @@ test("each assignment of any env file has a line, and the value that Node.js rea
   );
 });
 
-test("the blocks of any PEM text are in a form that is read as itself", () => {
+test("the blocks of any PEM text are in a form that is read as itself", async () => {
   const keys = releasedFiles(/identity\.pem$/).map(String);
   const pieces = ["-----", "-----BEGIN ", "-----END PRIVATE KEY-----", "\\n", "\r\n", " ", "=", keys[0]!];
-  fc.assert(
+  await fc.assert(
     fc.property(mutatedText(keys, pieces), (text) => {
       for (const block of pemBlocks(text)) {
         // Other content is not Base64, and the TLS library refuses it.

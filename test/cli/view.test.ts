@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { describe, expect, test } from "vitest";
@@ -62,9 +62,9 @@ describe("the live view", () => {
     expect(stripped).toBe(renderView(stateOf(12), size, plain).join("\n"));
   });
 
-  test("is never wider or higher than the terminal, whatever there is to show", () => {
+  test("is never wider or higher than the terminal, whatever there is to show", async () => {
     const sizes = fc.record({ columns: fc.integer({ min: 1, max: 200 }), rows: fc.integer({ min: 1, max: 60 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         sizes,
         fc.integer({ min: 0, max: 60 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { lastOfBatch } from "../../src/core/model/batch.js";
 import { skippedMax } from "../../src/core/publish/own-epoch.js";
@@ -15,8 +15,8 @@ function hasTakenNumbersOf({ id, epoch }: TestPeer, said): boolean {
 }
 
 // All that is sent here is written and read: what cannot be written would end the run, and a link between real processes.
-test("peers survive any frames from a neighbor, and send only encodable frames", () => {
-  fc.assert(
+test("peers survive any frames from a neighbor, and send only encodable frames", async () => {
+  await fc.assert(
     fc.property(attack, fc.nat({ max: 1_000 }), (messages, randomSeed) => {
       const world = new PeerWorld(randomSeed).grow(2, 500);
       const [one, other] = world.peers as [TestPeer, TestPeer];

@@ -64,7 +64,7 @@ const bundlers: Record<string, Bundler> = {
     const webpack = createRequire(import.meta.url)(within("webpack"));
     const module = format === "esm";
     const stats = await promisify(webpack)({
-      ...{ entry, mode: "production", target: "node20", optimization: { minimize: false } },
+      ...{ entry, mode: "production", target: "node26", optimization: { minimize: false } },
       ...{ externals: external, externalsType: module ? "module" : "commonjs", experiments: { outputModule: module } },
       output: { path: dirname(file), filename: posix.basename(file), module },
     });

@@ -37,7 +37,7 @@ test("maps and entries are filtered, and read page by page, each once", async ()
 
   const paged = async (path: string, list: string) => {
     const found: Record<string, string>[] = [];
-    for (let next: string | null = ""; next !== null; ) {
+    for (let next: string | null = ""; next !== null;) {
       const answer = await read(`${path}limit=3&after=${encodeURIComponent(next)}`);
       expect(answer[list].length).toBeLessThanOrEqual(3);
       found.push(...answer[list]);

@@ -222,7 +222,7 @@ export class Actor {
 
   /** Blocks the event loop for this long. */
   async block(ms: number): Promise<void> {
-    for (const end = performance.now() + ms; performance.now() < end; );
+    for (const end = performance.now() + ms; performance.now() < end;);
   }
 
   /** Leaves gracefully. */

@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { until } from "../support/patience.js";
 import {
@@ -74,7 +74,7 @@ describe("a seed, byte for byte", () => {
 
   test("a registration is parsed wherever the stream is split", async () => {
     const slow = await startSeed({ settleMs: 500 });
-    const cuts = fc.sample(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 4 }), { numRuns: 12, seed: 1 });
+    const cuts = await fc.sample(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 4 }), { numRuns: 12, seed: 1 });
     const answers = await Promise.all(
       cuts.map(async (places, index) => {
         const wire = await openWire(slow.port);
@@ -213,7 +213,7 @@ describe("a peer, byte for byte", () => {
     });
 
     test("classic gossip is parsed wherever the stream is split", async () => {
-      const cuts = fc.sample(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 4 }), { numRuns: 12, seed: 2 });
+      const cuts = await fc.sample(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 4 }), { numRuns: 12, seed: 2 });
       const sent = cuts.map((_, index) => `${head}GOSSIP ${index} Grüße 🎉`);
       await Promise.all(
         cuts.map(async (places, index) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { PeerId } from "../../src/core/model/identity.js";
@@ -45,7 +45,7 @@ describe("a peer that speaks the native protocol", () => {
   test("a peer survives arbitrary bytes after the preamble", async () => {
     const said = fc.oneof(fc.uint8Array({ maxLength: 300 }), lyingFrame);
     await fc.assert(
-      fc.asyncProperty(fc.array(said, { minLength: 1, maxLength: 4 }), cuts, async (pieces, places) => {
+      fc.property(fc.array(said, { minLength: 1, maxLength: 4 }), cuts, async (pieces, places) => {
         const enemy = await Enemy.dial(victim.peer.address);
         for (const piece of cut(Buffer.concat([nativePreamble(), ...pieces]), places)) enemy.sayBytes(piece);
         enemy.socket.end();
@@ -67,7 +67,7 @@ describe("a peer that speaks the native protocol", () => {
 
   test("a peer survives arbitrary messages after a hello, and closes the connection", async () => {
     await fc.assert(
-      fc.asyncProperty(attack, async (messages) => {
+      fc.property(attack, async (messages) => {
         const enemy = await Enemy.dial(victim.peer.address);
         enemy.sayHello();
         await enemy.hears("hello");
@@ -83,7 +83,7 @@ describe("a peer that speaks the native protocol", () => {
 
   test("a peer survives arbitrary messages from a neighbor", async () => {
     await fc.assert(
-      fc.asyncProperty(attack, async (messages) => {
+      fc.property(attack, async (messages) => {
         const enemy = await Enemy.befriend(victim.peer.address);
         const names = namesOf(victim, enemy);
         for (const [one, choice] of messages) enemy.say(aimed(one, choice, names));
@@ -157,7 +157,7 @@ describe("a peer that speaks the native protocol", () => {
 
 test("a peer survives arbitrary messages on a connection that it has dialed", async () => {
   await fc.assert(
-    fc.asyncProperty(attack, fc.boolean(), async (messages, isAccepting) => {
+    fc.property(attack, fc.boolean(), async (messages, isAccepting) => {
       // A peer dials known contacts again whenever it likes, and limits its dials. Only a new one dials predictably.
       const victim = await PeerVictim.start();
       try {
@@ -198,7 +198,7 @@ describe("a seed that speaks the native protocol", () => {
       }),
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(said, { minLength: 1, maxLength: 6 }),
         cuts,
         fc.boolean(),

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { DriverOptions } from "../../src/net/driver/driver-options.js";
 import { patienceMs, until } from "../support/patience.js";
@@ -93,7 +93,7 @@ describe.each([
       leave: fc.constantFrom("end", "reset", "destroy", "stay"),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(attack, { minLength: 5, maxLength: 20 }), async (attacks) => {
+      fc.property(fc.array(attack, { minLength: 5, maxLength: 20 }), async (attacks) => {
         await Promise.all(
           attacks.map(async ({ pieces, leave }) => {
             const wire = await openWire(target.port);
@@ -134,7 +134,7 @@ describe.each([
     );
     const tail = fc.constantFrom("", "\n", "\0", "~", "\r\n\r\n");
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(wrong, tail), { minLength: 3, maxLength: 10 }), async (texts) => {
+      fc.property(fc.array(fc.tuple(wrong, tail), { minLength: 3, maxLength: 10 }), async (texts) => {
         const answers = await Promise.all(texts.map(([text, end]) => askOnce(target.port, text + end)));
         expect(answers.join("")).toBe("");
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ProtocolError, RequestParser } from "../../src/redis/resp/request-parser.js";
 import { chunkPlaces, chunksOf, mutatedBytes, mutatedText } from "../support/mutations.js";
@@ -23,22 +23,22 @@ const word = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes)
 const requests = fc.array(fc.array(word, { maxLength: 12 }), { maxLength: 6 });
 const bytesOf = (all: string[][]) => Buffer.from(all.map((words) => request(...words)).join(""), "latin1");
 
-test("requests with any bytes are read as they were written, in any chunks", () => {
-  fc.assert(
+test("requests with any bytes are read as they were written, in any chunks", async () => {
+  await fc.assert(
     fc.property(requests, chunkPlaces, (written, places) => {
       expect(parse(chunksOf(bytesOf(written), places), true)).toEqual(written);
     }),
   );
 });
 
-test("damaged requests give the same words and the same protocol error, in any chunks", () => {
+test("damaged requests give the same words and the same protocol error, in any chunks", async () => {
   const samples = [request("PUBLISH", "news", "hello"), "PUBLISH news \"a\\x41 b\" 'c'\r\nPING\n"];
   const texts = mutatedText(samples, ["*", "$", "\r", "\n", "-", '"', "'", "\\", " ", "9", "*1\r\n", "x".repeat(100)]);
   const damaged = fc.oneof(
     mutatedBytes(requests.map(bytesOf)),
     texts.map((text) => Buffer.from(text)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(damaged, chunkPlaces, fc.boolean(), (bytes, places, isAuthenticated) => {
       expect(parse(chunksOf(bytes, places), isAuthenticated)).toEqual(parse([bytes], isAuthenticated));
     }),

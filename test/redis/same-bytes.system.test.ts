@@ -15,7 +15,7 @@ const password = "open sesame";
 /** Sends bytes in random chunks, each in a packet of its own. */
 async function sendInChunks(client: WireClient, bytes: string, dice: Dice): Promise<void> {
   const mostBytes = dice.pick([3, 20, 200, bytes.length]);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 1 + dice.below(Math.max(mostBytes, bytes.length >> 6));
     client.write(bytes.slice(at, end));
     at = end;
@@ -32,7 +32,7 @@ function comparable(bytes: string): string {
 function withSortedPatterns(bytes: string): string {
   const frame = /[*>]4\r\n\$8\r\npmessage\r\n/y;
   let sorted = "";
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const run: string[] = [];
     let message: string | undefined;
     for (frame.lastIndex = at; frame.test(bytes); frame.lastIndex = at) {

@@ -45,7 +45,7 @@ test("the error names a runtime that is too old for encryption", () => {
   expect(() => checkRuntime("secret", { deno: "2.7.14" })).toThrow(/on Deno 2.7.14.*upgrade to Deno 2.8.0/);
   expect(() => checkRuntime("tls", { bun: "1.3.14" })).toThrow("the option tls does not work on Bun 1.3.14");
   expect(() => checkRuntime("tls", { bun: "1.4.0" })).not.toThrow();
-  for (const versions of [{ bun: "1.4.4" }, { bun: "1.4.10" }, { deno: "2.10.0+1a2b" }, { node: "20.19.0" }]) {
+  for (const versions of [{ bun: "1.4.4" }, { bun: "1.4.10" }, { deno: "2.10.0+1a2b" }, { node: "26.0.0" }]) {
     expect(() => checkRuntime("secret", versions)).not.toThrow();
   }
 });

@@ -15,7 +15,8 @@ function check(variables: Record<string, string>, options: PeerOptions = {}): st
 }
 
 test.each([
-  ["HEARSAY_DATADIR", "HEARSAY_DATA_DIR"],  ["HEARSAY_DATA_DIRECTORY", "HEARSAY_DATA_DIR"],
+  ["HEARSAY_DATADIR", "HEARSAY_DATA_DIR"],
+  ["HEARSAY_DATA_DIRECTORY", "HEARSAY_DATA_DIR"],
   ["HEARSAY_DATA_PATH", "HEARSAY_DATA_DIR"],
   ["HEARSAY_SECERT", "HEARSAY_SECRET"],
   ["HERSAY_SECRET", "HEARSAY_SECRET"],

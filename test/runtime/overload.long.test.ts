@@ -1,6 +1,5 @@
 /** Responders and workers that compute, on the real event loop. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { deferred } from "../../src/api/scheduling/waiting.js";
 import { linkedPeers } from "../support/api/loopback.js";
 import { patienceMs } from "../support/patience.js";
 
@@ -49,7 +48,7 @@ test.each(["request", "dispatch"] as const)("a peer yields to the event loop dur
 
 test("a request behind a backlog fails as busy or goes to another responder, and cancelled requests never start", async () => {
   const [caller, slow, other] = await linkedPeers(3);
-  const measured = deferred();
+  const measured = Promise.withResolvers();
   const clock = workClock();
   let runs = 0;
   slow!.answer("t", () => {

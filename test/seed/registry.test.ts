@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Address, parseAddress } from "../../src/core/model/address.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
@@ -115,9 +115,9 @@ const anOperation = fc.oneof(
 type Operation = typeof anOperation extends fc.Arbitrary<infer T> ? T : never;
 
 describe("a registry matches a plain list of peers", () => {
-  test("for any sequence of registrations, renewals, removals and listings", () => {
+  test("for any sequence of registrations, renewals, removals and listings", async () => {
     const steps = fc.array(fc.record({ passMs: fc.nat(leaseMs), operation: anOperation }), { maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.integer(), (given, randomSeed) => {
         const registry = new Registry(leaseMs);
         const twin = new DumbRegistry();

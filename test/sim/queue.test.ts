@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { EventQueue, type Queued } from "../../src/sim/queue.js";
 import { propertyRuns } from "../support/seeded.js";
@@ -36,10 +36,10 @@ class SortedArray {
 }
 
 describe("the event queue", () => {
-  test("behaves like a sorted array for any sequence of operations", () => {
+  test("behaves like a sorted array for any sequence of operations", async () => {
     const delay = fc.oneof(fc.nat(3), fc.nat(20), fc.integer({ min: 14, max: 18 }), fc.nat(200));
     const step = fc.record({ schedule: fc.boolean(), delay });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), fc.constantFrom(1, 2, 16, 64), (steps, ringMs) => {
         const queue = new EventQueue<Item>(ringMs);
         const twin = new SortedArray();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { frameOf, headOf, newBody, readSnapshot, writerBytes } from "../../src/storage/snapshot-format.js";
 import { nativePreamble } from "../../src/wire/native.js";
@@ -27,7 +27,7 @@ const summaryOf = (entries) =>
 
 test("a map file of either version gives the last entry of each key", async () => {
   await fc.assert(
-    fc.asyncProperty(pages, fc.constantFrom(1, 2), async (written, version) => {
+    fc.property(pages, fc.constantFrom(1, 2), async (written, version) => {
       const { entries } = await readSnapshot(fileOf(written, version), "m");
       expect(summaryOf(entries)).toEqual(summaryOf(written.flat()));
     }),
@@ -41,7 +41,7 @@ test("damage to a map file never throws, and with a checksum it never changes an
       mutatedBytes(fc.constant(fileOf(written, version))).map((bytes) => ({ written, version, bytes })),
     );
   await fc.assert(
-    fc.asyncProperty(files, async ({ written, version, bytes }) => {
+    fc.property(files, async ({ written, version, bytes }) => {
       const { type, entries } = await readSnapshot(bytes, "m");
       expect(["entries", "damaged", "foreign"]).toContain(type);
       if (type === "entries" && version === 2) expect(summaryOf(entries)).toEqual(summaryOf(written.flat()));

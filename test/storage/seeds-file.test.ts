@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, ReadStream, truncateSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { SeedsFileError } from "../../src/net/errors.js";
 import { environment } from "../../src/runtime/environment.js";
@@ -221,9 +221,9 @@ test.skipIf(process.platform === "win32")("a pipe is read as a file is", async (
   expect(seeds).toEqual(two);
 });
 
-test("any file content gives either seeds or an error that names the bad line", () => {
+test("any file content gives either seeds or an error that names the bad line", async () => {
   const line = fc.oneof(fc.constantFrom(...two, "", "# x", "[::1]:1"), fc.string({ maxLength: 40 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line, { maxLength: 20 }), (lines) => {
       try {
         expect(parseSeeds(lines.join("\n"), "config.txt").length).toBeGreaterThan(0);

@@ -1,5 +1,5 @@
 /** Damaged copies of valid input. Unlike random input, they get past a parser's first checks. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const editsMax = 6;
 

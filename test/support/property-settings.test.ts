@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import configOf from "../../vitest.config.js";
 
@@ -9,8 +9,8 @@ const arbitraries = {
   bytes: fc.uint8Array({ maxLength: 500 }),
 };
 
-test.each(Object.entries(arbitraries))("generated %s reach their maxLength", (_name, arbitrary) => {
-  expect(Math.max(...fc.sample(arbitrary, 200).map(({ length }) => length))).toBeGreaterThan(450);
+test.each(Object.entries(arbitraries))("generated %s reach their maxLength", async (_name, arbitrary) => {
+  expect(Math.max(...(await fc.sample(arbitrary, 200)).map(({ length }) => length))).toBeGreaterThan(450);
 });
 
 test.each(["quick", "long", "sim", "system", "search", "test"])("the mode %s configures fast-check", (mode) => {

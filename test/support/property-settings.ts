@@ -4,7 +4,7 @@
  * By default it draws a new random seed each time, so one commit could both pass and fail. It also stops at about ten
  * elements, whatever `maxLength` says, so a test would never see the sizes that it states.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { chosenSeeds, propertyRuns } from "./seeded.js";
 
 fc.configureGlobal({

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { EventText } from "../../web/dashboard/event-text.js";
 
@@ -7,8 +7,8 @@ const frame = (id: string | undefined, value: object) =>
   `${id === undefined ? "" : `id: ${id}\n`}event: healed\ndata: ${JSON.stringify(value)}\n\n`;
 
 describe("server-sent events", () => {
-  test("are parsed the same however the stream is split", () => {
-    fc.assert(
+  test("are parsed the same however the stream is split", async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.record({ id: fc.option(fc.stringMatching(/^[a-z0-9-]{1,9}$/), { nil: undefined }), text: fc.string() }),

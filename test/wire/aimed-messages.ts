@@ -1,5 +1,5 @@
 /** Generates the messages that a malicious or broken neighbor might send. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Address } from "../../src/core/model/address.js";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { Contact, PeerId } from "../../src/core/model/identity.js";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseGossip } from "../../src/classic/texts.js";
 import { ClassicReader, encodeClassic } from "../../src/wire/classic.js";
@@ -29,9 +29,9 @@ describe("gossip without a port", () => {
     expect(read(written)).toEqual({ messages: [parseGossip(completed)], texts: [completed], refusal: undefined });
   });
 
-  test("is completed to a text that every reader takes for one unchanged message, however the input is split", () => {
+  test("is completed to a text that every reader takes for one unchanged message, however the input is split", async () => {
     const body = fc.string({ unit: "grapheme", minLength: 1, maxLength: 60, size: "max" }).map((text) => `x${text}`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(body, fc.nat().map(String)), (typed) => {
         const written = `${ts}:10.0.0.1:${typed.replace(/[:\0\r\n]/g, "")}`;
         const { texts } = read(written);

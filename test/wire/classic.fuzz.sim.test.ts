@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ClassicMessage, Gossip } from "../../src/core/classic.js";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
@@ -94,8 +94,8 @@ const stream = fc.oneof(
 );
 
 describe("a reader of the classic protocol", () => {
-  test("never throws, and buffers a bounded number of bytes, for any input in any chunks", () => {
-    fc.assert(
+  test("never throws, and buffers a bounded number of bytes, for any input in any chunks", async () => {
+    await fc.assert(
       fc.property(stream, cuts, expectation, fc.array(fc.boolean()), (bytes, places, expects, silences) => {
         const reader = new ClassicReader({ expects, remoteIp, ownPort: 5001 });
         let refused = false;
@@ -121,8 +121,8 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("reads what the writer wrote, wherever the stream is split", () => {
-    fc.assert(
+  test("reads what the writer wrote, wherever the stream is split", async () => {
+    await fc.assert(
       fc.property(message, cuts, (written, places) => {
         const bytes = encodeClassic(written);
         const reading = read(cut(bytes, places), expectationOf(written), remoteIp, false);
@@ -141,8 +141,8 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("emits a complete message when the connection goes idle, without waiting for its end", () => {
-    fc.assert(
+  test("emits a complete message when the connection goes idle, without waiting for its end", async () => {
+    await fc.assert(
       fc.property(message, cuts, (written, places) => {
         const ownPort = written.type === "peer-list" ? Number(written.peers.at(-1)!.split(":").at(-1)) : undefined;
         const reader = new ClassicReader({ expects: expectationOf(written), remoteIp, ownPort });
@@ -156,10 +156,10 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("separates concatenated gossip messages, with or without junk between them", () => {
+  test("separates concatenated gossip messages, with or without junk between them", async () => {
     const junk = fc.constantFrom("", "", "", "\n", "\0\0", "~", "\r\n");
     const run = fc.array(fc.tuple(gossipWith(numberedBody), junk), { minLength: 2, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(run, cuts, (glued, places) => {
         const bytes = encode(glued.map(([gossip, between]) => gossip.text + between));
         const reading = read(cut(bytes, places), "requests", remoteIp, false);
@@ -169,14 +169,14 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("separates concatenated requests", () => {
+  test("separates concatenated requests", async () => {
     const run = fc.array(
       request.filter(
         (one) => one.type !== "registration" && (one.type !== "gossip" || !one.body.startsWith("GOSSIP ")),
       ),
       { minLength: 2, maxLength: 20 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(run, cuts, (glued, places) => {
         const bytes = Uint8Array.from(glued.flatMap((one) => [...encodeClassic(one)]));
         expect(read(cut(bytes, places), "requests", remoteIp, false)).toEqual({ messages: glued });
@@ -185,12 +185,12 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test("splits concatenated registrations from its source like a brute-force search", () => {
+  test("splits concatenated registrations from its source like a brute-force search", async () => {
     const digits = fc.array(fc.tuple(fc.constantFrom("127.0.0.1", "1.1.1.1", "11.1.1.1", "0.0.0.0"), port), {
       minLength: 1,
       maxLength: 4,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(digits, fc.constantFrom("127.0.0.1", "1.1.1.1", "9.9.9.9"), (glued, source) => {
         const text = glued.map(([anIp, aPort]) => `${anIp}:${aPort}`).join("");
         const splits = everySplit(text);
@@ -204,9 +204,9 @@ describe("a reader of the classic protocol", () => {
     );
   });
 
-  test.each([true, false])("parses chunked and whole input alike (idle before the end: %s)", (silent) => {
+  test.each([true, false])("parses chunked and whole input alike (idle before the end: %s)", async (silent) => {
     const expects = fc.constantFrom<ClassicExpectation>("requests", "requests", "peer-list", "connect-accepted");
-    fc.assert(
+    await fc.assert(
       fc.property(stream, cuts, expects, (bytes, places, expected) => {
         const whole = read([bytes], expected, remoteIp, silent);
         const inPieces = read(cut(bytes, places), expected, remoteIp, silent);

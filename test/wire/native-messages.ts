@@ -1,5 +1,5 @@
 /** Arbitrary messages of the native protocol, and helpers that compare them and split their bytes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { type Batch, type BatchHead, type Content, NewBatch } from "../../src/core/model/batch.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { batchFrameMaxBytes } from "../../src/wire/native/batch.js";
 import { ByteReader } from "../../src/wire/native/byte-reader.js";
@@ -39,8 +39,8 @@ const stream = fc.oneof(
 );
 
 describe("frames of Hearsay's own protocol", () => {
-  test("every message is read as it was written, and written again as the same bytes", () => {
-    fc.assert(
+  test("every message is read as it was written, and written again as the same bytes", async () => {
+    await fc.assert(
       fc.property(message, (written) => {
         const bytes = encodeNative(written);
         const { messages, refusal } = read([bytes]);
@@ -52,8 +52,8 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("messages are parsed the same in any chunks as in one", () => {
-    fc.assert(
+  test("messages are parsed the same in any chunks as in one", async () => {
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 8 }), cuts, (written, places) => {
         const writer = new FrameWriter();
         for (const one of written) writer.add(one);
@@ -65,8 +65,8 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("for any input, a reader never throws, buffers at most one frame, and emits nothing after a refusal", () => {
-    fc.assert(
+  test("for any input, a reader never throws, buffers at most one frame, and emits nothing after a refusal", async () => {
+    await fc.assert(
       fc.property(stream, cuts, fc.boolean(), (bytes, places, greeted) => {
         const reader = new NativeReader({ maxPayloadBytes });
         if (greeted) reader.push(nativePreamble());
@@ -86,8 +86,8 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("any input is parsed the same in chunks, byte by byte, and whole", () => {
-    fc.assert(
+  test("any input is parsed the same in chunks, byte by byte, and whole", async () => {
+    await fc.assert(
       fc.property(stream, cuts, (bytes, places) => {
         const whole = read([bytes], { maxPayloadBytes });
         for (const pieces of [cut(bytes, places), cut(bytes, [...bytes.keys()])]) {
@@ -98,8 +98,8 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("every parsed message can be encoded, and round-trips", () => {
-    fc.assert(
+  test("every parsed message can be encoded, and round-trips", async () => {
+    await fc.assert(
       fc.property(stream, (bytes) => {
         const { messages } = read([bytes]);
         const again = read(messages.map((one) => encodeNative(one)));
@@ -110,8 +110,8 @@ describe("frames of Hearsay's own protocol", () => {
     );
   });
 
-  test("numbers are encoded as by a reference BigInt writer", () => {
-    fc.assert(
+  test("numbers are encoded as by a reference BigInt writer", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.maxSafeNat(), fc.nat(), fc.nat({ max: 300 })), (value) => {
         const to = new ByteWriter();
         to.varint(value);

@@ -46,7 +46,7 @@ The code of the [classic seeds and peers](classic.md), running in your browser.
 
 ## Run it
 
-You need Node.js 20.19 or later, and a clone of the repository. Run any of these lines.
+You need Node.js 26 or later, and a clone of the repository. Run any of these lines.
 
 </div>
 <div>

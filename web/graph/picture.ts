@@ -194,7 +194,7 @@ export function componentCountOf({ points, lines }: Picture): number {
   const rootOf = (key: string): string => {
     let root = key;
     for (let next = parent.get(root)!; next !== root; next = parent.get(root)!) root = next;
-    for (let at = key; at !== root; ) {
+    for (let at = key; at !== root;) {
       const next = parent.get(at)!;
       parent.set(at, root);
       at = next;

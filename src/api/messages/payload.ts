@@ -35,14 +35,7 @@ export function copyOf(bytes: Uint8Array): Bytes {
 
 /** Whether the buffer of these bytes has been transferred to another thread, which leaves them empty. */
 export function isTransferred(bytes: Uint8Array): boolean {
-  if (bytes.length > 0) return false;
-  // Node.js 20 lacks `ArrayBuffer.prototype.detached`.
-  try {
-    new Uint8Array(bytes.buffer, 0, 0);
-    return false;
-  } catch {
-    return true;
-  }
+  return bytes.length === 0 && (bytes.buffer as ArrayBuffer).detached === true;
 }
 
 /** Turns text into a payload: UTF-8. `publish` does the same with a string. Half surrogate pairs become U+FFFD. */

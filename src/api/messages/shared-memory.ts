@@ -3,8 +3,8 @@
  *
  * A buffer for each small payload costs more than the rest of its delivery. But an application that transfers
  * `payload.buffer` to a worker thread empties every view of that buffer. So a shared buffer is marked as
- * untransferable, as Node.js does with the pool behind its own small Buffers. Node.js 20 then copies it, and later
- * versions, Bun and Deno throw. Where the mark does not work, as in browsers, nothing is shared.
+ * untransferable, as Node.js does with the pool behind its own small Buffers. A transfer then throws. Where the mark
+ * does not work, as in browsers, nothing is shared.
  */
 import type { Sharing } from "../../core/model/batch.js";
 

@@ -20,7 +20,7 @@ import { noteOf, writeNote } from "../messages/message-note.js";
 import { checkPayload, PayloadCopies, text } from "../messages/payload.js";
 import { choice } from "../options/option-names.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import { abortable, deferred, type Wait } from "../scheduling/waiting.js";
+import { abortable, type Wait } from "../scheduling/waiting.js";
 import { checkTopic } from "../topics/topic.js";
 import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options.js";
 import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.js";
@@ -177,7 +177,7 @@ export class Sender {
   }
 
   #beginBurst(batchOptions: BatchOptions): Burst {
-    const { promise, resolve } = deferred<Queued>();
+    const { promise, resolve } = Promise.withResolvers<Queued>();
     const transmit = this.#publisher(batchOptions);
     const last = new QueuedMessage(() => {});
     const open = (parts: Content[], isLast: boolean): Outgoing => {
@@ -269,7 +269,7 @@ export class Sender {
 class QueuedMessage implements Queued, Wait<unknown> {
   /** Called with a failure if the application has not read `sent`. */
   onUnobservedError: (error: unknown) => void;
-  #sent: ReturnType<typeof deferred<void>> | undefined;
+  #sent: PromiseWithResolvers<void> | undefined;
   #outcome: "sent" | { readonly error: unknown } | undefined;
   readonly #onSent: (() => void) | undefined;
 
@@ -280,7 +280,7 @@ class QueuedMessage implements Queued, Wait<unknown> {
 
   get sent(): Promise<void> {
     if (this.#sent === undefined) {
-      this.#sent = deferred();
+      this.#sent = Promise.withResolvers<void>();
       if (this.#outcome === "sent") this.#sent.resolve();
       else if (this.#outcome !== undefined) this.#sent.reject(this.#outcome.error);
     }

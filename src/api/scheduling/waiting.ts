@@ -1,4 +1,4 @@
-/** Helpers for deferred promises, and for promises that an `AbortSignal` cancels. */
+/** Helpers for promises that an `AbortSignal` cancels. */
 import { abortError, rejectionWithCaller } from "../errors.js";
 
 /** The functions that settle a promise. Only the first call has an effect. */
@@ -8,15 +8,6 @@ export interface Wait<Value> {
 }
 
 type CleanUp = () => void;
-
-/** A promise with its two functions, like `Promise.withResolvers`, which Node.js 20 lacks. */
-export function deferred<Value = void>(): Wait<Value> & { readonly promise: Promise<Value> } {
-  let wait!: Wait<Value>;
-  const promise = new Promise<Value>((resolve, reject) => {
-    wait = { resolve, reject };
-  });
-  return { promise, ...wait };
-}
 
 /**
  * Waits until `begin` or its callbacks end the wait, or the signal fires.

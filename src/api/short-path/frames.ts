@@ -96,7 +96,7 @@ export class FrameReader {
       if (this.#missingBytes > 0) return true;
       bytes = joined(this.#pieces.splice(0));
     }
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const leftBytes = bytes.length - at;
       const length = leftBytes < headBytes ? headBytes : lengthAt(bytes, at);
       this.#isBroken = length === undefined;

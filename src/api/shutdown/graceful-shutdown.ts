@@ -226,7 +226,7 @@ export class GracefulShutdown {
    * may be endless. So a stall is not an error, and may use only half of the remaining time.
    */
   async #finishBacklog(count: () => number): Promise<void> {
-    for (let before = Number.POSITIVE_INFINITY; count() > 0 && count() < before; ) {
+    for (let before = Number.POSITIVE_INFINITY; count() > 0 && count() < before;) {
       before = count();
       await this.#waitUntil(
         () => count() < before,
@@ -283,7 +283,7 @@ export class GracefulShutdown {
     const state = (): string => `${this.#unacked} ${this.#services.sender.progress}`;
     const isUploading = (): boolean =>
       this.#remainingMs === undefined && this.#runner.call((core, now) => core.isUploading(now));
-    for (let before = ""; this.#unacked > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft)); ) {
+    for (let before = ""; this.#unacked > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft));) {
       before = state();
       await this.#waitUntil(() => state() !== before || this.#haveAllLeft, stepTimeoutMs);
     }

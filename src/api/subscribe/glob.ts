@@ -31,7 +31,7 @@ export interface GlobLiteral {
 /** Substrings that all matches of a pattern contain. The search stops at a set with non-ASCII characters. */
 export function globLiterals(pattern: string): GlobLiteral[] {
   const literals: GlobLiteral[] = [];
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     const isFirst = at === 0;
     let text = "";
     for (; at < pattern.length && !"*?[".includes(pattern[at]!); at++) {
@@ -62,7 +62,7 @@ function matches(pattern: Uint8Array, name: Uint8Array): boolean {
   // Backtracking to the last star is enough, because it can consume whatever an earlier star could have.
   let afterStar = mismatch;
   let starEnd = 0;
-  for (let index = 0; index < name.length; ) {
+  for (let index = 0; index < name.length;) {
     if (pattern[at] === star) {
       afterStar = ++at;
       if (at === pattern.length) return true;

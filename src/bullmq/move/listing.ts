@@ -42,7 +42,7 @@ export async function* readBatches(
   ids: readonly string[],
   onMissing?: (id: string) => Promise<void>,
 ): AsyncGenerator<JobJson[]> {
-  for (let start = 0, size = firstBatchJobs; start < ids.length; ) {
+  for (let start = 0, size = firstBatchJobs; start < ids.length;) {
     const read = await Promise.all(ids.slice(start, start + size).map((id) => side.read(id)));
     await Promise.all(read.map((job, index) => job ?? onMissing?.(ids[start + index]!)));
     const jobs = read.filter((job) => job !== undefined);

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
 import type { ReceivedMessage } from "../../api/messages/received-message.js";
-import { deferred } from "../../api/scheduling/waiting.js";
 import { counted, textOf } from "../../observe/format.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";
@@ -67,7 +66,7 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
   });
   const wanted = topics.length === 0 ? [undefined] : [...new Set(topics)];
   const { count } = options;
-  const enough = deferred();
+  const enough = Promise.withResolvers<void>();
   let printed = 0;
   // Prints as fast as stdout accepts. If too many messages wait, the subscription drops the oldest, and warns.
   const printAll = async (topic: string | undefined) => {

@@ -5,8 +5,7 @@ import { countValue } from "./values.js";
 
 /** The value of `--redis`: a port, by default on loopback, or a Unix socket. `lastPort` only causes a warning. */
 export type RedisAddress =
-  | { readonly host?: string; readonly port: number; readonly lastPort?: number }
-  | { readonly path: string };
+  { readonly host?: string; readonly port: number; readonly lastPort?: number } | { readonly path: string };
 
 /**
  * The options for Redis clients. The password has no flag, because every user of the machine can read command lines.

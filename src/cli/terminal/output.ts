@@ -199,7 +199,7 @@ export function printFailure(message: string, options: OutputOptions): void {
 
 /**
  * Whether a stream gets colors: only a terminal does, and never with `--no-color` or `NO_COLOR` (no-color.org). The
- * stream's `hasColors` denies them to terminals that Node.js 20 does not know, such as Alacritty and foot.
+ * stream's `hasColors` denies them to terminals that Node.js does not know, such as Alacritty and foot.
  */
 export function wantsColor(stream: { readonly isTTY?: boolean }, options: OutputOptions): boolean {
   if (options.color === false || (process.env.NO_COLOR ?? "") !== "") return false;

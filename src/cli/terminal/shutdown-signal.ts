@@ -3,7 +3,6 @@
  * it at once.
  */
 
-import { deferred } from "../../api/scheduling/waiting.js";
 import { isVisibleVariable } from "../../net/platform/read-variable.js";
 import { exitInterrupted } from "../exit-codes.js";
 import { Output, type OutputOptions, type OutputRole } from "./output.js";
@@ -21,7 +20,7 @@ const npmCopyMs = 2_000;
 
 /** Collects requests to end the command: signals, keys, and a closed stdout. */
 export class ShutdownSignal {
-  readonly #request = deferred();
+  readonly #request = Promise.withResolvers<void>();
   /** Resolves at the first request. */
   readonly requested = this.#request.promise;
   /** Called before the process ends at once. Resets the terminal. */

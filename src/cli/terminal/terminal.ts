@@ -22,8 +22,8 @@ export interface Size {
 export type Colors = ReturnType<typeof createColors>;
 
 /**
- * Cuts a string to at most `columns`, with an ellipsis. Replaces control characters. `cli-truncate` 5 exceeds the limit
- * if it cuts at a wide character, and its next version needs Node.js 22.
+ * Cuts a string to at most `columns`, with an ellipsis. Replaces control characters. `cli-truncate` measures some
+ * scripts, such as Devanagari, differently from our `string-width`, and then exceeds the limit.
  */
 export function cut(text: string, columns: number): string {
   const clean = text.replace(controls, "\ufffd");

@@ -149,7 +149,7 @@ export class TreeBackpressure {
   #help(now: number, session: Session, backlog: Backlog, position: number): void {
     if (position < backlog.resentSeq) return;
     backlog.resentSeq = position;
-    for (let volume = 0; volume < 1 / 2; ) {
+    for (let volume = 0; volume < 1 / 2;) {
       const batch = this.#resend(now, session, backlog.resentSeq + 1);
       if (batch === undefined) return;
       backlog.resentSeq = lastOfBatch(batch);

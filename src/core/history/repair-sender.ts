@@ -161,7 +161,7 @@ export class RepairSender {
     if (now > this.#at) this.#sentBytes = 0;
     this.#at = now;
     this.#timer.clear();
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       isDone = true;
       for (const [neighbor, requester] of [...this.#requesters]) {
         if (requester.wants.size === 0 || !this.#hasCapacity(neighbor, requester)) continue;
@@ -203,7 +203,7 @@ export class RepairSender {
     const { origin, epoch } = want;
     let left: Ranges = want.seqs;
     let spare = noRanges;
-    for (let bytes = 0; left.length > 0 && bytes < turnBytes && this.#sentBytes < sentMaxBytes; ) {
+    for (let bytes = 0; left.length > 0 && bytes < turnBytes && this.#sentBytes < sentMaxBytes;) {
       const [seq, last] = left as [number, number];
       const retained = this.#history.next(origin, epoch, seq);
       const isWanted = retained !== undefined && retained.batch.seq <= last;

@@ -237,7 +237,7 @@ export class ReplicationStream {
 
   *#page(source: CopySource): Generator<number, { entries: Entry[]; isLast: boolean }, void> {
     const entries: Entry[] = [];
-    for (let bytes = 0; bytes < pageMaxBytes; ) {
+    for (let bytes = 0; bytes < pageMaxBytes;) {
       const { done, value } = source.next();
       if (done) return { entries, isLast: true };
       const stored = value instanceof StoredEntry && !value.isRemoved ? value : undefined;

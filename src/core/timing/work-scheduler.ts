@@ -39,7 +39,7 @@ export class WorkScheduler {
     let spent = 0;
     for (const [key, job] of this.#jobs) {
       let isDone = false;
-      for (const until = spent + turnCost; spent < until && !isDone; ) {
+      for (const until = spent + turnCost; spent < until && !isDone;) {
         const step = job.next();
         if (step.done) isDone = true;
         else spent += step.value;

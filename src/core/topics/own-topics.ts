@@ -61,7 +61,7 @@ class Patterns {
    */
   #longestFit(): number {
     let fits = 0;
-    for (let tooLong = Math.min(this.#length, 255); tooLong - fits > 1; ) {
+    for (let tooLong = Math.min(this.#length, 255); tooLong - fits > 1;) {
       const length = (fits + tooLong) >> 1;
       const advertised = new Set<string>();
       for (const topic of this.#uses.keys())

@@ -54,7 +54,7 @@ export class Fragmenter {
 
   #cut(bytes: number): void {
     if (bytes === 0) this.requestAck();
-    for (let leftBytes = bytes; leftBytes > 0; ) {
+    for (let leftBytes = bytes; leftBytes > 0;) {
       const piece = this.#pieces.shift()!;
       const body = piece.subarray(0, Math.min(leftBytes, fragmentMaxBytes));
       if (body.length < piece.length) this.#pieces.unshift(piece.subarray(body.length));

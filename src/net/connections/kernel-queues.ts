@@ -39,7 +39,6 @@ export class KernelQueues {
     const begunAt = performance.now();
     if (!canReadToEnd || fd < 0 || socket.writableLength > 0 || begunAt < this.#nextReadAt) return false;
     const table = readSystemFile(`/proc/self/net/${socket.remoteFamily === "IPv6" ? "tcp6" : "tcp"}`);
-    // `bigint` avoids the bug of Node.js 20 that `removeIfPossible` describes.
     if (table !== "" && isSendQueueEmpty(table, String(fstatSync(fd, { bigint: true }).ino))) return true;
     const endedAt = performance.now();
     this.#nextReadAt = endedAt + Math.max(pauseMinMs, pauseFactor * (endedAt - begunAt));

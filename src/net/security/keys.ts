@@ -17,7 +17,6 @@ export interface Identity {
 
 /** Creates a new, random identity. */
 export function createIdentity(): Identity {
-  // Avoid `generateKeyPairSync`: Node.js 20 hangs forever if it collects garbage while it exports such a key.
   return identityOf(ed25519KeyOf(randomBytes(32)));
 }
 

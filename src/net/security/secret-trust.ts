@@ -25,7 +25,7 @@ export function trustSecrets(identity: Identity, authorities: readonly Authority
 }
 
 function verify(socket: TLSSocket, authorities: readonly Authority[]): Proof | AuthFailure {
-  // Avoid `getPeerX509Certificate`: on Node.js 20 it leaks the rest of the chain, whose size an attacker controls.
+  // Only the first certificate counts. The rest of the chain has a size that an attacker controls.
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };
   for (const { fingerprint, publicKey } of authorities) {

@@ -60,7 +60,7 @@ export class Bulk {
     const { numbers } = this.#parts;
     for (const job of this.#jobs) Object.assign(job, { seq: numbers.next() });
     try {
-      for (let isAdded = false; !isAdded; ) isAdded = await this.#addWhole();
+      for (let isAdded = false; !isAdded;) isAdded = await this.#addWhole();
       return this.#jobs.map((job) => this.#kept.get(job.seq) ?? nameOf(job));
     } catch (error) {
       if (!this.#isInDoubt) for (const { seq } of this.#jobs.toReversed()) numbers.giveBack(seq);
@@ -79,7 +79,7 @@ export class Bulk {
   async #addWhole(): Promise<boolean> {
     const bulk = this.#jobs[0]!.seq;
     const source = sourceOf(this.#jobs);
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const page = takePage(source, this.#parts.group.pageBytes);
       const least = from === 0 && source.first !== undefined ? leastOf(this.#jobs) : undefined;
       const args = { bulk, from, least, isInDoubt: this.#isInDoubt };

@@ -1,8 +1,7 @@
 /**
  * Tells which job the current code belongs to, for the jobs that a drain has started.
  *
- * Before Node.js 24, a storage in use slows down every `await` of the process. So there is none until a drain starts a
- * job, and it is disabled when the peer has ended.
+ * A context costs time at each job, and only a drain needs it. So there is none until a drain starts a job.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 

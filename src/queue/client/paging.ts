@@ -19,7 +19,7 @@ export async function readRange<Item>(
   read: (range: Range) => Promise<[page: RangePage, items: readonly Item[]]>,
 ): Promise<{ items: Item[]; total: number }> {
   let items: Item[] = [];
-  for (let range = wanted; ; ) {
+  for (let range = wanted; ;) {
     const [{ rest, total, hasShifted }, more] = await read(range);
     if (hasShifted) items = [];
     else items.push(...more);

@@ -1,6 +1,5 @@
 /** Events as the listeners of `Queue.listen` get them. */
 
-import { deferred } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
 import type { EventHead } from "../model/event-log.js";
 import { lostResultPrefix } from "../model/job-ending.js";
@@ -89,7 +88,7 @@ export function deliverTo(
   async function awaitBriefly(adds: ReadonlySet<OpenAdd>): Promise<void> {
     const recent = [...adds].filter(({ sentAt }) => sentAt + orderedMs > schedule.now);
     if (recent.length === 0) return;
-    const { promise, resolve } = deferred();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const cancel = schedule.after(orderedMs, resolve);
     await Promise.race([promise, openAdds.ended(recent)]);
     cancel();

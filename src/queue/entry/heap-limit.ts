@@ -9,7 +9,7 @@ import { mayReadMemoryLimit } from "../../net/platform/permissions.js";
 import type { MemoryLimit } from "../model/memory-limit.js";
 
 const mebibyte = 1_048_576;
-/** The young generation of Node.js 24. Earlier versions have a smaller one. */
+/** The largest young generation that Node.js chooses. */
 const youngMaxBytes = 192 * mebibyte;
 /** Without a flag, Node.js gives its heap half of a container, up to this size. */
 const defaultMaxBytes = 4_096 * mebibyte;

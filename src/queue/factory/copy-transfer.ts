@@ -42,7 +42,7 @@ export async function sendFile(
   let replies = await Promise.all(
     to.map((one) => ask(one, { op: "offer", queue, reason, size, history, horizon, isNeeded, erasedAt, ...origin })),
   );
-  for (let offset = 0; offset < size; ) {
+  for (let offset = 0; offset < size;) {
     const limits = replies.flatMap((reply) => (reply.outcome === "more" ? reply.partBytes : []));
     if (limits.length === 0) break;
     const partBytes = Math.max(1, Math.min(partBytesOf(hooks), ...limits));

@@ -75,7 +75,7 @@ export class DiskBytes implements FileBytes {
   }
 
   async #fill(bytes: Buffer, start: number): Promise<void> {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const { bytesRead } = await this.#handle.read(
         bytes,
         done,
@@ -88,7 +88,7 @@ export class DiskBytes implements FileBytes {
   }
 
   async #fillBySector(bytes: Buffer, start: number): Promise<void> {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const sector = Math.floor((start + done) / sectorBytes);
       const part = bytes.subarray(done, (sector + 1) * sectorBytes - start);
       await this.#fill(part, start + done).catch((error) => {

@@ -183,7 +183,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   write(bytes: Uint8Array): void {
     const known = this.#beginAppend(bytes);
     this.#unsynced ??= this.#reopen(this.#file!);
-    for (let done = 0; done < bytes.length; ) done += writeSync(this.#unsynced, bytes, done, bytes.length - done);
+    for (let done = 0; done < bytes.length;) done += writeSync(this.#unsynced, bytes, done, bytes.length - done);
     known.endAppend(bytes.length);
     this.#checkLock();
   }

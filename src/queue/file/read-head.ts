@@ -92,7 +92,7 @@ interface Run {
  */
 async function recoverMarker(file: FileBytes): Promise<Uint8Array | undefined> {
   const runs: Run[] = [];
-  for (let start = await nextRun(file, preambleBytes); start !== undefined; ) {
+  for (let start = await nextRun(file, preambleBytes); start !== undefined;) {
     const run = await followRun(file, start);
     const isAttachedFile = formatOf(await file.read(start - preambleBytes, preambleBytes)) !== undefined;
     if (!isAttachedFile) runs.push(run);
@@ -130,7 +130,7 @@ async function nextRun(file: FileBytes, from: number): Promise<number | undefine
 async function followRun(file: FileBytes, start: number): Promise<Run> {
   const marker = markerAt(await file.read(start, at.body), 0);
   let hasStamp = false;
-  for (let end = start; ; ) {
+  for (let end = start; ;) {
     const piece = await file.read(end, headBytes);
     const length = endOfBlock(piece, 0);
     const body = bodyAt(piece, 0);

@@ -27,7 +27,7 @@ export async function readPages(
   const tag = sectionTagOf(marker);
   let isDamaged = formatOf(await file.read(0, preambleBytes)) === undefined;
   let hasSnapshot = false;
-  for (let start = preambleBytes; start < file.size; ) {
+  for (let start = preambleBytes; start < file.size;) {
     const length = endOfBlock(await file.read(start, at.body), 0);
     const piece = await file.read(start, length > unverifiedMaxBytes ? at.body : length);
     let done = 0;
@@ -81,7 +81,7 @@ function hexAt(bytes: Buffer, start: number): number {
 function pagesIn(body: Buffer, tag: Buffer): Buffer[] {
   if (!hasAt(body, 0, tag)) return [body];
   const pages: Buffer[] = [];
-  for (let start = 0; start < body.length; ) {
+  for (let start = 0; start < body.length;) {
     const end = start + inSection.body + hexAt(body, start + inSection.length);
     pages.push(body.subarray(start + inSection.body, end));
     start = end;
@@ -98,7 +98,7 @@ async function readSections(
   onPage: PageListener,
 ): Promise<number> {
   let intactBytes = 0;
-  for (let start = await find(file, tag, from, end); start !== undefined; ) {
+  for (let start = await find(file, tag, from, end); start !== undefined;) {
     const header = await file.read(start, inSection.body);
     const [checksum, length] = [hexAt(header, inSection.checksum), inSection.body + hexAt(header, inSection.length)];
     const fits = start + length <= end;
@@ -115,7 +115,7 @@ async function readSections(
 
 async function checksumOf(file: FileBytes, from: number, end: number, before = 0): Promise<number> {
   let checksum = before;
-  for (let start = from; start < end; ) {
+  for (let start = from; start < end;) {
     const piece = (await file.read(start, 1)).subarray(0, end - start);
     checksum = crc32(piece, checksum);
     start += piece.length;
@@ -131,7 +131,7 @@ export async function isIntactBlock(file: FileBytes, start: number): Promise<boo
 }
 
 async function find(file: FileBytes, bytes: Uint8Array, from: number, end: number): Promise<number | undefined> {
-  for (let start = from; start + bytes.length <= end; ) {
+  for (let start = from; start + bytes.length <= end;) {
     const piece = (await file.read(start, bytes.length)).subarray(0, end - start);
     const index = piece.indexOf(bytes);
     if (index >= 0) return start + index;

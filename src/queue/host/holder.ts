@@ -125,7 +125,7 @@ export class Holder {
   async #run(): Promise<void> {
     const { directory, hooks } = this.#parts;
     let before: string | undefined;
-    for (let repeats = 0; !this.changes.isEnded; ) {
+    for (let repeats = 0; !this.changes.isEnded;) {
       try {
         const lock = directory.readLock();
         // A connection to a live holder can fail too, if this process has too many open files. So back off when the

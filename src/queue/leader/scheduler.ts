@@ -331,7 +331,7 @@ export class Scheduler implements Work {
     const { index } = this.#term.copy.store;
     const { workers } = this;
     const hasMore = (): boolean => index.waiting > 0 && this.#isWithinLimits(now);
-    for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && hasMore(); ) {
+    for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && hasMore();) {
       this.#turn = (this.#turn + 1) % workers.length;
       const link = workers[this.#turn]!;
       const job = link.hasFreeSlot ? index.next(!link.hasSuspect) : undefined;

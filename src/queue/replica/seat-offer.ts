@@ -80,7 +80,7 @@ export class SeatOffer {
     const deadline = schedule.now + waitMaxMs;
     const call = { isOver: false };
     void this.#ask(call);
-    for (let hasChanged = true; hasChanged && !call.isOver && schedule.now < deadline; ) {
+    for (let hasChanged = true; hasChanged && !call.isOver && schedule.now < deadline;) {
       const { voters } = store;
       const waitMs = Math.min(stepMaxMs, deadline - schedule.now);
       hasChanged = await changes.until(() => call.isOver || store.voters !== voters, waitMs);

@@ -63,7 +63,7 @@ function nextFixedTime(localTimes: CronTimes, timeZone: string, after: number): 
 }
 
 function nextRealTime(localTimes: CronTimes, timeZone: string, after: number): number {
-  for (let from = after; ; ) {
+  for (let from = after; ;) {
     const offsetMs = offsetMsAt(timeZone, from + 1);
     const at = localTimes(from + offsetMs) - offsetMs;
     const until = Math.min(at, from + dayMs);

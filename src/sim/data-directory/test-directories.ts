@@ -122,7 +122,7 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
 
   /** A test's latency and partitions apply to all traffic between its peers, and so to the short path too. */
   async transit({ address }: Contact): Promise<void> {
-    for (let latencyMs: number | undefined; latencyMs === undefined; ) {
+    for (let latencyMs: number | undefined; latencyMs === undefined;) {
       await this.systemCall();
       latencyMs = this.#network.drawLatency(address, this.process.address);
       await this.sleep(latencyMs ?? retransmitMs);

@@ -40,7 +40,7 @@ export async function reduce<Input>(first: Input, options: ReduceOptions<Input>)
       return true;
     },
   };
-  for (let before: Input | undefined; before !== reduction.smallest && runs < runsMax; ) {
+  for (let before: Input | undefined; before !== reduction.smallest && runs < runsMax;) {
     before = reduction.smallest;
     for (const pass of passes) await pass(reduction);
   }
@@ -55,7 +55,7 @@ export function droppingItems<Input, Item>(
   return async (reduction) => {
     const items = (): readonly Item[] => itemsOf(reduction.smallest);
     for (let size = Math.ceil(items().length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-      for (let from = 0; from < items().length; ) {
+      for (let from = 0; from < items().length;) {
         const rest = items().filter((_item, index) => index < from || index >= from + size);
         if (!(await reduction.attempt(withItems(reduction.smallest, rest)))) from += size;
       }
@@ -70,7 +70,7 @@ export function droppingItems<Input, Item>(
  */
 export function tryingVariants<Input>(variantsOf: (input: Input) => Iterable<Input | undefined>): Pass<Input> {
   return async (reduction) => {
-    for (let index = 0, variants = [...variantsOf(reduction.smallest)]; index < variants.length; ) {
+    for (let index = 0, variants = [...variantsOf(reduction.smallest)]; index < variants.length;) {
       const variant = variants[index];
       if (variant !== undefined && (await reduction.attempt(variant))) variants = [...variantsOf(variant)];
       else index++;

@@ -112,8 +112,6 @@ export function explainRefusal(folder: string, refused: "Unix sockets" | "hard l
 /** Deletes a file that does no harm if it stays. It never throws, so it can't cut a clean-up short. */
 export function removeIfPossible(path: string): void {
   try {
-    // `rmSync` would `lstat` the file first. While the last file that Node.js 20 has examined is a socket, its
-    // `realpathSync` resolves no further links, and the application can't import linked packages.
     unlinkSync(path);
   } catch {
     // The file stays, or was not there.

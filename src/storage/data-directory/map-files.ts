@@ -101,7 +101,7 @@ export class MapFiles implements MapFolder {
   /** The files that are not known yet. One that vanishes was merged into a newer one, so the folder is listed again. */
   async #newFiles(): Promise<Map<string, Buffer>> {
     const files = new Map<string, Buffer>();
-    for (let missing: string | undefined, isComplete = false; !isComplete; ) {
+    for (let missing: string | undefined, isComplete = false; !isComplete;) {
       const before = [...this.#known.keys()];
       const names = await this.#list();
       if (names.size === 0 && before.length > 0) this.#onLoss();

@@ -2,7 +2,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Question } from "../../../src/api/calls/inbound-call.js";
 import { RunQueue } from "../../../src/api/calls/run-queue.js";
-import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { stateOf } from "../../support/api/api-world.js";
 import { codeOf, pause, peersOf } from "./scene.js";
 
@@ -327,7 +326,7 @@ describe("drain", () => {
   test("it finishes running work, accepts no new work, and closes the peer", async () => {
     const { world, peers } = await peersOf(3, { isSettlingByItself: false });
     const [caller, leaver, other] = peers;
-    const gate = deferred();
+    const gate = Promise.withResolvers();
     leaver.answer("t", () => gate.promise.then(() => leaver.request("helper")));
     leaver.answer("helper", () => "helped");
     leaver.listen("news", () => gate.promise);

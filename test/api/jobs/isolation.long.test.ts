@@ -1,7 +1,6 @@
 /** A job that crashes its workers meets a healthy one, in virtual time. Each has two attempts. */
 import { expect, test } from "vitest";
 import type { Job } from "../../../src/api/calls/inbound-call.js";
-import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { codeOf, pause, peersOf } from "../calls/scene.js";
 
 const worker = 2;
@@ -9,7 +8,7 @@ const worker = 2;
 /** Two dispatchers, and a worker that restarts after each crash. */
 async function sceneOf(topics: readonly string[], concurrency: number) {
   const { world, peers } = await peersOf(3);
-  const gate = deferred();
+  const gate = Promise.withResolvers();
   const serve = () => {
     const member = world.members[worker]!;
     const work = async (job: Job) => {
@@ -26,7 +25,7 @@ async function sceneOf(topics: readonly string[], concurrency: number) {
   /** Gives a job to a new worker that keeps it. That worker's crash isolates it. */
   const strand = async (by: number, name: string) => {
     const decoy = world.start(world.members.length);
-    const begun = deferred();
+    const begun = Promise.withResolvers();
     decoy.peer.work("t", () => new Promise(() => begun.resolve()));
     const outcome = dispatch(by, "t", name);
     await world.until(begun.promise);

@@ -1,7 +1,6 @@
 /** `work` and `dispatch`, in virtual time. */
 import { expect, test } from "vitest";
 import type { Job } from "../../../src/api/calls/inbound-call.js";
-import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { stateOf } from "../../support/api/api-world.js";
 import { codeOf, pause, peersOf } from "../calls/scene.js";
 
@@ -11,7 +10,7 @@ test("jobs wait for a worker, begin in order, and never exceed its concurrency",
   await world.run(60_000);
   expect(peers[0].ownTopics()).toMatchObject([{ topic: "t", waitingJobs: 20 }]);
   const begun: string[] = [];
-  const gate = deferred();
+  const gate = Promise.withResolvers();
   const worker = (job: Job) => {
     begun.push(job.text());
     return gate.promise.then(() => `done ${job.text()}`);
@@ -142,7 +141,7 @@ test("a job that returns the dropped result of another job succeeds, and has no 
 test("a cancelled job leaves the queue or, if running, is aborted and keeps its slot until it ends", async () => {
   const { world, peers } = await peersOf(2);
   const jobs: Job[] = [];
-  const gate = deferred();
+  const gate = Promise.withResolvers();
   peers[1].work("t", (job) => (jobs.push(job) > 0 ? gate.promise : ""));
   const outcomes = [{ timeoutMs: 1_000 }, { timeoutMs: 500 }, { expiresInMs: 500 }].map((options, i) =>
     codeOf(peers[0].dispatch("t", `${i}`, options)),
@@ -232,7 +231,7 @@ test.each([
   ["frozen", 60_000, 70_000],
 ])("the signal of a job fires when its dispatcher is %s", async (how, fromMs, toMs) => {
   const { world, peers } = await peersOf(3);
-  const aborted = deferred();
+  const aborted = Promise.withResolvers();
   peers[1].work("t", ({ signal }) => new Promise(() => signal.addEventListener("abort", () => aborted.resolve())));
   void codeOf(peers[0].dispatch("t"));
   await world.run(500);

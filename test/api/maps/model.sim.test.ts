@@ -1,5 +1,5 @@
 /** Shared maps against a dumb model, on random histories: one plain map in which the last call wins. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import type { Change, Latest, Present, SharedValue } from "../../../src/api/maps/shared-maps.js";
 import { Flushes } from "../../../src/core/maps/flushes.js";
@@ -184,7 +184,7 @@ class Play {
 
 function agreement(randomSeed: number, isLarge = false) {
   const steps = fc.array(step, { minLength: isLarge ? 10 : 0, maxLength: isLarge ? 10 : 30, size: "max" });
-  return fc.asyncProperty(steps, fc.boolean(), async (history, isSigning) => {
+  return fc.property(steps, fc.boolean(), async (history, isSigning) => {
     const play = new Play(new ApiWorld({ randomSeed, isSigning }));
     if (isLarge) play.fill();
     for (const one of history) await play.take(one);
@@ -213,6 +213,6 @@ const planted = {
 
 test.each(Object.entries(planted))("the model finds %s", async (_fault, plant) => {
   plant();
-  const { errorInstance } = await fc.check(agreement(1), { seed: 1, numRuns: 24, endOnFailure: true });
-  expect(String(errorInstance)).toContain("differs from the model");
+  const failure = await fc.assert(agreement(1), { seed: 1, numRuns: 24, endOnFailure: true }).catch((error) => error);
+  expect(String(failure?.cause)).toContain("differs from the model");
 });

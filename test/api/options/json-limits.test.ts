@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type JsonLimits, jsonExcess } from "../../../src/api/options/json-limits.js";
 import { propertyRuns } from "../../support/seeded.js";
@@ -14,7 +14,7 @@ function limitsOf(value: unknown): JsonLimits {
   };
 }
 
-test("a text is measured exactly as its parsed value, whatever its strings and spaces contain", () => {
+test("a text is measured exactly as its parsed value, whatever its strings and spaces contain", async () => {
   const values = fc.jsonValue({ stringUnit: fc.constantFrom(...'[]{},:"\\ a') });
   const property = fc.property(values, fc.constantFrom("", " \t\r"), (value, indent) => {
     const text = JSON.stringify([value, { last: {} }], undefined, indent).replaceAll("{}}", "{ }}");
@@ -23,7 +23,7 @@ test("a text is measured exactly as its parsed value, whatever its strings and s
     for (const [name, word] of Object.entries({ depthMax: "deep", valuesMax: "values", fieldsMax: "fields" }))
       expect(jsonExcess(text, { ...limits, [name]: limits[name] - 1 })).toContain(word);
   });
-  fc.assert(property, { numRuns: propertyRuns(1_000) });
+  await fc.assert(property, { numRuns: propertyRuns(1_000) });
 });
 
 test("a text that is cut off is measured as far as it goes", () => {

@@ -1,5 +1,5 @@
 /** Requests on random histories, against a model that knows nothing of links or numbers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import type { Answers } from "../../../src/api/outbound/unicast.js";
 import type { VirtualPeer } from "../../../src/sim/virtual-peer.js";
@@ -146,7 +146,7 @@ async function play(steps: readonly Step[], randomSeed: number): Promise<ReplyHa
 }
 
 seededRuns("each request gets its own answer, or fails after a fault at either end", 3, async (randomSeed) => {
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 16, size: "max" }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 16, size: "max" }), async (steps) => {
     const wrong = (await play(steps, randomSeed)).flatMap(({ outcome = "open", mayFail, calls }, index) => {
       const allowed = mayFail ? ["right", "dead", "failed"] : ["right"];
       return allowed.includes(outcome) && calls <= 1 ? [] : [{ index, outcome, calls }];

@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
-import { abortable, deferred, type Wait } from "../../../src/api/scheduling/waiting.js";
+import { abortable, type Wait } from "../../../src/api/scheduling/waiting.js";
 
 test.each<[string, (wait: Wait<string>, stop: AbortController) => void, string]>([
   ["a result", (wait) => wait.resolve("done"), "done"],
@@ -8,7 +8,7 @@ test.each<[string, (wait: Wait<string>, stop: AbortController) => void, string]>
   ["the signal", (_wait, stop) => stop.abort(), "the operation was aborted"],
 ])("a wait that ends with %s cleans up once, and leaves no listener", async (_name, end, outcome) => {
   for (const endsAtOnce of [true, false]) {
-    const [stop, cleanUp, begun] = [new AbortController(), vi.fn(), deferred<Wait<string>>()];
+    const [stop, cleanUp, begun] = [new AbortController(), vi.fn(), Promise.withResolvers<Wait<string>>()];
     const waiting = abortable<string>(stop.signal, (wait) => {
       if (endsAtOnce) end(wait, stop);
       begun.resolve(wait);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeFrame, FrameReader, frameMaxBytes, noBytes } from "../../../src/api/short-path/frames.js";
 import { propertyRuns } from "../../support/seeded.js";
@@ -46,8 +46,8 @@ function head({ length = headBytes, kind = 0, textBytes = 0 }) {
   return bytes;
 }
 
-test("frames are read whole, however the stream is split", () => {
-  fc.assert(
+test("frames are read whole, however the stream is split", async () => {
+  await fc.assert(
     fc.property(frames, reads, (list, sizes) => {
       expect(readAll(streamOf(list), sizes)).toEqual({ isValid: true, frames: comparable(list) });
     }),
@@ -55,8 +55,8 @@ test("frames are read whole, however the stream is split", () => {
   );
 });
 
-test("a frame that is cut off is never passed on", () => {
-  fc.assert(
+test("a frame that is cut off is never passed on", async () => {
+  await fc.assert(
     fc.property(frames, reads, fc.integer({ min: 1, max: headBytes }), (list, sizes, missing) => {
       const { frames } = readAll(streamOf(list).subarray(0, -missing), sizes);
       expect(frames).toEqual(comparable(list.slice(0, -1)));
@@ -75,8 +75,8 @@ test.each([
       .tuple(fc.nat(500), fc.nat(500))
       .map(([rest, excess]) => ({ length: headBytes + rest, textBytes: rest + excess + 1 })),
   ],
-])("%s is refused by its head alone, and ends the stream", (_name, heads) => {
-  fc.assert(
+])("%s is refused by its head alone, and ends the stream", async (_name, heads) => {
+  await fc.assert(
     fc.property(frames, heads, frames, reads, (before, bad, after, sizes) => {
       const expected = { isValid: false, frames: comparable(before) };
       expect(readAll(Buffer.concat([streamOf(before), head(bad)]), sizes)).toEqual(expected);
@@ -86,9 +86,9 @@ test.each([
   );
 });
 
-test("a damaged stream never throws, and gives the same frames however it is split", () => {
+test("a damaged stream never throws, and gives the same frames however it is split", async () => {
   const damages = fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { minLength: 1, maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(frames, damages, reads, (list, changes, sizes) => {
       const stream = streamOf(list);
       for (const [at, value] of changes) stream[at % stream.length] = value;

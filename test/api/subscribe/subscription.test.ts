@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { HearsayError } from "../../../src/api/errors.js";
 import type { Overflow } from "../../../src/api/subscribe/message-buffer.js";
@@ -296,7 +296,7 @@ describe("a slow subscriber", () => {
     const steps = fc.array(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.constant("read" as const)), { maxLength: 60 });
     const overflows = fc.constantFrom<Overflow>("error", "drop-oldest", "drop-newest");
     await fc.assert(
-      fc.asyncProperty(steps, overflows, fc.integer({ min: 1, max: 5 }), async (script, overflow, bufferMax) => {
+      fc.property(steps, overflows, fc.integer({ min: 1, max: 5 }), async (script, overflow, bufferMax) => {
         const { peer, hear } = scene();
         const subscription = peer.subscribe("news", { overflow, bufferMax, bufferMaxBytes: 12 });
         const twin: { seq: number; bytes: number }[] = [];

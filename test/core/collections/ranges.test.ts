@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   countOf,
@@ -26,8 +26,8 @@ function numbersIn(bounds: readonly number[]): number[] {
 }
 
 describe("sequence ranges", () => {
-  test("match a plain set, using the fewest possible ranges", () => {
-    fc.assert(
+  test("match a plain set, using the fewest possible ranges", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: -40, max: 40 }), { maxLength: 80 }), (numbers) => {
         const ranges = new SequenceRanges();
         const twin = new Set<number>();
@@ -59,8 +59,8 @@ describe("sequence ranges", () => {
 });
 
 describe("bounds", () => {
-  test("are combined as sets are", () => {
-    fc.assert(
+  test("are combined as sets are", async () => {
+    await fc.assert(
       fc.property(few, few, (one, other) => {
         const a = rangesOf(one).bounds;
         const b = rangesOf(other).bounds;

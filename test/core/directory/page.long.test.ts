@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { PageBudget, pageAfter } from "../../../src/core/directory/page.js";
 import type { Address } from "../../../src/core/model/address.js";
@@ -86,8 +86,8 @@ test("classic peers are listed last, sorted by address", () => {
   expect(told.map(({ address }) => address)).toEqual(["10.0.0.2:1", "10.0.0.3:1", "10.0.0.10:1", "10.0.0.9:1"]);
 });
 
-test("a page starts after the requested key, whether or not that key is in the member list", () => {
-  fc.assert(
+test("a page starts after the requested key, whether or not that key is in the member list", async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(directoryEntry, { selector: entryKey, maxLength: 40 }),
       fc.string(),

@@ -9,7 +9,7 @@ async function blocking(peers, blockMs, otherOptions = {}) {
   const deaths = [];
   observer.on("dead", ({ peer }) => deaths.push(peer.id));
   const block = async (forMs) => {
-    for (const end = network.now + forMs; network.now < end; ) {
+    for (const end = network.now + forMs; network.now < end;) {
       await network.advance(0);
       network.freeze(observer);
       await network.advance(blockMs);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { intersect } from "../../../src/core/collections/ranges.js";
 import { peerDefaults } from "../../../src/core/config.js";
@@ -227,8 +227,8 @@ describe("the history", () => {
     expect([twin.versions.lower, twin.versions.upper]).toEqual([history.versions.lower, history.versions.upper]);
   });
 
-  test("huge claimed ranges cost the history little time and memory", () => {
-    fc.assert(
+  test("huge claimed ranges cost the history little time and memory", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.maxSafeNat(), fc.maxSafeNat()), { maxLength: 50 }), (pairs) => {
         const history = new History(config);
         for (const [a, b] of pairs) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   canonicalIp,
@@ -56,8 +56,8 @@ describe("an address", () => {
     expect(parseAddress(text)).toBeUndefined();
   });
 
-  test("can be split into host and port, and joined again", () => {
-    fc.assert(
+  test("can be split into host and port, and joined again", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), fc.integer({ min: 1, max: 65_535 }), (ip, port) => {
         const address = joinAddress(ip, port)!;
         expect(parseAddress(address)).toBe(address);

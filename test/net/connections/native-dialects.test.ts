@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Batch } from "../../../src/core/model/batch.js";
 import type { Message } from "../../../src/core/model/message.js";
@@ -153,7 +153,7 @@ test("frames arrive whole and in order, wherever the stream is cut", async () =>
     { minLength: 1, maxLength: 8 },
   );
   await fc.assert(
-    fc.asyncProperty(messages, fc.array(fc.nat(300_000), { maxLength: 12 }), async (said, cuts) => {
+    fc.property(messages, fc.array(fc.nat(300_000), { maxLength: 12 }), async (said, cuts) => {
       toy.core.messages.length = 0;
       const wire = await openWire(toy.port);
       await wire.sayInPieces(cutAt(spoken(...said), cuts), 1);

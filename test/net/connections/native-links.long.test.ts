@@ -307,7 +307,7 @@ test("an overdue timer runs before the core receives delayed messages", async ()
     if (inputs.length === 0) toy.core.nextWake = now() + 50;
     if (message.type === "probe") inputs.push(`probe ${message.nonce}`);
     // The first one blocks this process, until the timer is late. The other one waits at its socket.
-    if (inputs.length === 1) for (const end = performance.now() + 100; performance.now() < end; );
+    if (inputs.length === 1) for (const end = performance.now() + 100; performance.now() < end;);
   });
   toy.core.wake = () => {
     inputs.push("wake");

@@ -36,7 +36,7 @@ function watched() {
   /** Alternates waits and work for this many seconds, with an input after each second. */
   const work = (seconds: number, waitMs: number, workMs: number): number => {
     for (let second = 0; second < seconds; second++) {
-      for (const end = at + 1_000; at < end; ) run(waitMs, workMs);
+      for (const end = at + 1_000; at < end;) run(waitMs, workMs);
       pass(0, 0);
     }
     return watch.responsiveMs;

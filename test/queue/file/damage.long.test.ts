@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { at, blockOf, bodyAt, headOf, networkBlockOf } from "../../../src/queue/file/format.js";
 import { openQueue } from "../../../src/queue/index.js";
@@ -53,7 +53,7 @@ test.each([
   const filling = fc.oneof(fc.constantFrom(0, 0xff), fc.uint8Array({ minLength: 61, maxLength: 61 }));
   const whole = await readContent(content);
   await fc.assert(
-    fc.asyncProperty(offset, fc.constantFrom(1, 512, 4_096), filling, fc.nat(7), async (at, length, fill, bit) => {
+    fc.property(offset, fc.constantFrom(1, 512, 4_096), filling, fc.nat(7), async (at, length, fill, bit) => {
       const damaged = Buffer.from(content);
       const start = at - (at % length);
       if (length === 1) damaged[at]! ^= 1 << bit;

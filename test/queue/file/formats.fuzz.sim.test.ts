@@ -1,5 +1,5 @@
 /** The records, messages and files of queues. `damage.long.test.ts` checks how many jobs a damaged file loses. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { blockOf, headOf, networkBlockOf } from "../../../src/queue/file/format.js";
 import { dedupeRoles, durationMaxMs, phases, placements } from "../../../src/queue/model/records.js";
@@ -83,8 +83,8 @@ const record = fc.oneof(
 );
 const records = fc.array(record, { maxLength: 30 });
 
-test("every record fits its estimated size, and is read as it was written", () => {
-  fc.assert(
+test("every record fits its estimated size, and is read as it was written", async () => {
+  await fc.assert(
     fc.property(records, (written) => {
       for (const page of [written, ...written.map((one) => [one])])
         expect(decodePage(encodePage(page, 0))).toEqual(page);
@@ -92,9 +92,9 @@ test("every record fits its estimated size, and is read as it was written", () =
   );
 });
 
-test("a damaged message is refused, or gives records that each have a type", () => {
+test("a damaged message is refused, or gives records that each have a type", async () => {
   const messages = records.map((written) => encodeMessage({ op: "add", records: written }));
-  fc.assert(
+  await fc.assert(
     fc.property(mutatedBytes(messages), (bytes) => {
       const message = decodeMessage(bytes);
       for (const one of message?.records ?? []) expect(one.type).toBeTypeOf("string");
@@ -113,7 +113,7 @@ test("a damaged file gives only records that were written, and is not called int
     .chain((whole) => fc.tuple(fc.constant(whole), mutatedBytes(fc.constant(whole))));
   const textsOf = (found) => found.records.map((one) => JSON.stringify(one));
   await fc.assert(
-    fc.asyncProperty(files, async ([whole, damaged]) => {
+    fc.property(files, async ([whole, damaged]) => {
       const [written, found] = [await readContent(whole), await readContent(damaged)];
       // Damage to the format's number can make the file that of another release, whose records mean something else.
       fc.pre(found.head.format === written.head.format);
@@ -126,7 +126,7 @@ test("a damaged file gives only records that were written, and is not called int
 
 test("reading a damaged file of any release never throws", async () => {
   await fc.assert(
-    fc.asyncProperty(mutatedBytes(fc.constantFrom(...releasedFiles(/\.queue$/))), async (bytes) => {
+    fc.property(mutatedBytes(fc.constantFrom(...releasedFiles(/\.queue$/))), async (bytes) => {
       expect(["intact", "torn", "damaged"]).toContain((await readContent(bytes)).condition);
     }),
   );

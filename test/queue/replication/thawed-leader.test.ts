@@ -1,6 +1,5 @@
 /** A leader that wakes up after its only follower has taken a result without it. */
 import { expect, test } from "vitest";
-import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { createTestNetwork } from "../../../src/index.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { closedAtEnd } from "../../support/cleanup.js";
@@ -10,7 +9,7 @@ test("a thawed leader of two replicas answers reads only after it has merged the
   const [leader, follower] = network.peers;
   const queue = await network.until(openQueue(leader, "mail", { store: true, copies: 2 }));
   await network.advance(1_000);
-  const sent = deferred();
+  const sent = Promise.withResolvers();
   (await network.until(openQueue(follower, "mail", { store: true, copies: 2 }))).work(() => sent.promise);
   await network.until(queue.add("welcome"));
   await network.advance(1_000);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { HearsayError } from "../../../src/api/errors.js";
 import { timingOf } from "../../../src/queue/entry/stored-options.js";
@@ -22,8 +22,8 @@ const cron = fc.oneof(
 const timeZone = fc.constantFrom("UTC", "Europe/Berlin", "America/Santiago", "Australia/Lord_Howe", "Pacific/Apia");
 const now = fc.integer({ min: Date.UTC(2020, 0), max: Date.UTC(2040, 0) });
 
-test("a cron expression is refused with a reason, or its runs are later, and the same from any moment before them", () => {
-  fc.assert(
+test("a cron expression is refused with a reason, or its runs are later, and the same from any moment before them", async () => {
+  await fc.assert(
     fc.property(fc.record({ cron, timeZone }), now, fc.maxSafeNat(), (options, at, offset) => {
       let timing: ReturnType<typeof timingOf>;
       try {

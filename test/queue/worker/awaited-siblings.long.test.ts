@@ -1,6 +1,5 @@
 /** Which jobs a drain starts besides the awaited ones, and in which order. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { deferred } from "../../../src/api/scheduling/waiting.js";
 import { createTestNetwork } from "../../../src/index.js";
 import { JobWaits } from "../../../src/queue/client/job-waits.js";
 import { openQueue } from "../../../src/queue/index.js";
@@ -150,7 +149,7 @@ test.each([0, 1_050, 2_500])("a drain goes on with the siblings if the leader cr
     await sleep(app, 1_000);
   }
   parcels.work(pack, { concurrency: 3 });
-  const added = deferred();
+  const added = Promise.withResolvers();
   app.answer("ship", async () => {
     await sleep(app, 500);
     await parcels.add("create");

@@ -172,7 +172,7 @@ export class ApiWorld {
 
   /** Lets time pass, and stops in the millisecond in which the promise is settled. */
   async until<Result>(promise: Promise<Result>): Promise<Result> {
-    for (const end = this.network.now + limitMs; (await stateOf(promise)) === "pending"; ) {
+    for (const end = this.network.now + limitMs; (await stateOf(promise)) === "pending";) {
       if (this.network.now >= end) throw new Error("the promise hangs");
       let steps = 0;
       const nextEndAt = Math.min(...Array.from(this.#waits, ({ endAt }) => endAt));

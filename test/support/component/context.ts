@@ -32,7 +32,7 @@ export function partIo<Event>(emit: (now: number, event: Event) => void = () => 
     closed,
     /** Lets time pass: runs the component's timers when they are due. */
     run(until: number, from = 0): void {
-      for (let now = from; io.timers.next <= until; ) {
+      for (let now = from; io.timers.next <= until;) {
         now = Math.max(now, io.timers.next);
         io.timers.run(now);
       }

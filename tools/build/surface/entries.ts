@@ -1,7 +1,7 @@
 /** Opens the package's entry points in the compiler. */
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
-import { API, type Checker, type Symbol as Declared, ModifierFlags } from "typescript/unstable/sync";
+import { API, type Checker, type Symbol as Declared, ModifierFlags } from "typescript/sync";
 
 /** Runs `read` with the modules of the package in a folder, by the name under which programs import them. */
 export function withEntries<Result>(
@@ -14,7 +14,7 @@ export function withEntries<Result>(
   const api = new API({ cwd: root });
   try {
     const { program, checker } = api
-      .updateSnapshot({ openProjects: [join(root, "tsconfig.build.json")] })
+      .createSnapshot({ openProjects: [join(root, "tsconfig.build.json")] })
       .getProjects()[0]!;
     const modules = new Map<string, Declared>();
     for (const [name, { default: built }] of Object.entries(entries)) {

@@ -1,5 +1,5 @@
 /** The exports of the package's entry points with their members, as the compiler sees them. */
-import { type Checker, type Symbol as Declared, SignatureKind, SymbolFlags, type Type } from "typescript/unstable/sync";
+import { type Checker, type Symbol as Declared, SignatureKind, SymbolFlags, type Type } from "typescript/sync";
 import { isOurs, isPublic, withEntries } from "./entries.js";
 import { literal, type Surface } from "./report.js";
 

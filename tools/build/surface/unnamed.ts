@@ -9,7 +9,7 @@ import {
   SignatureKind,
   SymbolFlags,
   type Type,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 import { isOurs, isPublic, withEntries } from "./entries.js";
 
 /** A few hooks for this project's own tests take the frames and batches of the protocol, which are no public API. */

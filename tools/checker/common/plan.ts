@@ -39,10 +39,7 @@ export type QueueKind =
  * listener, as a hot reload does.
  */
 export type CallKind =
-  | (typeof messageKinds | typeof requestKinds | typeof writeKinds)[number]
-  | QueueKind
-  | "poll"
-  | "reload";
+  (typeof messageKinds | typeof requestKinds | typeof writeKinds)[number] | QueueKind | "poll" | "reload";
 
 /** What the handler of a call does, in this order. By default it returns at once. */
 export interface Script {

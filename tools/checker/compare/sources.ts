@@ -57,7 +57,7 @@ async function bundleSources(folder: string, exports: readonly Export[], edits: 
     write: false,
     platform: "node",
     format: "esm",
-    target: "node20",
+    target: "node26",
     // Drops comments and paths, so that a change to them alone reuses the cached results.
     minifyWhitespace: true,
     legalComments: "none",

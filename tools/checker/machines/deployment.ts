@@ -204,7 +204,7 @@ export class Deployment {
   /** Lets time pass. `isDone` is asked after every event, so it ends the wait within the same millisecond. */
   async wait(forMs: number, isDone?: () => boolean): Promise<void> {
     const { cluster, dice } = this;
-    for (const endMs = cluster.now + forMs; cluster.now < endMs && !isDone?.(); ) {
+    for (const endMs = cluster.now + forMs; cluster.now < endMs && !isDone?.();) {
       if (cluster.now >= this.#nextCallMs) {
         const callers = this.machines.filter(({ isUp, process }) => isUp && process!.queue && !process!.host.isStopped);
         if (this.hasLoad && callers.length > 0) this.send(dice.pick(callers), [this.load.next()]);

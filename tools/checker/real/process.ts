@@ -30,8 +30,7 @@ export type ProcessSettings = { readonly library: string } & (
 
 /** What the checker sends to this program. */
 export type Instruction =
-  | Command
-  | { readonly do: "outages"; readonly outages: readonly Outage[]; readonly clockAheadMs: number };
+  Command | { readonly do: "outages"; readonly outages: readonly Outage[]; readonly clockAheadMs: number };
 
 const settings: ProcessSettings = JSON.parse(process.argv[2]!);
 const early: Command[] = [];

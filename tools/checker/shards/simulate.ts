@@ -346,7 +346,7 @@ class Run {
 
   async #slowDown(peer: Peer, forMs: number): Promise<void> {
     const network = this.#network;
-    for (const endAt = network.now + forMs; network.now < endAt; ) {
+    for (const endAt = network.now + forMs; network.now < endAt;) {
       network.freeze(peer);
       await network.advance(this.#dice.between(100, 700));
       network.thaw(peer);

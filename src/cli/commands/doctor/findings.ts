@@ -5,16 +5,7 @@ import { type Output, type OutputOptions, wantsColor } from "../../terminal/outp
 
 /** The subjects of findings, in the order of the output. */
 export type Check =
-  | "settings"
-  | "security"
-  | "identity"
-  | "reach"
-  | "service"
-  | "members"
-  | "way-back"
-  | "version"
-  | "clock"
-  | "queues";
+  "settings" | "security" | "identity" | "reach" | "service" | "members" | "way-back" | "version" | "clock" | "queues";
 
 /** The causes of problems and warnings, for programs. `docs/cli/README.md` explains them. */
 export type Cause =

@@ -1,6 +1,5 @@
 /** `hearsay peer --dialect classic`: runs a peer with the protocol of the original programs until it is stopped. */
 
-import { deferred } from "../../../api/scheduling/waiting.js";
 import { type ClassicPeerEvent, PeerError } from "../../../classic/classic-peer-core.js";
 import { classicPeerDefaults } from "../../../core/classic.js";
 import { type Address, canonicalIp } from "../../../core/model/address.js";
@@ -38,7 +37,7 @@ export async function runClassicPeer(argument: string | undefined, options: Peer
   const setPort = argument === undefined ? place.port : undefined;
   const isPortTyped = setPort === undefined;
   const log = printedLog(output, peerFields, "stdout");
-  const joining = deferred();
+  const joining = Promise.withResolvers<void>();
   const start = (port: number) =>
     ClassicPeer.start({
       port,

@@ -97,7 +97,7 @@ export function jobChanges({
     const { lines = [], logBytes = 0 } = attributes ?? {};
     const unwanted = Math.max(0, lines.length - keep);
     let dropped = 0;
-    for (let bytes = logBytes; dropped < unwanted || (bytes > logLimit && dropped < lines.length - 1); )
+    for (let bytes = logBytes; dropped < unwanted || (bytes > logLimit && dropped < lines.length - 1);)
       bytes -= attributeBytes(lines[dropped++]!);
     const last = lines[dropped - 1];
     if (last === undefined) return;

@@ -155,7 +155,7 @@ export class Watches {
     watch.isWaking = true;
     // Waiting for a microtask lets the leader write the rest of the change, which may end more jobs.
     await undefined;
-    for (let failures = 0; watch.hasNews && failures < wakeFailuresMax && !changes.isEnded; ) {
+    for (let failures = 0; watch.hasNews && failures < wakeFailuresMax && !changes.isEnded;) {
       watch.hasNews = false;
       if (await group.wake(watch.member)) continue;
       watch.hasNews = true;
