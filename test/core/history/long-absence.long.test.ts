@@ -87,6 +87,21 @@ describe.each(["retained", "none"] as const)("with the history %s", (history) =>
     },
   );
 
+  test("a publisher that wakes, publishes and crashes before it has reconnected causes a gap without a count", async () => {
+    const { network, peers, pause, gaps } = await scene(2);
+    const [reader, publisher] = peers;
+    const heard: unknown[] = [];
+    reader.listen("t", (message) => void heard.push(message));
+    network.freeze(publisher);
+    await pause();
+    network.thaw(publisher);
+    await network.until(publisher.publish("t", "x", { ack: false }));
+    network.crash(publisher);
+    network.addPeer();
+    await pause();
+    expect([heard, gaps[0]]).toEqual([[], ["1+0"]]);
+  });
+
   test("a thawed peer reports a gap even if it meets a successor before it drops the dead publisher", async () => {
     const { network, peers, say, pause, gaps } = await scene(2);
     const [away, publisher] = peers;

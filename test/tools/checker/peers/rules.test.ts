@@ -308,6 +308,33 @@ describe("a gap", () => {
   });
 });
 
+describe("a gap of unknown size, long after its publisher has ended,", () => {
+  const two = [{ maxPauseMs: 30_000 }, { maxPauseMs: 30_000 }];
+
+  function isReported(story: Story, how: "crash" | "drain" = "crash"): boolean {
+    story.add(28_000, 1, { event: "ending", how });
+    if (how === "drain") story.add(28_000, 1, { event: "closed", code: "resolved" });
+    return story
+      .add(28_000, 1, { event: "exited" })
+      .add(90_000, 9, { event: "spawned", slot: 0 })
+      .add(90_100, 2, { event: "gap", subject: "p1", first: 1, last: 0, count: 0 })
+      .violates(noFalseGap);
+  }
+
+  test.each([freeze(0), freeze(1), partition(0, [1])])("needs that end to be out of reach, as in %o", (outage) => {
+    expect(isReported(new Story(two).outage(20_000, outage))).toBe(false);
+    expect(isReported(new Story(two).outage(5_000, { ...outage, forMs: 5_000 }))).toBe(true);
+  });
+
+  test("is not explained if a witness is left", () => {
+    expect(isReported(new Story(three).outage(20_000, freeze(0)))).toBe(true);
+  });
+
+  test("is not explained by the pause of a publisher that wakes and drains", () => {
+    expect(isReported(new Story(two).outage(20_000, freeze(0)), "drain")).toBe(true);
+  });
+});
+
 describe("a loop with a small buffer", () => {
   const loopOf = (overflow: Loop["overflow"]) => new Story([{}, { loop: { overflow, bufferMax: 4 } }]);
 

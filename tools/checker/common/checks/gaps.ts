@@ -23,7 +23,7 @@ export function* noFalseGap(history: History): Iterable<Violation> {
     for (const gap of process.gaps) {
       // A gap of unretained messages has a range, even without a count.
       const hasRange = gap.first <= gap.last;
-      if (hasRange ? explainsLoss(history, process, gap) : explainsUnknownLoss(history, gap)) continue;
+      if (hasRange ? explainsLoss(history, process, gap) : explainsUnknownLoss(history, process, gap)) continue;
       const message = hasRange
         ? `peer ${gap.peer} reported a loss that no fault or limit explains`
         : `peer ${gap.peer} reported a loss of unknown size, although all processes had met`;
@@ -124,9 +124,9 @@ function firstLost(publisher: ProcessRecord, { first }: LineOf<"gap">): Pick<Cal
 
 /**
  * A `gap` without a range means that no peer knows what was lost. That needs a process that joined while others were
- * out of reach.
+ * out of reach. One that has ended out of reach stays so, however late its successor starts.
  */
-function explainsUnknownLoss(history: History, gap: LineOf<"gap">): boolean {
+function explainsUnknownLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap">): boolean {
   const { processes } = history;
   const joinedApart = (one: ProcessRecord): boolean => {
     const [fromMs, toMs] = [one.spawned.at, witnessAt(history, one, gap)];
@@ -134,7 +134,30 @@ function explainsUnknownLoss(history: History, gap: LineOf<"gap">): boolean {
       (other) => wasDisconnected(history, one, other, fromMs, toMs) || pausedMs(history, other, fromMs, toMs) > 0,
     );
   };
-  return processes.some((one) => isBefore(one.spawned, gap) && joinedApart(one));
+  return (
+    endedUnwitnessed(history, reader, gap) || processes.some((one) => isBefore(one.spawned, gap) && joinedApart(one))
+  );
+}
+
+/**
+ * Whether the publisher ended out of the reader's reach, and no other process of that time is left to say what it had
+ * published. To the reader, a publisher's pause looks like a partition, unless the publisher wakes and takes its leave.
+ */
+function endedUnwitnessed(history: History, reader: ProcessRecord, gap: LineOf<"gap">): boolean {
+  const publisher = history.byName.get(gap.subject)!;
+  const { ending, exited, closed } = publisher;
+  if (!isBefore(ending, gap)) return false;
+  const isWitness = (one: ProcessRecord): boolean =>
+    one !== reader && isBefore(one.spawned, ending) && !isBefore(one.ending, gap);
+  if (history.processes.some(isWitness)) return false;
+  const endMs = (exited ?? gap).at;
+  const wasPaused = (one: ProcessRecord): boolean => pausedMs(history, one, endMs - gossipMs, endMs) > 0;
+  const isNoFreeze = ({ outage }: LineOf<"outage">): boolean => outage.do !== "freeze";
+  return (
+    wasPaused(reader) ||
+    (wasPaused(publisher) && closed === undefined) ||
+    wasDisconnected(history, publisher, reader, endMs, endMs, isNoFreeze)
+  );
 }
 
 /** When a process had met all older ones, and they had probed each other. An earlier probe may have to end first. */
