@@ -18,7 +18,7 @@ export interface Admin {
   /** For Fastify: `app.register(admin.fastify, { prefix: "/hearsay" })`. */
   readonly fastify: (app: object) => Promise<void>;
   /**
-   * For Hono and other servers of the Fetch standard: `app.mount("/hearsay", admin.fetch)`. It takes a request without
+   * For Hono and other servers of the Fetch standard: `app.all("/hearsay/*", mount(admin.fetch))`. It takes a request without
    * the prefix. With Hono on Bun or Deno, the dashboard's URL needs its last slash.
    */
   readonly fetch: (request: Request, bindings?: unknown) => Promise<Response>;

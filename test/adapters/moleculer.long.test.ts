@@ -25,8 +25,8 @@ const worker: ServiceSchema = {
       throw new Errors.MoleculerClientError("not like this", 422, "NOT_SO", { a: 5 });
     },
     never: () => new Promise(() => {}),
-    read: async ({ params }: Context<Readable>) => (await buffer(params)).toString(),
-    through: ({ params }: Context<Readable>) => params.pipe(new PassThrough()),
+    read: async ({ stream }: Context) => (await buffer(stream)).toString(),
+    through: ({ stream }: Context) => stream.pipe(new PassThrough()),
   },
   events: { "user.*": (ctx: Context) => void heard.push(`${ctx.broker.nodeID} ${ctx.eventName}`) },
 };
@@ -118,7 +118,7 @@ describe("brokers that share nothing but a network of peers", () => {
           .match(/.{1,300000}/g)!
           .map((part) => Buffer.from(part)),
       );
-    const back = await caller.call<Readable, Readable>("worker.through", chunks());
+    const back = await caller.call("worker.through", {}, { stream: chunks() });
     expect(hash(Buffer.from((await buffer(back)).toString(), "base64"))).toBe(hash(bytes));
   });
 
@@ -126,7 +126,7 @@ describe("brokers that share nothing but a network of peers", () => {
     const flowing = (end: (stream: PassThrough) => void) => {
       const stream = new PassThrough().resume();
       setImmediate(() => end(stream));
-      return caller.call<string, Readable>("worker.read", stream);
+      return caller.call("worker.read", {}, { stream });
     };
     expect(await flowing((stream) => stream.end("all of it"))).toBe("all of it");
     await expect(flowing((stream) => stream.destroy(new Error("no such file")))).rejects.toThrow("no such file");

@@ -6,6 +6,7 @@ import { getRequestListener } from "@hono/node-server";
 import express from "express";
 import { fastify } from "fastify";
 import { Hono } from "hono";
+import { mount } from "hono/mount";
 import { describe, expect, test } from "vitest";
 import { type Admin, type CreateAdminOptions, createAdmin } from "../../src/admin/index.js";
 import { eventsUntil, json } from "../http/endpoints.js";
@@ -37,7 +38,7 @@ const servers: Record<string, (admin: Admin, prefix: string) => Promise<number>>
     const app = new Hono();
     app.post("/shop", async (context) => context.json(await context.req.json()));
     app.use(async (context, next) => (context.req.header("x-stranger") ? context.body(null, 418) : next()));
-    app.mount(prefix || "/", admin.fetch);
+    app.all(`${prefix}/*`, mount(admin.fetch));
     return served(createServer(getRequestListener(app.fetch, { overrideGlobalObjects: false })));
   },
 };
@@ -126,7 +127,7 @@ const listeners = {
   "node:http": (admin: Admin) => admin.handler,
   Express: (admin: Admin) => express().use(admin.handler),
   Hono: (admin: Admin) =>
-    getRequestListener(new Hono().mount("/", admin.fetch).fetch, { overrideGlobalObjects: false }),
+    getRequestListener(new Hono().all("/*", mount(admin.fetch)).fetch, { overrideGlobalObjects: false }),
 };
 
 describe.each(Object.entries(listeners))("a closing server of %s", (_name, listenerOf) => {

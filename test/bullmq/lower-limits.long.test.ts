@@ -10,7 +10,7 @@ const stored = { failed: 60, completed: 10, waiting: 1 };
 
 /** The options of a run whose scheduler plans no further one. */
 const runOf = (index: number) => ({
-  jobId: `repeat:old:${index}`,
+  jobId: `repeat:old:${1_700_000_000_000 + index}`,
   repeatJobKey: "old",
   repeat: { every: 1_000, limit: 1, count: 1 },
 });
