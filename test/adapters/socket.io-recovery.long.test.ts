@@ -50,7 +50,14 @@ test("a client recovers its id, rooms, data and missed events on another server"
     new Emitter(first.peer).emit("e", 4);
     first.io.emit("end");
   });
-  expect(await move(visitor, second)).toBe(true);
+  // A client that is back before the events have reached its new server rightly gets the volatile one too.
+  const witness = await servers.visit(second);
+  visitor.client.io.reconnection(false);
+  const moved = move(visitor, second);
+  await until(witness, "end");
+  visitor.client.io.reconnection(true);
+  visitor.client.connect();
+  expect(await moved).toBe(true);
   await until(visitor, "end");
   expect(visitor.client.id).toBe(id);
   expect(visitor.heard.map((event) => event.slice(0, -1))).toEqual([
@@ -60,7 +67,7 @@ test("a client recovers its id, rooms, data and missed events on another server"
     ["e", 4],
     ["end"],
   ]);
-  const [socket] = await third.io.fetchSockets();
+  const [socket] = await third.io.in("red").fetchSockets();
   expect(socket).toMatchObject({ id, data: { name: "ann" }, rooms: new Set([id, "red"]) });
 });
 
