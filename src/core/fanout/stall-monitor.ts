@@ -26,7 +26,7 @@ const recentMs = 60_000;
  * Invariants:
  * - Announcements are requested at most once per batch.
  * - A session becomes unreachable only after a whole timeout in which its peer was not suspect.
- * - A subscriber that has declared a pause becomes unreachable only a whole timeout after another route has reached it.
+ * - A subscriber that has declared a pause becomes unreachable only after another route has reached it.
  *
  * Specification: docs/internals/protocol/broadcast.md#incomplete-fan-out
  */
@@ -189,13 +189,24 @@ export class StallMonitor {
     this.#questions.set(session, "open");
     session.detach(now);
     session.reliableOut.send(now, encodePosition("question"), (then, isAcked) => {
-      if (!isAcked) this.#questions.delete(session);
-      else {
-        this.#questions.set(session, "acked");
-        // The process may have just resumed, and needs time to read its backlog.
-        if (session.reach === "stalled") session.broadcastOut.restartWait(then);
-      }
+      if (isAcked) this.#onReached(then, session);
+      else this.#questions.delete(session);
     });
+  }
+
+  /**
+   * The question was acknowledged. If the process runs while its port leaves a dial unanswered, the link is cut.
+   * Otherwise it may have just resumed, and needs time to read its backlog.
+   */
+  #onReached(now: number, session: Session): void {
+    this.#questions.set(session, "acked");
+    if (session.reach !== "stalled") return;
+    const since = this.#dialer.unansweredSince(session);
+    const isCut = since !== never && now >= this.#io.load.deadline(since, this.#config.links.probeTimeoutMs);
+    if (isCut && session.link === undefined) {
+      session.broadcastOut.expireWait();
+      this.#checkTimer.setBy(now);
+    } else session.broadcastOut.restartWait(now);
   }
 
   /**

@@ -2,7 +2,7 @@ import { includes, subtract } from "../collections/ranges.js";
 import { broken } from "../invariant.js";
 import { type Batch, lastOfBatch } from "../model/batch.js";
 import type { Dropped, Ranges, Straight } from "../model/message.js";
-import { never } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { ackDelayMs, ackEveryBytes, type BroadcastReceiver, retainedAckDelayMs } from "./broadcast-receiver.js";
 import type { InterestExchange } from "./interest-exchange.js";
@@ -500,6 +500,11 @@ export class BroadcastSender {
   /** Restarts the ack timeout. */
   restartWait(now: number): void {
     this.#writable.waitingSince = now;
+  }
+
+  /** Makes the ack overdue at once. */
+  expireWait(): void {
+    this.#writable.waitingSince = longAgo;
   }
 
   /** Cancels the ack timeout. */

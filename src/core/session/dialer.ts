@@ -4,7 +4,7 @@ import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Contact } from "../model/identity.js";
 import type { Hello, Message } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
-import { longAgo } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 import type { Session, SessionContext } from "./session.js";
 
 /** A peer that should be present could not be dialed. */
@@ -50,6 +50,8 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   readonly #usefulUntil = new WeakMap<Session, number>();
   /** The earliest time for a session's maintenance dial, drawn once so that publishers do not all dial together. */
   readonly #prepareAt = new WeakMap<Session, number>();
+  /** When the first of a session's latest dials began, if all of them have failed without being accepted. */
+  readonly #unansweredSince = new WeakMap<Session, number>();
   #hasLeft = false;
 
   constructor(context: SessionContext, io: ComponentContext<DialerEvent>) {
@@ -69,6 +71,13 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   isUndialed(session: Session): boolean {
     const { dials } = this.io.admission;
     return session.dials === 0 && dials.isWaiting(session) && !dials.isWaiting(session, "maintenance");
+  }
+
+  /** Since when the other machine has accepted none of a session's dials. `never` unless one is waiting for that now. */
+  unansweredSince(session: Session): number {
+    const dial = this.all.find((one) => one.session === session);
+    if (!dial?.links.some((link) => this.#context.links.isConnecting(link))) return never;
+    return this.#unansweredSince.get(session) ?? session.dialedAt;
   }
 
   /** Gives a session a link if it needs one. */
@@ -145,7 +154,11 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   }
 
   override fail(now: number, dial: Dial, reason: DownReason): void {
-    dial.session.dialFailed(this.isConnected(dial));
+    const { session } = dial;
+    const isAccepted = this.isConnected(dial);
+    session.dialFailed(isAccepted);
+    if (isAccepted) this.#unansweredSince.delete(session);
+    else if (!this.#unansweredSince.has(session)) this.#unansweredSince.set(session, session.dialedAt);
     super.fail(now, dial, reason);
   }
 
@@ -188,6 +201,8 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   #begin(now: number, session: Session): void {
     const { id, address } = this.#contactOf(session);
     this.#usefulUntil.delete(session);
+    // An ack has reset this count, so earlier failures say nothing about the path any more.
+    if (session.dials === 0) this.#unansweredSince.delete(session);
     session.dialStarted(now);
     // The pool may hold a connection to another epoch of this peer, which must not be reused.
     const isFresh = this.#context.links.to(id, session.process.epoch) === undefined;

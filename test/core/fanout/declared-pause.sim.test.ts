@@ -17,7 +17,7 @@ async function network() {
   return { world, publisher, reader, got, gaps };
 }
 
-test.each([6_000, 9_000, 20_000])(
+test.each([6_000, 7_000, 8_000, 9_000, 20_000])(
   "a subscriber that pauses for %i ms keeps its backlog, although nobody suspects it in time",
   async (pauseMs) => {
     const { world, publisher, reader, got, gaps } = await network();
@@ -32,9 +32,17 @@ test.each([6_000, 9_000, 20_000])(
   },
 );
 
-test("messages are relayed around a cut link long before a declared pause would end", async () => {
-  const { world, publisher, reader, got, gaps } = await network();
-  world.separate(publisher, reader);
-  await world.stream(publisher, 48, 250, { retain });
-  expect([got, gaps]).toEqual([upTo(49), []]);
-});
+test.each(["unused", "in use"])(
+  "messages take a relay around a cut link as soon as that reaches the subscriber, with the reliable lane %s",
+  async (lane) => {
+    const { world, publisher, reader, got, gaps } = await network();
+    if (lane === "in use") {
+      reader.listen("greetings", () => {});
+      await world.until(publisher.send(reader.id, "greetings", ""));
+    }
+    world.separate(publisher, reader);
+    // Two ack timeouts and the relayed question fit into this time, but a third timeout does not.
+    await world.stream(publisher, 36, 250, { retain });
+    expect([got, gaps]).toEqual([upTo(37), []]);
+  },
+);
