@@ -326,6 +326,18 @@ describe("a gap of unknown size, long after its publisher has ended,", () => {
     expect(isReported(new Story(two).outage(5_000, { ...outage, forMs: 5_000 }))).toBe(true);
   });
 
+  test("may be about a process that ended before its start had recorded its name", () => {
+    const story = new Story([{}, { maxPauseMs: 30_000 }])
+      .add(5_000, 1, { event: "ending", how: "crash" })
+      .add(5_000, 1, { event: "exited" })
+      .add(19_000, 3, { event: "spawned", slot: 0 })
+      .add(28_000, 3, { event: "ending", how: "crash" })
+      .add(28_000, 3, { event: "exited" })
+      .add(90_100, 2, { event: "gap", subject: "unnamed", first: 1, last: 0, count: 0 });
+    expect(story.violates(noFalseGap)).toBe(true);
+    expect(story.outage(20_000, freeze(1)).violates(noFalseGap)).toBe(false);
+  });
+
   test("is not explained if a witness is left", () => {
     expect(isReported(new Story(three).outage(20_000, freeze(0)))).toBe(true);
   });

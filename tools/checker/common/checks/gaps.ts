@@ -134,8 +134,12 @@ function explainsUnknownLoss(history: History, reader: ProcessRecord, gap: LineO
       (other) => wasDisconnected(history, one, other, fromMs, toMs) || pausedMs(history, other, fromMs, toMs) > 0,
     );
   };
+  // A process can connect, and end, before its start has recorded its name.
+  const named = history.byName.get(gap.subject);
+  const publishers = named ? [named] : processes.filter(({ started }) => started === undefined);
   return (
-    endedUnwitnessed(history, reader, gap) || processes.some((one) => isBefore(one.spawned, gap) && joinedApart(one))
+    processes.some((one) => isBefore(one.spawned, gap) && joinedApart(one)) ||
+    publishers.some((one) => endedUnwitnessed(history, reader, one, gap))
   );
 }
 
@@ -143,8 +147,12 @@ function explainsUnknownLoss(history: History, reader: ProcessRecord, gap: LineO
  * Whether the publisher ended out of the reader's reach, and no other process of that time is left to say what it had
  * published. To the reader, a publisher's pause looks like a partition, unless the publisher wakes and takes its leave.
  */
-function endedUnwitnessed(history: History, reader: ProcessRecord, gap: LineOf<"gap">): boolean {
-  const publisher = history.byName.get(gap.subject)!;
+function endedUnwitnessed(
+  history: History,
+  reader: ProcessRecord,
+  publisher: ProcessRecord,
+  gap: LineOf<"gap">,
+): boolean {
   const { ending, exited, closed } = publisher;
   if (!isBefore(ending, gap)) return false;
   const isWitness = (one: ProcessRecord): boolean =>
