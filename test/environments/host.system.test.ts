@@ -28,9 +28,10 @@ const imports = `
 
 const cwd = projectWith({
   "service.mjs": `${imports}
-    const one = await createPeer({ secret, listen, identity: process.argv[2] + "/identity" });
+    const fileOf = (name) => process.argv[2] && process.argv[2] + "/" + name;
+    const one = await createPeer({ secret, listen, identity: fileOf("identity") });
     const other = await createPeer({ secret, listen, peers: [one.address] });
-    const map = one.latest("map", { file: process.argv[2] + "/map" });
+    const map = one.latest("map", { file: fileOf("map") });
     await map.ready();
     for (const value of ["a", "b"]) {
       map.set("key", value);
@@ -154,17 +155,13 @@ describe.each(Object.entries<Runtime>({ "Node.js": [process.execPath], ...others
   test.skipIf(name === "Bun")("a service runs with minimal permissions, and no error shows a credential", async () => {
     const [program] = runtime;
     const data = tempFolder();
-    const isOld = (await run(program, "--version")).stdout.startsWith("v20.");
-    const readable = [
-      `--allow-fs-read=${cwd}/node_modules/hearsay`,
-      `--allow-fs-read=${cwd}/service.mjs`,
-      `--allow-fs-read=${data}`,
-    ];
-    const flags =
+    const readable = [`--allow-fs-read=${cwd}/node_modules/hearsay`, `--allow-fs-read=${cwd}/service.mjs`];
+    // Node.js forbids fsync under its permission model, so there the service stores nothing.
+    const words =
       name === "Deno"
-        ? ["run", "--allow-net", `--allow-read=${data}`, `--allow-write=${data}`]
-        : [isOld ? "--experimental-permission" : "--permission", ...readable, `--allow-fs-write=${data}`];
-    const { stdout, stderr } = await run(program, ...flags, "service.mjs", data);
+        ? ["run", "--allow-net", `--allow-read=${data}`, `--allow-write=${data}`, "service.mjs", data]
+        : ["--permission", "--allow-net", ...readable, "service.mjs"];
+    const { stdout, stderr } = await run(program, ...words);
     expect(stdout).toBe("200\n");
     expect(stderr.match(/the runtime denies access|not allowed to read it/g)).toHaveLength(3);
     expect(stderr).not.toContain(credential);

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import { projectWith } from "./project.js";
-import { others } from "./runtimes.js";
 
 const entries = ["", "/sim", "/queue", "/bullmq", "/bullmq/test", "/redis", "/admin"].map((name) => `hearsay${name}`);
 const service = `
@@ -28,16 +27,13 @@ const files = {
   "scenario.json": '{ "peers": 3, "forMs": 1000 }',
 };
 const cwd = projectWith(files);
-const nodes = Object.entries({ "Node.js": [process.execPath], ...others }).filter(([name]) => name.includes("Node.js"));
 
-describe.each(nodes)("with read access to the package alone, %s", (_name, [node]) => {
+describe("with read access to the package alone, Node.js", () => {
   async function run(...args: string[]): Promise<string> {
-    const { stdout: help } = await promisify(execFile)(node, ["--help"]);
-    const flags = [/^ +--permission\b/m.test(help) ? "--permission" : "--experimental-permission"];
-    if (help.includes("--allow-net")) flags.push("--allow-net");
+    const flags = ["--permission", "--allow-net"];
     for (const path of ["node_modules/hearsay", ...Object.keys(files)])
       flags.push(`--allow-fs-read=${join(cwd, path)}`);
-    const { stdout, stderr } = await promisify(execFile)(node, [...flags, ...args], { cwd });
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [...flags, ...args], { cwd });
     expect(stderr).not.toMatch(/ERR_ACCESS_DENIED|cgroup/);
     return stdout;
   }

@@ -218,7 +218,7 @@ describe.each([
   });
 
   test("refuses connections over its limit with a warning, and accepts new ones when it has capacity", async () => {
-    const small = await start({ connectionsMax: 20, connectionLifeMs: patienceMs, undecidedLifeMs: patienceMs });
+    const small = await start({ connectionsMax: 20, connectionLifeMs: patienceMs });
     const wires = await Promise.all(Array.from({ length: 40 }, () => openWire(small.port)));
     await until(() => wires.filter(({ closed, ended }) => closed || ended).length >= 20, "the rest is turned away");
     expect(small.connections()).toBe(20);

@@ -37,8 +37,7 @@ test("a user's processes meet, whatever their homes and temporary folders are", 
 
 test("a process that may only read files uses its user's secret", async () => {
   const { address } = await startTestPeer({});
-  const permission = process.allowedNodeEnvironmentFlags.has("--permission") ? "permission" : "experimental-permission";
-  expect(await outputOf(join(address), { flags: [`--${permission}`, "--allow-fs-read=*"] })).toBe("joined");
+  expect(await outputOf(join(address), { flags: ["--permission", "--allow-net", "--allow-fs-read=*"] })).toBe("joined");
 });
 
 test("a peer without a secret is refused, with the step that admits it", async () => {

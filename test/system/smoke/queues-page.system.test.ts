@@ -30,7 +30,7 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
   let serveAdmin: typeof import("../../src/admin/index.js").serveAdmin;
   const network = `queues-page-${process.pid}`;
   const textOf = async (selector = ".queues") => (await page.locator(selector).innerText()).replace(/\s+/g, " ");
-  const shows = (wanted: RegExp | string) => expect.poll(textOf).toMatch(wanted);
+  const shows = (wanted: RegExp | string) => expect.poll(() => textOf()).toMatch(wanted);
   const click = (name: string) => page.locator(".queues").getByRole("button", { name, exact: true }).first().click();
   const follow = (name: string | RegExp) =>
     page.locator(".queues").getByRole("link", { name, exact: true }).first().click();
