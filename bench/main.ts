@@ -118,7 +118,6 @@ program
       .default(ownBuild, "this one"),
   )
   .option("--baseline <dir>", "another one, which takes turns too", buildFolder)
-  .addOption(nodeOption())
   .option("--no-rivals", "leave out Serf, and gossipsub, whose packages would be installed first")
   .option("--json", "print one JSON object for each round, system and part")
   .action(async ({ json, quick, seconds, rivals, ...plan }: GossipFlags) => {

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { hasRelease, lastRelease } from "../../tools/build/release.js";
 import { workerEnvironment } from "../harness/workspace.js";
-import { installRivals, isInPath, rivalsNeed, runsRivals } from "../systems/install.js";
+import { installRivals, isInPath } from "../systems/install.js";
 import { type Hosts, ipOf, placeOf, zoneOf } from "./hosts.js";
 
 /**
@@ -77,8 +77,6 @@ export interface Programs {
   readonly baseline?: string | undefined;
   /** The one that runs as `release`, once it is built. */
   readonly release?: string | undefined;
-  /** The Node.js binary for Hearsay and gossipsub. */
-  readonly node: string;
 }
 
 /** What a member on Node.js reports. */
@@ -89,19 +87,17 @@ type Report =
   | { readonly cause: string };
 
 /** Says what a system lacks on this machine, and how to get it. Undefined if it can run. */
-export function lackOf(system: GossipSystem, { node, baseline }: Programs): string | undefined {
+export function lackOf(system: GossipSystem, { baseline }: Programs): string | undefined {
   if (system === "baseline" && baseline === undefined) return "--baseline must name its build";
   if (system === "release" && !hasRelease(lastRelease)) return "this clone lacks it: run git fetch --unshallow";
   if (system === "serf" && !isInPath("serf")) return "serf is not in PATH (Debian: apt install serf)";
-  if (system !== "gossipsub" || runsRivals(node)) return undefined;
-  const how = "micromamba create -p DIR -c conda-forge nodejs, then --node DIR/bin/node";
-  return `js-libp2p needs Node.js ${rivalsNeed} or later (conda-forge: ${how})`;
+  return undefined;
 }
 
 /** Installs a system's packages if necessary, and makes a key for its members. */
 export async function prepareSystem(
   system: GossipSystem,
-  { build, baseline, release, node }: Programs,
+  { build, baseline, release }: Programs,
   progress: (line: string) => void,
 ): Promise<StartMember> {
   const key = randomBytes(32).toString("base64");
@@ -116,20 +112,21 @@ export async function prepareSystem(
       const library = pathToFileURL(resolve(folder, "lib/index.js")).href;
       const config = system === "trees" ? { broadcast: { straightPeersMax: 0 } } : undefined;
       const work = system === "working" ? applicationWork : undefined;
-      return onNode(system, node, "./hearsay.mjs", { library, secret: key, contacts, config, work });
+      return onNode(system, "./hearsay.mjs", { library, secret: key, contacts, config, work });
     }
     case "serf":
       return (hosts, place, observer) => startSerf(hosts, place, observer, key);
     case "gossipsub":
       await installRivals(progress);
-      return onNode(system, node, "../rivals/gossipsub-member.mjs", {});
+      return onNode(system, "../rivals/gossipsub-member.mjs", {});
   }
 }
 
-function onNode(system: GossipSystem, node: string, script: string, options: object): StartMember {
+function onNode(system: GossipSystem, script: string, options: object): StartMember {
   return (hosts, place, observer) => {
     const settings = JSON.stringify({ ...options, place, port, ips: hosts.places.map(ipOf) });
-    const [program, ...words] = hosts.command(place, node, fileURLToPath(new URL(script, import.meta.url)), settings);
+    const file = fileURLToPath(new URL(script, import.meta.url));
+    const [program, ...words] = hosts.command(place, process.execPath, file, settings);
     const env = { ...workerEnvironment(), ...(system === "zones" && { HEARSAY_ZONE: `zone-${zoneOf(place)}` }) };
     const child = spawn(program, words, { stdio: ["ignore", "ignore", "pipe", "ipc"], env });
     child.on("message", (report: Report) => {

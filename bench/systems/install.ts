@@ -1,12 +1,10 @@
 /** Installs the packages of the rivals, and finds their servers. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isThirdParty, type System, type Systems, select } from "./catalog.js";
 
-/** Oldest version of Node.js that js-libp2p supports. */
-export const rivalsNeed = 22;
 const installLimitMs = 300_000;
 
 /** Folder of the rivals. They have their own lock file, because the project itself does not need them. */
@@ -41,11 +39,6 @@ export function isInPath(program: string): boolean {
   return (process.env.PATH ?? "").split(delimiter).some((folder) => existsSync(join(folder, program)));
 }
 
-/** Whether this Node.js binary is new enough for js-libp2p. */
-export function runsRivals(node: string): boolean {
-  return major(spawnSync(node, ["--version"], { encoding: "utf8", timeout: 10_000 }).stdout ?? "") >= rivalsNeed;
-}
-
 /** Installs the rivals from their lock file, if necessary. Throws if npm fails, or takes more than five minutes. */
 export async function installRivals(progress: (line: string) => void): Promise<void> {
   if (isInstalled()) return;
@@ -72,8 +65,4 @@ export async function installRivals(progress: (line: string) => void): Promise<v
 function isInstalled(): boolean {
   const done = `${rivalsDir}node_modules/.package-lock.json`;
   return existsSync(done) && statSync(done).mtimeMs >= statSync(`${rivalsDir}package-lock.json`).mtimeMs;
-}
-
-function major(version: string): number {
-  return Number.parseInt(version.slice(1), 10);
 }

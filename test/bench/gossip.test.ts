@@ -147,8 +147,7 @@ test("Serf's log shows its member list and its deliveries, and a member is gone 
 test("a system that can't run says how to get what it lacks", () => {
   vi.stubEnv("PATH", "");
   onTestFinished(() => void vi.unstubAllEnvs());
-  const programs = { build: ".", node: "no-such-node" };
+  const programs = { build: "." };
   expect(lackOf("hearsay", programs)).toBeUndefined();
   expect(lackOf("serf", programs)).toContain("apt install serf");
-  expect(lackOf("gossipsub", programs)).toMatch(/needs Node.js 22 or later.*--node/);
 });
