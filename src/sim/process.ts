@@ -384,7 +384,8 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     if (this.#costMs > 0) this.#work();
     this.#isBusy = true;
     this.stalledMs = this.#world.tcp.queue.now - event.at;
-    if (this.stalledMs >= blockMinMs) this.blockedAt = this.#world.tcp.queue.now;
+    // An event that was never scheduled, such as an accepted connection, has no time and has not waited.
+    if (event.at > 0 && this.stalledMs >= blockMinMs) this.blockedAt = this.#world.tcp.queue.now;
     try {
       if (event.kind === "datagram") {
         this.#world.trace.add(this.#world.tcp.queue.now, this.#number, traceMessage, noLink);
