@@ -10,6 +10,7 @@ import type { Batch } from "../model/batch.js";
 import type { PeerId } from "../model/identity.js";
 import {
   type Channel,
+  type CopyControl,
   type Direct,
   type Goodbye,
   type Hello,
@@ -268,7 +269,7 @@ export class ConnectionPool {
 
   sendOnConnection(
     connection: PooledConnection,
-    message: StraightMessage | RelayMessage | Direct | Receipt | TimedReceipt | Late,
+    message: StraightMessage | RelayMessage | Direct | Receipt | TimedReceipt | Late | CopyControl,
   ): void {
     this.#write(connection, message);
   }

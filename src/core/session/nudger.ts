@@ -4,15 +4,16 @@
  * broadcast at a low rate. So when the ack of a session's last frame is late, a small frame follows it: a *nudge*.
  *
  * Nudges are useless for a receiver that is merely busy, and broadcasts need prompt acks for them, which cost a frame
- * each. A peer therefore does neither until `loss-detector.ts` has shown that one of its frames was lost.
+ * each. A peer therefore does neither until `loss-detector.ts` has shown that a frame was lost, here or nearby.
  *
- * If the repeated packet is lost too, TCP sends nothing until its timeout. Nudges therefore help little at 20% loss.
+ * If the repeated packet is lost too, TCP sends nothing until its timeout. Only `copies/` helps then.
  */
 
 import type { ComponentContext } from "../component.js";
 import type { PooledConnection } from "../links/connection.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
 import type { PeerId } from "../model/identity.js";
+import type { Direct } from "../model/message.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import { LossDetector } from "./loss-detector.js";
 
@@ -33,9 +34,21 @@ const nudgesMax = 4;
 export interface NudgedSession {
   readonly process: { readonly id: PeerId };
   readonly link: PooledConnection | undefined;
-  readonly reliableOut: { readonly isInFlight: boolean; readonly minRtt: { rttMs(now: number): number | undefined } };
+  readonly reliableOut: {
+    readonly isInFlight: boolean;
+    readonly minRtt: { rttMs(now: number): number | undefined };
+    unacked(now: number): Iterable<Direct>;
+  };
   readonly broadcastOut: { readonly isSubscriber: boolean; readonly queue: { readonly writtenCount: number } };
   readonly broadcastIn: { sendAck(wants: "receipt"): void };
+}
+
+/** Sends late calls through other peers too. */
+export interface CallCopies {
+  /** Whether copies are being sent. */
+  isOn(now: number): boolean;
+  /** Called at each nudge for an unacknowledged frame of the reliable lane. */
+  copyCalls(now: number, session: NudgedSession): void;
 }
 
 /** The wait for the ack of a session's last frame. */
@@ -53,7 +66,7 @@ interface Wait {
  * lost ack or reply in the other direction.
  *
  * Invariants:
- * - Without a confirmed `late` frame, nothing is sent, and no timer runs.
+ * - Without a confirmed loss, nothing is sent, and no timer runs.
  * - A nudge carries no message, so it can't duplicate or reorder one.
  *
  * Specification: docs/internals/protocol/sessions.md#packet-loss
@@ -63,6 +76,7 @@ export class Nudger {
   readonly #delays: ComponentContext<never>["delays"];
   readonly #timer: Timer;
   readonly #waits = new Map<NudgedSession, Wait>();
+  #copies: CallCopies | undefined;
   #framesLeft = 0;
   #allowedUntil = longAgo;
 
@@ -72,9 +86,13 @@ export class Nudger {
     this.#timer = timers.add("nudge", (now) => this.#timeout(now));
   }
 
-  /** A receiver has reported a late frame. The cause may be near this peer, so all its sessions are nudged. */
-  onLateReport(now: number): void {
-    if (!this.detector.confirms(now)) return;
+  /** Registers the copies, which are constructed after the sessions. */
+  useCopies(copies: CallCopies): void {
+    this.#copies = copies;
+  }
+
+  /** A packet of this peer was lost. The cause may be near this peer, so all its sessions are nudged. */
+  allow(now: number): void {
     this.#framesLeft = allowanceFrames;
     this.#allowedUntil = now + allowanceMs;
   }
@@ -82,13 +100,13 @@ export class Nudger {
   /** A frame of the reliable lane is being written on the session's own connection. Its receiver acks it unasked. */
   wroteDirect(now: number, session: NudgedSession, publishedAt: number): void {
     this.detector.wrote(now, publishedAt);
-    if (this.#isAllowed(now)) this.#startWait(now, session);
+    if (this.#watchesCalls(now)) this.#startWait(now, session);
   }
 
   /** A broadcast is being written. `stampedAt` includes its age. @returns whether it must request a prompt ack */
   wroteBroadcast(now: number, session: NudgedSession, stampedAt: number): boolean {
     this.detector.wrote(now, stampedAt);
-    if (!this.#isAllowed(now) || !session.broadcastOut.isSubscriber) return false;
+    if (!this.#watchesBroadcasts(now, session)) return false;
     // In a stream, each batch reveals the loss of the one before. Only the last needs an ack, which its nudge requests.
     const isInStream = this.#waits.has(session);
     this.#startWait(now, session);
@@ -98,6 +116,15 @@ export class Nudger {
 
   #isAllowed(now: number): boolean {
     return this.#framesLeft > 0 && now < this.#allowedUntil;
+  }
+
+  /** Calls are copied at their nudges. So they are also nudged after a loss that another peer has found. */
+  #watchesCalls(now: number): boolean {
+    return this.#isAllowed(now) || this.#copies?.isOn(now) === true;
+  }
+
+  #watchesBroadcasts(now: number, { broadcastOut }: NudgedSession): boolean {
+    return this.#isAllowed(now) && broadcastOut.isSubscriber;
   }
 
   #startWait(now: number, session: NudgedSession): void {
@@ -124,15 +151,17 @@ export class Nudger {
   /** Sends a nudge if the ack is still missing. @returns whether to keep waiting */
   #nudge(now: number, session: NudgedSession, wait: Wait): boolean {
     const { link, reliableOut, broadcastOut } = session;
-    const isUnacked = reliableOut.isInFlight || (broadcastOut.isSubscriber && broadcastOut.queue.writtenCount > 0);
+    const isCallLate = reliableOut.isInFlight && this.#watchesCalls(now);
+    const isUnacked = isCallLate || (this.#watchesBroadcasts(now, session) && broadcastOut.queue.writtenCount > 0);
     // Behind a backlog, more packets follow anyway.
-    if (!isUnacked || link?.queue.backlog !== "none" || link.isCongested || !this.#isAllowed(now)) return false;
+    if (!isUnacked || link?.queue.backlog !== "none" || link.isCongested) return false;
     // After a stall, timers run before sockets are read, so the ack may have arrived already.
     if (now - wait.dueAt > marginMs) {
       wait.dueAt = now + 1;
       return true;
     }
     session.broadcastIn.sendAck("receipt");
+    if (isCallLate) this.#copies?.copyCalls(now, session);
     this.#framesLeft--;
     wait.dueAt = now + wait.firstMs * 2 ** wait.nudges;
     return ++wait.nudges < nudgesMax;

@@ -55,6 +55,9 @@ const timerNames = [
   "retransmit",
   "nudge",
 
+  // copies/
+  "sample-uplink",
+
   // maps/
   "send-entries",
   "tidy-entries", // IDLE if the maps have entries: every 60 s

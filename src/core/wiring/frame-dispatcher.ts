@@ -3,7 +3,7 @@ import type { PooledConnection } from "../links/connection.js";
 import type { LinkOwner } from "../links/link-owner.js";
 import { streamNonceMin } from "../links/probe-nonces.js";
 import type { Neighbor } from "../model/identity.js";
-import type { Hello, Message } from "../model/message.js";
+import type { Hello, Message, NativeGossip } from "../model/message.js";
 import { mayPauseBehindNat, needsReverseDial, usesRelay } from "../nat/relay-rules.js";
 import { BatchVerifier } from "./batch-verifier.js";
 import type { Components } from "./components.js";
@@ -86,6 +86,7 @@ export class FrameDispatcher {
       case "gossip":
       case "repair":
         if (message.type === "repair") components.counters.repairs++;
+        else this.#detectLoss(now, neighbor, message);
         this.#verifier.receive(now, neighbor, message);
         break;
       case "ihave":
@@ -145,14 +146,23 @@ export class FrameDispatcher {
     }
   }
 
+  /** The first hop of a batch on a tree shows a loss in the same way as direct fan-out does. */
+  #detectLoss(now: number, { contact, epoch }: Neighbor, message: NativeGossip): void {
+    const { links, sessions } = this.#components;
+    const connection = message.batch.origin === contact.id ? links.to(contact.id, epoch) : undefined;
+    if (connection !== undefined) sessions.context.nudger.detector.arrived(now, connection, message);
+  }
+
   #fromConnection(now: number, connection: PooledConnection, message: Message): boolean {
-    const { fanout, sessions, requestedDials, dialability, reverseDials } = this.#components;
+    const { copies, fanout, sessions, requestedDials, dialability, reverseDials } = this.#components;
     const { type } = message;
     if (type === "direct" || type === "straight") sessions.context.nudger.detector.arrived(now, connection, message);
     if (type === "direct" || type === "receipt") sessions.receive(now, connection, connection.hello.self.id, message);
     else if (type === "straight" || type === "straight-receipt") fanout.receiver.receive(now, connection, message);
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
-    else if (type === "late") sessions.context.nudger.onLateReport(now);
+    else if (type === "late") copies.onLateReport(now);
+    else if (type === "loss-alarm" || type === "uplink-probe" || type === "uplink-ack" || type === "padding")
+      copies.receive(now, connection, message);
     else if (type === "interest" || type === "dropped" || type === "spread")
       fanout.receiver.receive(now, connection, message);
     else if (type === "ack-request" || type === "pass-failed") fanout.receiver.receive(now, connection, message);

@@ -39,6 +39,7 @@ import {
   list,
   maxAnnouncements,
   optional,
+  padding,
   peerId,
   prefix,
   prefixSums,
@@ -113,6 +114,10 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   receipt: plain("receipt", 35, { to: peerId, toEpoch: varint, by: peerId, byEpoch: varint, seq: varint }),
   "timed-receipt": plain("timed-receipt", 143, { seq: varint, ...ackTimingFields }),
   late: plain("late", 149, {}),
+  "loss-alarm": plain("loss-alarm", 190, { hopsLeft: varint }),
+  "uplink-probe": plain("uplink-probe", 191, { nonce: varint }),
+  "uplink-ack": plain("uplink-ack", 192, { nonce: varint }),
+  padding: plain("padding", 193, { bytes: padding }),
   channel: plain("channel", 132, { action: choice("open", "accept", "use", "close"), number: varint }),
   straight: straightCodec(),
   "straight-receipt": plain("straight-receipt", 134, {
