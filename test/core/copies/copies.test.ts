@@ -203,11 +203,13 @@ test.each([
 });
 
 test("a slice is not copied, because its ack measures the connection that it was written on", async () => {
-  const { world, calls, withLostPacket } = await started({ bandwidth: { linkBytesPerS: 1_000_000 } });
+  const { world, receiver, calls, withLostPacket } = await started();
   await withLostPacket(calls.request);
-  world.network.setLoss(0.1);
+  // On a slow link, slices are small, and their acks are late.
+  world.network.setIncomingBandwidth(receiver.address, 20_000);
   world.frames.length = 0;
-  for (let i = 0; i < 100; i++) await world.until(calls.request("x".repeat(65_536 + 100 * i)));
+  await world.until(calls.request("x".repeat(200_000)));
+  await world.until(calls.request("x".repeat(2_000)));
   const frames = world.frames.filter(({ message }) => message.type === "direct");
   const isSmallSlice = ({ message: { batch } }) => batch.notes?.[0].startsWith("slice") && batch.payloadBytes <= 4_096;
   const copies = frames.filter(({ to, message }) => world.peers.find(({ id }) => id === message.to).address !== to);
