@@ -83,7 +83,7 @@ describe("a start", () => {
       HEARSAY_SEED: "x",
     });
     expect(stdout).toContain(`with the data directory ${join(cwd, "data")}`);
-    expect(stderr.match(/^.*(?:HEARSAY_SEED|created the data)/gm)).toEqual([
+    expect(stderr.match(/^.*?(?:HEARSAY_SEED|created the data)/gm)).toEqual([
       "hearsay: Hearsay does not read the variable HEARSAY_SEED",
       "hearsay: created the data",
     ]);

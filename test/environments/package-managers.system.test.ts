@@ -71,7 +71,7 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
     const home = tempFolder();
     if (program !== undefined) symlinkSync(within(program), join(home, name));
     const env = {
-      ...{ HOME: home, PATH: home + delimiter + process.env.PATH, npm_config_registry: registry },
+      ...{ HOME: home, PATH: home + delimiter + process.env.PATH, npm_config_registry: registry, pnpm_config_registry: registry },
       ...{ npm_config_audit: "false", npm_config_update_notifier: "false" },
       YARN_ENABLE_TELEMETRY: "0",
     };
@@ -134,7 +134,7 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
   });
 
   test.each([
-    ["npm", undefined, "npm install --ignore-scripts"],
+    ["npm", undefined, "npm install"],
     ["yarn", "yarn/bin/yarn.js", "yarn add"],
   ])("%s (%s) builds a Git URL with `%s`, and fails if the build does", async (name, program, install) => {
     const run = shellWith(name, program);
@@ -190,7 +190,7 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
 
   // These layouts keep the package outside of the project, so it finds only the libraries that are linked to it.
   test.each([
-    ["pnpm", "pnpm/bin/pnpm.cjs", "pnpm install --no-hoist --virtual-store-dir ~/store", "node"],
+    ["pnpm", "pnpm/pnpm", "pnpm install --no-hoist --virtual-store-dir ~/store", "node"],
     ["yarn", "@yarnpkg/cli-dist/bin/yarn.js", "yarn install", "yarn node"],
     ["yarn", "yarn/bin/yarn.js", "yarn install", "node"],
   ])("%s (%s) gives the adapters the application's libraries, and needs none of them", async (...words) => {
