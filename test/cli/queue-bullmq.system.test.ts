@@ -19,7 +19,7 @@ test("BullMQ finds its jobs, limits and schedulers after an import", async () =>
   const [source, target] = [new Queue("old", options), new Queue("new", options)];
   const [oldWorker, newWorker] = [new Worker("old", null, options), new Worker("new", null, options)];
   await Promise.all([source.setGlobalConcurrency(3), target.waitUntilReady()]);
-  for (const jobId of ["done", "bad", "active"]) await source.add("mail", { to: jobId }, { jobId });
+  for (const jobId of ["done", "bad", "running"]) await source.add("mail", { to: jobId }, { jobId });
   await source.add(
     "digest",
     {},

@@ -71,8 +71,13 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
     const home = tempFolder();
     if (program !== undefined) symlinkSync(within(program), join(home, name));
     const env = {
-      ...{ HOME: home, PATH: home + delimiter + process.env.PATH, npm_config_registry: registry, pnpm_config_registry: registry },
-      ...{ npm_config_audit: "false", npm_config_update_notifier: "false" },
+      ...{
+        HOME: home,
+        PATH: home + delimiter + process.env.PATH,
+        npm_config_registry: registry,
+        pnpm_config_registry: registry,
+      },
+      ...{ npm_config_audit: "false", npm_config_update_notifier: "false", pnpm_config_update_notifier: "false" },
       YARN_ENABLE_TELEMETRY: "0",
     };
     return async (cwd: string, command: string) => {

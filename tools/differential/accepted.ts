@@ -236,12 +236,6 @@ const faults = {
       queue.meta.paused === true &&
       queue.waiting.some((job) => job.repeatJobKey === args.id && isNextRun(queue, job)),
   },
-  drainedRun: {
-    reason: "On Redis, drain unlists a scheduler's run that waits behind another job, which ends that scheduler.",
-    skips: ({ call: [name], queue }) =>
-      name === "drain" &&
-      queue.waiting.some((job, index, all) => index > 0 && isNextRun(queue, job) && !isNextRun(queue, all[index - 1]!)),
-  },
   earlyFollower: {
     reason:
       "Redis releases a follower when any job with its deduplication ID ends, even while the job that it follows runs.",
