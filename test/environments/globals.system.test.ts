@@ -40,6 +40,7 @@ describe.each(["default", "require"])("the build for the condition %s", (conditi
       "globalThis.Symbol(hearsay.bullmq.missed-copies)",
       "globalThis.Symbol(hearsay.bullmq.register)",
       "process._events.exit",
+      "process._eventsCount",
     ]);
   });
 
