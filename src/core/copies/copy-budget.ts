@@ -158,12 +158,15 @@ export class CopyBudget {
     this.#roomUntil = now + validMs;
     this.#failures = 0;
     if (this.#step !== check) this.#sources.onRoom(now);
-  } /** Acks that are late, but too early for TCP's timeout, show a queue instead of a loss. That won't pass as soon. */
+  }
+
+  /** Acks that are late, but too early for TCP's timeout, show a queue instead of a loss. That won't pass as soon. */
   #onLateAck(now: number): void {
     if (this.#step !== glance || now - this.#startedAt >= lateMinMs || ++this.#lateAcks !== 2) return;
     this.#failures += 2;
     this.#pause(now);
   }
+
   #pause(now: number): void {
     this.#pausedUntil = now + backoffMs(this.#failures, pauseMinMs, pauseMaxMs);
   }

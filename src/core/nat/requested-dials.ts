@@ -148,7 +148,10 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
   #report({ reportTo, address }: Pick<RequestedDial, "reportTo" | "address">, outcome: DialOutcome): void {
     if (reportTo === undefined) return;
     const { id } = reportTo.hello.self;
-    if (outcome === "silent" || outcome === "unreachable") this.#sources.untested.markFailed(id);
+    // A stalled process keeps its connections. One that has lost them may have been killed, which explains the silence
+    // too. Taking it for a stalled process behind NAT would make its callers wait for its whole declared pause.
+    const isRunning = this.#sources.links.isPooledTo(id);
+    if (isRunning && (outcome === "silent" || outcome === "unreachable")) this.#sources.untested.markFailed(id);
     else this.#sources.untested.clearFailure(id);
     this.#sources.links.sendOnConnection(reportTo, { type: "dial-report", address, outcome });
   }

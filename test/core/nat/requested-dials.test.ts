@@ -23,6 +23,7 @@ function asked(remote: string, inHello: string) {
     meet: dial,
     sendOnConnection: (_to: unknown, { outcome }: { outcome: string }) => done.push(outcome),
     sendTo: () => done.push("passed on") > 0,
+    isPooledTo: () => true,
   };
   const sources = {
     links,
