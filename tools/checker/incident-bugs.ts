@@ -23,7 +23,8 @@ function bug(
 /** The bugs, by their names for `--plant`. */
 export const incidentBugs: Readonly<Record<string, IncidentBug>> = {
   // One unreachable peer moves all messages to a tree, which may not reach the connected peers. Taking a new neighbor
-  // would repair that tree in time, so that is turned off too.
+  // would repair that tree in time, and a worker's declared pause would keep it from counting as unreachable, so those
+  // are turned off too.
   "tree-for-all": bug(
     "split",
     "progress",
@@ -34,6 +35,7 @@ export const incidentBugs: Readonly<Record<string, IncidentBug>> = {
       "const receivers = this.needsTree ? [] : all.filter(isDirect);",
     ],
     ["membership/rescue", "return views.neighbors.length > 0 &&", "return false &&"],
+    ["fanout/stall-monitor", " || this.#mayBePaused(session)", ""],
   ),
   // An accusation that was made without a neighbor never spreads.
   "unheard-accusations": bug("blackout", "failures are noticed", 100_021, [

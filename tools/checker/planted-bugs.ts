@@ -165,7 +165,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "ended-witness": {
     violates: "failures are noticed",
-    foundBy: 3,
+    foundBy: 337,
     edits: [
       {
         file: "src/core/failure/accuser-quorum.ts",
