@@ -164,8 +164,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "ended-witness": {
-    violates: "failures are noticed",
-    foundBy: 337,
+    violates: "result or stated error",
+    foundBy: 358,
     edits: [
       {
         file: "src/core/failure/accuser-quorum.ts",
