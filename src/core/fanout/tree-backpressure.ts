@@ -71,6 +71,7 @@ export class TreeBackpressure {
   readonly subscribers: TreeSubscribers;
   readonly #table: SessionTable;
   readonly #load: LocalLoad;
+  readonly #uplink: { readonly isSlow: boolean };
   readonly #timer: Timer;
   readonly #resend: Resend;
   readonly #silenceMaxMs: number;
@@ -85,6 +86,7 @@ export class TreeBackpressure {
     this.subscribers = new TreeSubscribers(context);
     this.#table = table;
     this.#load = context.io.load;
+    this.#uplink = context.io.admission.uplink;
     this.#timer = timer;
     this.#resend = resend;
     this.#silenceMaxMs = silenceMaxMsOf(publish.publishTimeoutMs);
@@ -147,7 +149,8 @@ export class TreeBackpressure {
 
   /** Sends half a window directly, from the subscriber's position on, unless the last such batches are still under way. */
   #help(now: number, session: Session, backlog: Backlog, position: number): void {
-    if (position < backlog.resentSeq) return;
+    // If this peer's own uplink is what holds the tree up, a copy for each subscriber would only lengthen its queue.
+    if (position < backlog.resentSeq || this.#uplink.isSlow) return;
     backlog.resentSeq = position;
     for (let volume = 0; volume < 1 / 2;) {
       const batch = this.#resend(now, session, backlog.resentSeq + 1);
