@@ -20,6 +20,9 @@ function checkName(name: string): void {
     throw new HearsayError("bad-option", "dataDir must be the name of a virtual directory");
 }
 
+/** The directories of each test network. They are no part of its public API, but `diskOf` finds them here. */
+export const directoriesByNetwork: WeakMap<object, TestDirectories> = new WeakMap();
+
 /** The directories of one test network, by name. */
 export class TestDirectories {
   /** The directory for peers that are added without a `dataDir`. */
@@ -27,6 +30,8 @@ export class TestDirectories {
   /** The directories that are assigned round-robin to the initial peers. */
   readonly firstNames: readonly string[];
   readonly #volumes = new Map<string, VirtualVolume>();
+  /** The directory of the first peer that had one. */
+  #firstUsed: string | undefined;
   /** Whether the peers run as if they were given seeds or peers. Undefined until the options or a peer decide that. */
   #hasContacts: boolean | undefined;
 
@@ -57,15 +62,20 @@ export class TestDirectories {
   admit(name: string | undefined): VirtualVolume | undefined {
     if (name !== undefined) checkName(name);
     this.#hasContacts ??= name === undefined;
-    const [first = name] = this.#volumes.keys();
+    const first = this.#firstUsed ?? name;
     if (!this.#hasContacts && name !== first) {
       throw new HearsayError(
         "bad-option",
         `this test network is one machine, so each peer needs the dataDir ${JSON.stringify(first)}. For several machines, list their directories: createTestNetwork({ dataDir: ["a", "b", "c"] })`,
       );
     }
-    if (name !== undefined && !this.#volumes.has(name)) this.#volumes.set(name, new VirtualVolume(name, 0));
-    return name === undefined ? undefined : this.#volumes.get(name);
+    this.#firstUsed = first;
+    return name === undefined ? undefined : this.volumeOf(name);
+  }
+
+  /** The directory of this name. It is empty until a peer uses it. */
+  volumeOf(name: string): VirtualVolume {
+    return this.#volumes.getOrInsertComputed(name, () => new VirtualVolume(name, 0));
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import type { LockedStorage } from "../../queue/file/locked-storage.js";
 import type { QueueFolder, StoredFile } from "../../queue/file/queue-folder.js";
-import type { Inode, VirtualVolume, VolumeUser } from "./virtual-volume.js";
+import type { DiskCall, Inode, VirtualVolume, VolumeUser } from "./virtual-volume.js";
 
 const lockLostMessage = "another process has taken it over";
 
@@ -29,7 +29,7 @@ export function virtualFolder(volume: VirtualVolume, self: string, user: VolumeU
 /** Each system call yields, so a kill or a freeze can come between any two. */
 class VirtualQueueFile implements LockedStorage, StoredFile {
   readonly path: string;
-  readonly wasEmpty = false;
+  wasEmpty = false;
   readonly #volume: VirtualVolume;
   readonly #self: string;
   readonly #user: VolumeUser;
@@ -77,21 +77,26 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
   }
 
   async append(bytes: Uint8Array): Promise<void> {
-    const { chunks } = this.#inode!;
-    await this.#user.systemCall(1);
-    chunks.push(Uint8Array.from(this.#volume.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes));
-    this.#checkSpace();
-    await this.#user.systemCall(this.#volume.syncMs);
-    this.#checkLock();
-    if (this.isGone()) throw new Error("it was deleted or replaced");
-    this.#record("write");
+    const inode = this.#inode!;
+    await this.#call("append", 1);
+    this.#cache(inode, bytes);
+    await this.#flush(inode, this.#user.systemCall(this.#volume.syncMs));
+  }
+
+  write(bytes: Uint8Array): void {
+    this.#checkKept();
+    this.#cache(this.#inode!, bytes);
+  }
+
+  sync(): Promise<void> {
+    return this.#flush(this.#inode!, this.#call("sync", this.#volume.syncMs));
   }
 
   async replace(source: AsyncIterable<Uint8Array>): Promise<void> {
     this.#checkLock();
     const draft: Inode = { chunks: [] };
     for await (const chunk of source) {
-      await this.#user.systemCall(1);
+      await this.#call("replace", 1);
       this.#checkSpace();
       draft.chunks.push(Uint8Array.from(chunk));
     }
@@ -107,11 +112,12 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
 
   async setAside(): Promise<string> {
     this.#checkSpace();
-    return `${this.path}.damaged`;
+    return await this.keepDeleted("damaged");
   }
 
-  /** Like {@link setAside}, this only names the copy, which no virtual process could read. */
   async keepDeleted(kind: string): Promise<string> {
+    await this.#volume.beforeCall?.("set-aside", this.#queue);
+    this.#volume.aside.set(`${this.#queue}.queue.${kind}`, this.#content);
     return `${this.path}.${kind}`;
   }
 
@@ -128,10 +134,42 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
   }
 
   async #read(): Promise<Uint8Array> {
-    await this.#user.systemCall(1);
-    const content = Buffer.concat(this.#volume.files.get(this.#queue)?.chunks ?? []);
+    await this.#call("open", 1);
+    const content = this.#content;
+    this.wasEmpty = content.length === 0 && this.#volume.files.has(this.#queue);
     await this.#user.systemCall(this.#volume.syncMs);
     return content;
+  }
+
+  get #content(): Uint8Array {
+    return Buffer.concat(this.#volume.files.get(this.#queue)?.chunks ?? []);
+  }
+
+  #call(call: DiskCall, takesMs: number): Promise<void> {
+    const { beforeCall } = this.#volume;
+    if (beforeCall === undefined) return this.#user.systemCall(takesMs);
+    return Promise.try(beforeCall, call, this.#queue).then(() => this.#user.systemCall(takesMs));
+  }
+
+  /** Appends to the page cache, where the bytes survive the end of the process, but not a power loss. */
+  #cache(inode: Inode, bytes: Uint8Array): void {
+    inode.syncedChunks ??= inode.chunks.length;
+    inode.chunks.push(Uint8Array.from(this.#volume.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes));
+    this.#checkSpace();
+  }
+
+  /** A sync covers only what was written before it began. */
+  async #flush(inode: Inode, syncing: Promise<void>): Promise<void> {
+    const { length } = inode.chunks;
+    await syncing;
+    inode.syncedChunks = Math.max(inode.syncedChunks ?? length, length);
+    this.#checkKept();
+    this.#record("write");
+  }
+
+  #checkKept(): void {
+    this.#checkLock();
+    if (this.isGone()) throw new Error("it was deleted or replaced");
   }
 
   #record(did: "open" | "write" | "close" | "delete"): void {

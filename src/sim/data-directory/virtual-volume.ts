@@ -50,14 +50,22 @@ export interface ProcessSocket {
 /** The content of a file. A process that has it open keeps it after it was deleted or replaced. */
 export interface Inode {
   readonly chunks: Uint8Array[];
+  /** How many of the chunks would survive a power loss. Default: all. */
+  syncedChunks?: number;
 }
+
+/** The calls on a queue's file that wait for the disk. */
+export type DiskCall = "open" | "append" | "sync" | "replace" | "set-aside";
 
 /** One directory, with its lock, its process list, its sockets, its maps and the files of its queues. */
 export class VirtualVolume {
   readonly path: string;
   /** How long it takes to sync or to read a file. */
   readonly syncMs: number;
+  /** While this is set, writes fail with `ENOSPC`. An append leaves half of its bytes behind. */
   isFull = false;
+  /** Makes a disk slow or broken: each call waits for the result, and fails if this throws. */
+  declare beforeCall?: ((call: DiskCall, queue: string) => unknown) | undefined;
   isRetiring = false;
   /** The number of copies that the directory remembers for new queues. */
   copies: number | undefined;
@@ -67,6 +75,8 @@ export class VirtualVolume {
   readonly sockets = new Map<string, ProcessSocket>();
   /** The files, by the name of their queue. */
   readonly files = new Map<string, Inode>();
+  /** The copies that were kept of damaged files and deleted queues, by names such as `mail.queue.damaged`. */
+  readonly aside = new Map<string, Uint8Array>();
   /** The handle that created each queue's lock file. A lock file stays behind when its process is killed. */
   readonly fileLocks = new Map<string, object>();
   /** The newest stored entry of each key of the `latest` maps, and how often they were written. */
@@ -94,7 +104,7 @@ export class VirtualVolume {
 
   /** Like `rm -r`. Open connections and open files stay, but can no longer be found. */
   delete(): void {
-    for (const part of [this.processes, this.sockets, this.files, this.fileLocks, this.maps]) part.clear();
+    for (const part of [this.processes, this.sockets, this.files, this.aside, this.fileLocks, this.maps]) part.clear();
     this.obliterated = [];
     this.copies = undefined;
     this.profile = undefined;

@@ -1,0 +1,73 @@
+/** Faults of the disk under a virtual data directory, for this project's tests and its checker. */
+import type { TestNetwork } from "../test-network.js";
+import { directoriesByNetwork } from "./test-directories.js";
+import type { VirtualVolume } from "./virtual-volume.js";
+
+/** All that a directory stores, but nothing of its processes or of the condition of its disk. */
+export type Backup = Omit<
+  { [Key in keyof VirtualVolume]: VirtualVolume[Key] },
+  "path" | "syncMs" | "isFull" | "beforeCall" | "processes" | "sockets" | "fileLocks" | "lock" | "passLock" | "delete"
+>;
+
+/** Reads and changes a directory from outside, as an operator or a hardware fault does. */
+export class VirtualDisk {
+  /** Its `isFull` and `beforeCall` make the disk full, slow or broken. */
+  readonly volume: VirtualVolume;
+
+  constructor(volume: VirtualVolume) {
+    this.volume = volume;
+  }
+
+  /** A copy of a queue's file, including what is only in the page cache. Empty if there is no file. */
+  read(queue: string): Buffer {
+    return Buffer.concat(this.volume.files.get(queue)?.chunks ?? []);
+  }
+
+  /** How much of a queue's file would survive a power loss. */
+  syncedBytes(queue: string): number {
+    const { chunks = [], syncedChunks } = this.volume.files.get(queue) ?? {};
+    return chunks.slice(0, syncedChunks).reduce((sum, { length }) => sum + length, 0);
+  }
+
+  /** Puts a file in the place of a queue's, durably. A process that has the old one open finds it replaced. */
+  write(queue: string, content: Uint8Array): void {
+    this.volume.files.set(queue, { chunks: [Uint8Array.from(content)] });
+  }
+
+  /**
+   * Drops what was not synced. Crash the directory's processes first.
+   *
+   * @param remainsOf - what a file keeps of its unsynced bytes, for a torn write. Default: nothing
+   */
+  losePower(remainsOf: (unsynced: Buffer) => Uint8Array = () => new Uint8Array()): void {
+    // A crashed test peer still runs its pending microtasks. Without its locks, they can't write any more.
+    this.volume.fileLocks.clear();
+    for (const queue of this.volume.files.keys()) {
+      const [content, syncedBytes] = [this.read(queue), this.syncedBytes(queue)];
+      this.write(queue, Buffer.concat([content.subarray(0, syncedBytes), remainsOf(content.subarray(syncedBytes))]));
+    }
+  }
+
+  /** Leaves an empty directory, as a new disk does. */
+  wipe(): void {
+    this.volume.delete();
+  }
+
+  /** Like `cp -r`. */
+  backUp(): Backup {
+    const { path, syncMs, isFull, beforeCall, processes, sockets, fileLocks, ...stored } = this.volume;
+    return structuredClone(stored);
+  }
+
+  /** Replaces the whole directory with a backup, which may be that of another disk. End its processes first. */
+  restore(backup: Backup): void {
+    this.wipe();
+    Object.assign(this.volume, structuredClone(backup));
+    for (const file of this.volume.files.values()) file.syncedChunks = file.chunks.length;
+  }
+}
+
+/** The disk of the directory that a test network's peers name in `dataDir`. No peer need have used it yet. */
+export function diskOf(network: TestNetwork, dataDir: string): VirtualDisk {
+  return new VirtualDisk(directoriesByNetwork.get(network)!.volumeOf(dataDir));
+}

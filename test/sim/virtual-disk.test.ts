@@ -1,0 +1,87 @@
+/** The faults that tests inject into the disk of a virtual data directory. */
+import { expect, onTestFinished, test } from "vitest";
+import { createTestNetwork, type Peer } from "../../src/index.js";
+import { asLocked } from "../../src/queue/file/locked-storage.js";
+import { openQueue, type Queue } from "../../src/queue/index.js";
+import { diskOf, VirtualDisk } from "../../src/sim/data-directory/virtual-disk.js";
+import { virtualFolder } from "../../src/sim/data-directory/virtual-folder.js";
+import { VirtualVolume } from "../../src/sim/data-directory/virtual-volume.js";
+import { listed, sleep } from "../queue/support/world.js";
+
+/** One machine, whose queue has the job "first". */
+async function machine() {
+  const network = await createTestNetwork({ peers: 0, dataDir: "a" });
+  onTestFinished(() => network.close());
+  const start = async (): Promise<{ peer: Peer; queue: Queue }> => {
+    const peer = network.addPeer();
+    return { peer, queue: await network.until(openQueue(peer, "mail")) };
+  };
+  const { peer, queue } = await start();
+  await network.until(queue.add("first"));
+  const jobsAfter = async (fault: () => void): Promise<string[]> => {
+    network.crash(peer);
+    fault();
+    return network.until(listed((await start()).queue, "waiting"));
+  };
+  return { network, disk: diskOf(network, "a"), peer, queue, jobsAfter };
+}
+
+test("a power loss keeps what was synced, and as much of the rest as the test chooses", async () => {
+  const disk = new VirtualDisk(new VirtualVolume("/data", 0));
+  disk.volume.passLock(disk.volume.lock, "holder");
+  const file = asLocked(virtualFolder(disk.volume, "holder", { systemCall: async () => {} }).fileOf("mail"))!;
+  await file.open();
+  await file.replace(ReadableStream.from([Buffer.from("a")]));
+  await file.append(Buffer.from("b"));
+  file.write!(Buffer.from("c"));
+  const syncing = file.sync!();
+  file.write!(Buffer.from("de"));
+  await syncing;
+  expect([`${disk.read("mail")}`, disk.syncedBytes("mail")]).toEqual(["abcde", 3]);
+  disk.losePower((unsynced) => unsynced.subarray(0, 1));
+  expect(() => file.write!(Buffer.from("f"))).toThrow("taken it over");
+  expect(`${disk.read("mail")}`).toBe("abcd");
+});
+
+test("a confirmed job survives a power loss", async () => {
+  const { disk, jobsAfter } = await machine();
+  expect(await jobsAfter(() => disk.losePower())).toEqual(["first"]);
+});
+
+test("a wiped disk has no jobs", async () => {
+  const { disk, jobsAfter } = await machine();
+  expect(await jobsAfter(() => disk.wipe())).toEqual([]);
+});
+
+test("a restored disk has the jobs of its backup", async () => {
+  const { network, disk, queue, jobsAfter } = await machine();
+  const backup = disk.backUp();
+  await network.until(queue.add("second"));
+  expect(await jobsAfter(() => disk.restore(backup))).toEqual(["first"]);
+});
+
+test("a damaged file is set aside", async () => {
+  const { network, disk, queue, jobsAfter } = await machine();
+  await network.until(queue.add("second"));
+  const damaged = disk.read("mail");
+  damaged[damaged.indexOf("first")] = 0;
+  await jobsAfter(() => disk.write("mail", damaged));
+  expect(disk.volume.aside.get("mail.queue.damaged")).toEqual(damaged);
+});
+
+test("a slow disk delays the confirmation of a job", async () => {
+  const { network, disk, peer, queue } = await machine();
+  disk.volume.beforeCall = () => sleep(peer, 700);
+  const startedAt = network.now;
+  await network.until(queue.add("second"));
+  expect(network.now - startedAt).toBeGreaterThanOrEqual(700);
+});
+
+test.each([
+  ["full", { isFull: true }, "full"],
+  ["broken", { beforeCall: () => Promise.reject(new Error("input/output error")) }, "input/output error"],
+])("a %s disk confirms no job", async (_name, fault, text) => {
+  const { network, disk, queue } = await machine();
+  Object.assign(disk.volume, fault);
+  await expect(network.until(queue.add("second"))).rejects.toThrow(text);
+});
