@@ -34,7 +34,7 @@ test.each([[["shop"]], [["shop", "shop", "shop"]]])("doctor has no warning for t
 
 test("doctor warns of a zone that has two of three voters, and exits with 0", async () => {
   const { doctor } = await deployment("shop@a", "shop@b", "shop@b");
-  const text = expect.stringMatching(/the zone "b" has a majority.*"shop".*dedicated replica in each zone/);
+  const text = expect.stringMatching(/the zone "b" has a majority.*"shop".*in at least three zones/);
   expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues zone-majority"], text });
 });
 

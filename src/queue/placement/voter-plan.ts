@@ -18,6 +18,17 @@ function preferOlder({ createdAt: a, voter }: Nominee, { createdAt: b, voter: { 
   return a - b || Number(voter.address > address) - Number(voter.address < address);
 }
 
+/**
+ * Prefers the zone with the fewest seats. A nominee that names no zone may or may not share one with a voter, so it
+ * comes after a zone without a seat, and before a zone that has one.
+ */
+function preferEmptierZone(nominees: readonly Nominee[], chosen: readonly Voter[]): Rule {
+  const zones = nominees.filter(({ voter }) => has(chosen, voter)).map(({ zone }) => zone);
+  const seatsIn = ({ zone }: Nominee): number =>
+    zone === undefined ? 0.5 : zones.filter((one) => one === zone).length;
+  return (one, other) => seatsIn(one) - seatsIn(other);
+}
+
 /** The rules for the next seat. The first one that tells two nominees apart decides. */
 function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[] {
   const needsDirectories = isBinding(list) || nominees.some((one) => one.isAvailable && one.isOwn && isDirectory(one));
@@ -37,7 +48,8 @@ function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[]
     prefer(stays),
     // A directory that has given up its seat may be stopped at any moment, so those that leave don't swap seats.
     prefer((one) => stays(one) || has(seatedIn(list), one.voter)),
-    // Replicas on one host fail together.
+    // Replicas in one zone fail together, and so do those on one host.
+    preferEmptierZone(nominees, chosen),
     prefer((one) => !chosen.some((voter) => hostOf(voter) === hostOf(one.voter))),
     // The queue needs its majority to restart, so its application takes the seats back from those that stood in for it.
     prefer((one) => isDirectory(one) && one.isOwn),

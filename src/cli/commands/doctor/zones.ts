@@ -4,8 +4,8 @@ import type { QueueStatus } from "../../../queue/index.js";
 import type { Findings } from "./findings.js";
 
 /**
- * Warns once for each zone that has a majority of a replicated queue's voters. Queues choose their voters without regard
- * to zones, so only the operator can spread them.
+ * Warns once for each zone that has a majority of a replicated queue's voters. A queue spreads its voters as far as it
+ * can, so that means that its replicas run in too few zones.
  */
 export function reportZoneMajorities(
   peer: Pick<Peer, "peers">,
@@ -28,7 +28,7 @@ export function reportZoneMajorities(
       cause: "zone-majority",
       text: `the zone ${JSON.stringify(zone)} has a majority of the voters of ${which}, so losing that zone can stop ${others.length === 0 ? "it" : "them"}`,
       remedy:
-        "run one data directory or dedicated replica in each zone, in at least three zones. See docs/guides/membership.md#zones",
+        "run its data directories or dedicated replicas in at least three zones. See docs/guides/membership.md#zones",
     });
   }
 }
