@@ -79,8 +79,8 @@ test("an import continues after a crash of the leader, and adds no job twice", a
 
 test("an outdated file does not revive a job that was imported as doubtful", async () => {
   const source = await transferWorld();
-  const file = new TestDisk();
-  await source.replica({ file });
+  const disk = new TestDisk();
+  await source.replica({ disk });
   const [id] = await source.add(["old"], { attempts: 1 });
   const stop = (await source.start()).queue.work(() => Promise.reject(new AnswerError("no")));
   await source.network.advance(500);
@@ -91,7 +91,7 @@ test("an outdated file does not revive a job that was imported as doubtful", asy
   // With the same random seed, the two queues' leaders would have one name, and pass for one another.
   const { network, imported, replica, start, runs, doubtful } = await transferWorld({}, 0, 2);
   await imported([{ record, state: { ...state!, phase: "doubtful", detail: "" } }]);
-  await replica({ file });
+  await replica({ disk });
   (await start()).work();
   await network.advance(5_000);
   expect([runs, await doubtful()]).toEqual([[], ["old"]]);

@@ -5,7 +5,7 @@ import { openQueue } from "../../../src/queue/index.js";
 import { registryOf } from "../../../src/queue/local-queues.js";
 import { jobOf } from "../../../src/queue/options.js";
 import { Follower } from "../../../src/queue/replication/follower.js";
-import { bothQuorums, cluster, dayMs } from "../support/cluster.js";
+import { bothQuorums, cluster, dayMs, memoryCluster } from "../support/cluster.js";
 import { hooksOf, listed, numbers, TestDisk } from "../support/world.js";
 
 const later = { delayMs: dayMs };
@@ -90,23 +90,6 @@ describe.each(bothQuorums)("with %s", (_, cluster) => {
     expect([failers.length, (await until(app.queue.get("k"))).state]).toEqual([1, "delayed"]);
   });
 
-  test("a job that has succeeded at a cut-off leader is not repeated after that leader returns", async () => {
-    const { network, replicas, app, start, until } = await cluster("ABC");
-    await until(app.queue.configure({ keepCompleted: { count: 10 } }));
-    const finishers = [];
-    replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
-    await until(app.queue.add("mail", { key: "k" }));
-    await network.advance(1_000);
-    network.partition([replicas[0].peer]);
-    await network.advance(20_000);
-    finishers[0]("sent");
-    await network.advance(1_000);
-    network.crash(replicas[0].peer);
-    network.heal();
-    await start("A");
-    expect(await until(app.queue.get("k"))).toMatchObject({ state: "completed", result: "sent" });
-  });
-
   test.each([{ payload: "new", ...later }, { payload: "new" }])(
     "a success at a cut-off leader does not undo the update %j",
     async (changes) => {
@@ -159,8 +142,25 @@ describe.each(bothQuorums)("with %s", (_, cluster) => {
   });
 });
 
+test("a job that has succeeded at a cut-off leader is not repeated after that leader returns", async () => {
+  const { network, replicas, app, start, until } = await cluster("ABC");
+  await until(app.queue.configure({ keepCompleted: { count: 10 } }));
+  const finishers = [];
+  replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
+  await until(app.queue.add("mail", { key: "k" }));
+  await network.advance(1_000);
+  network.partition([replicas[0].peer]);
+  await network.advance(20_000);
+  finishers[0]("sent");
+  await network.advance(1_000);
+  network.crash(replicas[0].peer);
+  network.heal();
+  await start("A");
+  expect(await until(app.queue.get("k"))).toMatchObject({ state: "completed", result: "sent" });
+});
+
 test("a follower whose session breaks right after a call does not undo the next call", async () => {
-  const { network, replicas, app, until } = await cluster("ABC", { file: undefined, store: true });
+  const { network, replicas, app, until } = await cluster("ABC", { disk: undefined, store: true });
   await until(app.queue.add("old", { key: "k", ...later }));
   await network.advance(1_000);
   await until(app.queue.update("k", { payload: "first" }));
@@ -198,8 +198,8 @@ test("a stored result that is too large for a new replica does not keep that rep
 
 test("removals that can't be confirmed cause no repeated rewrites of the file", async () => {
   const { network, app, start, until } = await cluster("");
-  const file = new TestDisk();
-  await start("A", { file });
+  const disk = new TestDisk();
+  await start("A", { disk });
   const other = await start("B");
   await until(app.queue.configure({ keepCompleted: { ageMs: 60_000 } }));
   app.queue.work(() => {});
@@ -207,8 +207,8 @@ test("removals that can't be confirmed cause no repeated rewrites of the file", 
   await network.advance(1_000);
   network.crash(other.peer);
   let rewrites = 0;
-  const { replace } = file;
-  file.replace = (chunks) => (++rewrites > 3 ? Promise.reject(new Error("again")) : replace.call(file, chunks));
+  const { replace } = disk;
+  disk.replace = (chunks) => (++rewrites > 3 ? Promise.reject(new Error("again")) : replace.call(disk, chunks));
   await network.advance(120_000);
   expect([await until(app.queue.count("completed")), rewrites]).toEqual([0, 0]);
 });

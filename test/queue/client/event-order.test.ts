@@ -6,8 +6,8 @@ import { numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
 async function slowDisk() {
   const world = await queueWorld();
   const { network, client } = world;
-  const file = new TestDisk();
-  const leader = await world.replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const leader = await world.replica({ copies: 1, disk });
   const worker = await world.start();
   const log: string[] = [];
   const names = new Map<string, string>();
@@ -19,7 +19,7 @@ async function slowDisk() {
     log,
     worker,
     slowDown: (ms: number) => {
-      file.stall = () => sleep(leader.peer, ms);
+      disk.stall = () => sleep(leader.peer, ms);
     },
     add: async (name: string, options?: AddOptions) => void names.set(await client.add(name, options), name),
   };

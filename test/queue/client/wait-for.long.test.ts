@@ -247,7 +247,7 @@ test.each([
 async function replaced(runMs: number, crashAfterMs: number, addOptions: AddOptions = kept) {
   const world = await queueWorld();
   const { client, replica, network } = world;
-  const options = { copies: 1, file: new TestDisk() };
+  const options = { copies: 1, disk: new TestDisk() };
   const first = await replica(options);
   const worker = await world.start();
   const handler = vi.fn(() => sleep(worker.peer, runMs).then(() => "done"));
@@ -296,7 +296,7 @@ test("an idle worker does not bring back a kept job that has been removed", asyn
 
 test("a job whose handler keeps running after its removal does not come back once its completion record has expired", async () => {
   const { client, replica, start, network } = await queueWorld();
-  const options = { copies: 1, file: new TestDisk() };
+  const options = { copies: 1, disk: new TestDisk() };
   const [first, worker] = [await replica(options), await start()];
   worker.queue.work(() => sleep(worker.peer, 60_000));
   const id = await network.until(first.queue.add("a", kept));
@@ -311,7 +311,7 @@ test("a job whose handler keeps running after its removal does not come back onc
 
 test("a result and a detail survive a restart of the only replica, and so does a wait", async () => {
   const { client, replica, network } = await queueWorld();
-  const options = { copies: 1, file: new TestDisk() };
+  const options = { copies: 1, disk: new TestDisk() };
   const first = await replica(options);
   first.peer.on("attempt-failed", () => {});
   first.queue.work((job) => job.text() === "good" || Promise.reject(new AnswerError("bad", "bad", [1])));
@@ -329,7 +329,7 @@ test.each([
   ["ends if it does not", false, "gone"],
 ])("a wait that an empty replica takes over %s", async (_name, returns, expected) => {
   const { client, replica, network } = await queueWorld();
-  const options = { copies: 1, file: new TestDisk() };
+  const options = { copies: 1, disk: new TestDisk() };
   const first = await replica(options);
   const outcome = client.waitFor(await network.until(client.add("a", kept))).catch(({ code }) => code);
   await network.advance(1_000);
@@ -382,7 +382,7 @@ test("a signal ends only its own call, and closing the handle ends the others wi
 
 test("a drain delivers the result of the job that it finishes, and does not wait for one that has not started", async () => {
   const { replica, network } = await queueWorld();
-  const { peer, queue } = await replica({ copies: 1, file: new TestDisk() });
+  const { peer, queue } = await replica({ copies: 1, disk: new TestDisk() });
   queue.work((job) => sleep(peer, 1_000).then(() => job.text()));
   const ids = await network.until(Promise.all([queue.add("running", kept), queue.add("waiting", kept)]));
   const outcomes = Promise.all(ids.map((id) => queue.waitFor(id).catch(({ code }) => code)));

@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import { createPeer, HearsayError, type TestNetwork } from "../../../src/index.js";
 import { queuePrefix } from "../../../src/queue/group/members.js";
 import { openQueue, type QueueOptions } from "../../../src/queue/index.js";
+import { tempFolder } from "../../support/cleanup.js";
 import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
 
 const small = { maxPayloadBytes: 32_768 };
@@ -40,10 +41,10 @@ test("a replica reports full shared maps, and joins when they have capacity", as
 
 test("pages and new jobs fit the member with the lowest payload limit", async () => {
   const place = { listen: "127.0.0.1:0", network: "queue-limits" };
-  await using first = await createPeer(place);
-  await using second = await createPeer({ ...place, peers: [first.address], config: small });
-  const queue = await openQueue(first, "mail", { file: new TestDisk() });
-  await openQueue(second, "mail", { file: new TestDisk() });
+  await using first = await createPeer({ ...place, dataDir: tempFolder() });
+  await using second = await createPeer({ ...place, dataDir: tempFolder(), peers: [first.address], config: small });
+  const queue = await openQueue(first, "mail", { copies: 2 });
+  await openQueue(second, "mail", { copies: 2 });
   await Promise.all(numbers(100).map(() => queue.add("x".repeat(1_000))));
   await expect(queue.add("x".repeat(40_000))).rejects.toMatchObject({ code: "too-large" });
 });
@@ -116,14 +117,14 @@ test("a handover to a replica whose limit is too low for a stored job fails, and
 });
 
 test("a file with a job above a lowered payload limit is refused, and stays as it is", async () => {
-  const file = new TestDisk();
+  const disk = new TestDisk();
   const before = await queueWorld();
-  await before.replica({ copies: 1, file });
+  await before.replica({ copies: 1, disk });
   await before.add(["x".repeat(40_000)]);
-  const { content } = file;
+  const { content } = disk;
   const after = await queueWorld({ config: small });
-  await expect(after.replica({ copies: 1, file })).rejects.toThrow("raise maxPayloadBytes by 15424");
-  expect(file.content).toBe(content);
+  await expect(after.replica({ copies: 1, disk })).rejects.toThrow("raise maxPayloadBytes by 15424");
+  expect(disk.content).toBe(content);
 });
 
 test.each([
@@ -142,10 +143,10 @@ test.each([0, 1])(
   "if the disk of replica %i hangs, the others continue, and that replica can still drain",
   async (hanging) => {
     const { network, replica, add, events, counts } = await queueWorld();
-    const files = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const disks = [new TestDisk(), new TestDisk(), new TestDisk()];
     const replicas = [];
-    for (const file of files) replicas.push(await replica({ file }));
-    files[hanging]!.stall = () => new Promise(() => {});
+    for (const disk of disks) replicas.push(await replica({ disk }));
+    disks[hanging]!.stall = () => new Promise(() => {});
     await add(["job"]);
     await network.until(replicas[hanging]!.peer.drain());
     expect(events).toMatchObject([{ message: expect.stringContaining("not responding") }]);
@@ -155,15 +156,15 @@ test.each([0, 1])(
 
 test("a disk that hangs in an append and then in the rewrite is used again, and loses nothing", async () => {
   const { network, replica, add, events, counts } = await queueWorld();
-  const file = new TestDisk();
-  const { peer } = await replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const { peer } = await replica({ copies: 1, disk });
   await add(["before"]);
   let stalls = 2;
-  file.stall = () => stalls-- > 0 && sleep(peer, 12_000);
+  disk.stall = () => stalls-- > 0 && sleep(peer, 12_000);
   await add(["during"], { waitMs: 60_000 });
   expect(events.map(({ message }) => message).join()).toMatch(/not responding.*written again/);
   expect(events.map(({ code }) => code)).toEqual(["file-unusable", "file-recovered"]);
   network.crash(peer);
-  await replica({ copies: 1, file });
+  await replica({ copies: 1, disk });
   expect(await counts()).toEqual({ ...empty, waiting: 2 });
 });

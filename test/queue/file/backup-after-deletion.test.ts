@@ -1,4 +1,4 @@
-/** A replica's own `file` leaves no tombstone, so it is a merge that removes the jobs of a backup. */
+/** A queue that stays open keeps its files and leaves no tombstone, so it is a merge that removes the jobs of a backup. */
 import { expect, test } from "vitest";
 import type { Peer } from "../../../src/index.js";
 import { deleteQueue, openQueue } from "../../../src/queue/index.js";
@@ -9,7 +9,7 @@ async function filled(copies = 3) {
   const world = await queueWorld();
   const { network, client } = world;
   const disks = [new TestDisk(), new TestDisk(), new TestDisk()];
-  const start = (index: number, skewMs = 0) => world.replica({ file: disks[index]!, copies }, skewMs);
+  const start = (index: number, skewMs = 0) => world.replica({ disk: disks[index]!, copies }, skewMs);
   const replicas = [await start(0), await start(1), await start(2)];
   await world.add(numbers(5));
   await network.advance(2_000);
@@ -45,8 +45,8 @@ test.each([
   expect(warnings()).toEqual(restored.map(() => expect.stringMatching(/with 5 jobs was set aside.*--new-ids$/)));
 
   const other = await queueWorld();
-  const file = Object.assign(new TestDisk(), { content: disks[restored.at(-1)!]!.aside! });
-  const { queue } = await other.replica({ file });
+  const disk = Object.assign(new TestDisk(), { content: disks[restored.at(-1)!]!.aside! });
+  const { queue } = await other.replica({ disk });
   expect((await other.network.until(queue.status())).counts.waiting).toBe(5);
 });
 

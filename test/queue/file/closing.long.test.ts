@@ -87,7 +87,7 @@ test.each<[string, Call, boolean, boolean]>([
   ["checking the lock before deleting the file", "statSync", true, false],
   ["closing the file before deleting it", "closeSync", true, false],
 ])("if %s fails, close reports that and closes each descriptor once", async (_, call, deletes, leavesLock) => {
-  const file = new DiskFile(newPath());
+  const file = new DiskFile(newPath(), () => true);
   await file.open();
   await file.replace(chunks());
   file.write(Buffer.from("b"));
@@ -103,14 +103,14 @@ test.each<[string, Call, boolean, boolean]>([
 });
 
 test("if a file can't be read and its lock can't be closed, open reports the read", async () => {
-  const file = new DiskFile(newPath());
+  const file = new DiskFile(newPath(), () => true);
   Object.assign(disk, { isUnreadable: true, failing: "closeSync" });
   await expect(file.open()).rejects.toThrow("it can't be read");
   expect([disk.failing, [...disk.open], disk.closedTwice]).toEqual([undefined, [], []]);
 });
 
 test("two overlapping calls of close delete the file, and close each descriptor once", async () => {
-  const file = new DiskFile(newPath());
+  const file = new DiskFile(newPath(), () => true);
   await file.open();
   await file.replace(chunks());
   file.deleteOnClose();

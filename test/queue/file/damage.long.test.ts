@@ -8,11 +8,10 @@ import { at, blockOf, bodyAt, headOf, networkBlockOf } from "../../../src/queue/
 import { openQueue } from "../../../src/queue/index.js";
 import { decodePage, encodePage } from "../../../src/queue/protocol/codec.js";
 import { addBulk, jobRecord, readContent } from "../support/file-content.js";
-import { numbers, queueWorld, TestDisk } from "../support/world.js";
+import { addPeerOn, diskWith, numbers, queueWorld, TestDisk } from "../support/world.js";
 
 const marker = Buffer.from("8badf00d5ca1ab1e", "hex");
 const otherMarker = Buffer.from("0123456789abcdef", "hex");
-const diskWith = (content: Buffer) => Object.assign(new TestDisk(), { content });
 const fileOf = (network: string, ...blocks: Buffer[]) =>
   Buffer.concat([headOf("mail", marker), networkBlockOf(network, marker), blockOf([], marker), ...blocks]);
 const jobsOf = (count: number) => numbers(count).map((one, seq) => jobRecord(seq, `<${one}>`));
@@ -21,18 +20,18 @@ const jobsOf = (count: number) => numbers(count).map((one, seq) => jobRecord(seq
 async function written(how: "bursts" | "one bulk" | "a snapshot", count: number, bytes = 0) {
   const world = await queueWorld();
   const { network } = world;
-  const file = new TestDisk();
-  const { peer, queue } = await world.replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const { peer, queue } = await world.replica({ copies: 1, disk });
   const payloads = numbers(count).map((one) => `<job ${one}>`.padEnd(bytes));
   await network.until(queue.pause());
   if (how === "bursts") for (let i = 0; i < count; i += 50) await world.add(payloads.slice(i, i + 50));
   else await network.until(addBulk(peer, payloads));
   network.crash(peer);
   if (how === "a snapshot") {
-    file.content = Buffer.concat([file.content, Buffer.of(0)]);
-    network.crash((await world.replica({ copies: 1, file })).peer);
+    disk.content = Buffer.concat([disk.content, Buffer.of(0)]);
+    network.crash((await world.replica({ copies: 1, disk })).peer);
   }
-  return { ...world, content: file.content, payloads };
+  return { ...world, content: disk.content, payloads };
 }
 
 test.each([
@@ -142,9 +141,11 @@ test.each([1, 2, 3])("a file of format %i is recognized without its preamble and
 
 test("without its first sector, a file still keeps its pause, and is still refused by another queue", async () => {
   const { network, client, replica, content } = await written("a snapshot", 1_000);
-  const file = diskWith(content.fill(0, 0, 4_096));
-  await expect(openQueue(network.peers[0]!, "other", { file })).rejects.toThrow('holds the queue "mail"');
-  await replica({ copies: 1, file });
+  const disk = diskWith(content.fill(0, 0, 4_096));
+  const other = addPeerOn(network, { other: diskWith(disk.content) });
+  await expect(network.until(openQueue(other, "other"))).rejects.toThrow('holds the queue "mail"');
+  network.crash(other);
+  await replica({ copies: 1, disk });
   const status = await network.until(client.status());
   expect(status).toMatchObject({ isPaused: true, replicas: [{ damagedFiles: ["mail.queue.damaged"] }] });
   expect(status.counts.waiting).toBeGreaterThan(750);
@@ -153,7 +154,7 @@ test("without its first sector, a file still keeps its pause, and is still refus
 test("a replica reports a damaged file whose network is unknown, and the status shows a follower's damage", async () => {
   const { network, client, replica, events } = await queueWorld();
   await replica();
-  await replica({ file: diskWith(fileOf("shop", ...jobsOf(50).map((job) => blockOf([job], marker))).fill(0, 0, 512)) });
+  await replica({ disk: diskWith(fileOf("shop", ...jobsOf(50).map((job) => blockOf([job], marker))).fill(0, 0, 512)) });
   expect(events[0]!.message).toContain("check that it belongs to this queue and this network");
   const { replicas } = await network.until(client.status());
   expect(replicas.map(({ damagedFiles }) => damagedFiles)).toEqual([undefined, ["mail.queue.damaged"]]);
@@ -168,9 +169,9 @@ test("a large block of release 0.7 is read completely, and is split", async () =
   block.set(marker);
   block.writeUInt32BE(block.length - at.body, at.length);
   block.writeUInt32BE(crc32(block.subarray(at.length)), at.checksum);
-  const file = diskWith(fileOf(network.peers[0]!.network, block));
-  await replica({ copies: 1, file });
+  const disk = diskWith(fileOf(network.peers[0]!.network, block));
+  await replica({ copies: 1, disk });
   expect((await counts()).waiting).toBe(600);
-  file.content[300_000]! ^= 1;
-  expect((await readContent(file.content)).payloads.length).toBeGreaterThan(590);
+  disk.content[300_000]! ^= 1;
+  expect((await readContent(disk.content)).payloads.length).toBeGreaterThan(590);
 });

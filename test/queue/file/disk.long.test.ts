@@ -1,54 +1,63 @@
 import {
-  mkdtempSync,
+  lstatSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../../src/index.js";
 import { DiskFile } from "../../../src/queue/file/disk-file.js";
 import { openQueue } from "../../../src/queue/index.js";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 
 function temporaryFile() {
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-queue-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return { folder, file: join(folder, "mail") };
+  const folder = realpathSync(tempFolder());
+  return { folder, file: join(folder, "mail.queue") };
 }
 
-const start = () => createPeer({ listen: "127.0.0.1:0" });
+const diskFile = (path: string) => new DiskFile(path, () => true);
+
+/** Opens a data directory, and collects the messages of its `storage` events. */
+async function start(dataDir: string) {
+  const peer = closedAtEnd(await createPeer({ dataDir }));
+  const messages: string[] = [];
+  peer.on("storage", ({ message }) => messages.push(message));
+  return { peer, messages };
+}
 
 async function* chunks(text: string) {
   yield Buffer.from(text);
 }
 
 test("a real file serves one replica at a time, and survives a restart", async () => {
-  const { folder, file } = temporaryFile();
-  await using first = await start();
-  const id = await (await openQueue(first, "mail", { copies: 1, file })).add("hello");
-  await using second = await start();
-  symlinkSync(file, `${file}-link`);
-  await expect(openQueue(second, "mail", { file: `${file}-link` })).rejects.toThrow("already uses it");
-  await expect(openQueue(second, "mail", { file: folder })).rejects.toThrow("not a regular file");
+  const [{ folder, file }, other] = [temporaryFile(), temporaryFile()];
+  const { peer: first } = await start(folder);
+  const id = await (await openQueue(first, "mail")).add("hello");
+  symlinkSync(file, other.file);
+  mkdirSync(join(other.folder, "reports.queue"));
+  const { peer: second } = await start(other.folder);
+  await expect(openQueue(second, "mail")).rejects.toThrow("already uses it");
+  await expect(openQueue(second, "reports")).rejects.toThrow("not a regular file");
   await first.close();
-  const queue = await openQueue(second, "mail", { copies: 1, file });
+  const queue = await openQueue(second, "mail");
   expect(await new Promise((resolve) => queue.work((job) => resolve([job.id, job.text()])))).toEqual([id, "hello"]);
   await second.drain();
-  expect(readdirSync(folder).sort()).toEqual(["mail", "mail-link"]);
+  expect(readdirSync(folder).filter((name) => name.startsWith("mail"))).toEqual(["mail.queue"]);
+  expect(lstatSync(other.file).isSymbolicLink()).toBe(true);
 });
 
 test("damaged and deleted files are reported and written again", async () => {
-  const { file } = temporaryFile();
+  const { folder, file } = temporaryFile();
   writeFileSync(file, "garbage");
-  await using peer = await start();
-  const messages: string[] = [];
-  peer.on("storage", ({ message }) => messages.push(message));
-  const queue = await openQueue(peer, "mail", { copies: 1, file });
+  const { peer, messages } = await start(folder);
+  const queue = await openQueue(peer, "mail");
   expect(readFileSync(`${file}.damaged`, "utf8")).toBe("garbage");
   await queue.add("first");
   rmSync(file);
@@ -59,7 +68,7 @@ test("damaged and deleted files are reported and written again", async () => {
 
 test("an owner in another container loses the file, and acknowledges no further write", async () => {
   const { file } = temporaryFile();
-  const [first, second] = [new DiskFile(file), new DiskFile(file)];
+  const [first, second] = [diskFile(file), diskFile(file)];
   await first.open();
   await first.replace(chunks("a"));
   writeFileSync(`${file}.lock`, JSON.stringify({ pid: process.pid, host: "another-host" }));
@@ -75,7 +84,7 @@ test("an owner in another container loses the file, and acknowledges no further 
 
 test("the lock of an earlier process with the same id does not block a restart", async () => {
   const { file } = temporaryFile();
-  const disk = new DiskFile(file);
+  const disk = diskFile(file);
   await disk.open();
   const lock = JSON.parse(readFileSync(`${file}.lock`, "utf8"));
   await disk.close();
@@ -87,24 +96,24 @@ test("the lock of an earlier process with the same id does not block a restart",
 test("a file that was truncated to no bytes is reported, and a new file in new directories is not", async () => {
   const { folder, file } = temporaryFile();
   writeFileSync(file, "");
-  await using peer = await start();
-  const messages: string[] = [];
-  peer.on("storage", ({ message }) => messages.push(message));
-  await openQueue(peer, "mail", { file });
-  await openQueue(peer, "reports", { file: join(folder, "a", "b", "reports") });
+  const { peer, messages } = await start(folder);
+  await openQueue(peer, "mail");
+  const fresh = await start(join(temporaryFile().folder, "a", "b"));
+  await (await openQueue(fresh.peer, "reports")).add("job");
+  expect(fresh.messages).toEqual([]);
   await expect.poll(() => messages).toEqual([expect.stringContaining(`${file} had no bytes`)]);
 });
 
 test.each(["a process warning", "a plain logger"])("%s gets the code of a storage event", async (receiver) => {
-  const { file } = temporaryFile();
+  const { folder, file } = temporaryFile();
   writeFileSync(file, "");
   const lines = [];
   const warn = (line) => void lines.push(line);
   const spy = vi.spyOn(process, "emitWarning").mockImplementation(warn);
   onTestFinished(() => spy.mockRestore());
   const logger = receiver === "a plain logger" ? { debug() {}, info() {}, warn, error: warn } : undefined;
-  await using peer = await createPeer({ listen: "127.0.0.1:0", network: "storage-codes", logger });
-  await openQueue(peer, "mail", { file, copies: 1 });
+  await using peer = await createPeer({ dataDir: folder, network: "storage-codes", logger });
+  await openQueue(peer, "mail");
   await expect.poll(() => lines).toContainEqual(expect.stringMatching(/had no bytes.* \(file-empty\)$/));
 });
 
@@ -115,7 +124,7 @@ test.each([
   const { file } = temporaryFile();
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => clock.mockRestore());
-  const disk = new DiskFile(file);
+  const disk = diskFile(file);
   expect(disk.isFree()).toBe(true);
   writeFileSync(`${file}.lock`, JSON.stringify({ pid: 1, host: "another-host" }));
   expect(disk.isFree()).toBe(false);
@@ -126,7 +135,7 @@ test.each([
 
 test("an owner renews its lock", async () => {
   const { file } = temporaryFile();
-  const disk = new DiskFile(file);
+  const disk = diskFile(file);
   await disk.open();
   utimesSync(`${file}.lock`, 1, 1);
   await expect.poll(() => statSync(`${file}.lock`).mtimeMs).toBeGreaterThan(1_000);

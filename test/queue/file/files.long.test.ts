@@ -5,21 +5,17 @@ import { blockOf, headOf, newMarker, whyForeign } from "../../../src/queue/file/
 import { openQueue } from "../../../src/queue/index.js";
 import { doubtfulError, type StateRecord } from "../../../src/queue/model/records.js";
 import { readContent } from "../support/file-content.js";
-import { empty, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
-
-function diskWith(content: Buffer) {
-  return Object.assign(new TestDisk(), { content });
-}
+import { addPeerOn, diskWith, empty, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
 
 test.each([0, 1])("add waits for the disk of replica %i, and a burst shares one write", async (slow) => {
   const { network, replica, add, runs } = await queueWorld();
   const disks = [new TestDisk(), new TestDisk()];
-  const all = [await replica({ file: disks[0] }), await replica({ file: disks[1] })];
+  const all = [await replica({ disk: disks[0] }), await replica({ disk: disks[1] })];
   Object.assign(disks[slow]!, { appends: 0, stall: () => sleep(all[slow]!.peer, 500) });
   await add(numbers(100));
   for (const { peer } of all) network.crash(peer);
   expect(disks[slow]!.appends).toBe(1);
-  (await replica({ copies: 1, file: diskWith(disks[slow]!.content) })).work();
+  (await replica({ copies: 1, disk: diskWith(disks[slow]!.content) })).work();
   await network.advance(5_000);
   expect(runs).toEqual(numbers(100));
 });
@@ -31,7 +27,7 @@ test.each([
 ])("a follower's own add waits for the disk of replica %i, which takes %i ms", async (slow, writeMs) => {
   const { network, replica, counts } = await queueWorld();
   const disks = [new TestDisk(), new TestDisk()];
-  const all = [await replica({ file: disks[0] }), await replica({ file: disks[1] })];
+  const all = [await replica({ disk: disks[0] }), await replica({ disk: disks[1] })];
   disks[slow]!.stall = () => sleep(all[slow]!.peer, writeMs);
   await network.until(all[1]!.queue.add("hello"));
   expect(disks.map(({ content }) => content.includes("hello"))).toEqual([true, true]);
@@ -42,24 +38,24 @@ test.each([
 
 test("a write that fails while the replica closes is tried once more", async () => {
   const { network, replica, add, counts } = await queueWorld();
-  const file = new TestDisk();
-  const first = await replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const first = await replica({ copies: 1, disk });
   await add(["a"]);
-  file.append = async () => {
+  disk.append = async () => {
     await sleep(network.peers[0]!, 100);
-    file.content = Buffer.alloc(0);
+    disk.content = Buffer.alloc(0);
     throw new Error("it was deleted or replaced");
   };
   void first.queue.pause().catch(() => {});
   await network.advance(10);
   await network.until(first.peer.close());
-  await replica({ copies: 1, file: diskWith(file.content) });
+  await replica({ copies: 1, disk: diskWith(disk.content) });
   expect(await counts()).toEqual({ ...empty, waiting: 1 });
 });
 
 test("a graceful restart of all processes runs no job twice", async () => {
   const { network, replica, start, add, runs } = await queueWorld();
-  const startAll = async () => [await replica({ file: "a" }), await replica({ file: "b" }), await start()];
+  const startAll = async () => [await replica({ dataDir: "a" }), await replica({ dataDir: "b" }), await start()];
   const before = await startAll();
   await add(numbers(30));
   for (const [index, { work }] of before.entries()) work(1_000 * (index + 1));
@@ -72,29 +68,29 @@ test("a graceful restart of all processes runs no job twice", async () => {
 
 test("the last replica hands over to a successor that has only just opened its own file", async () => {
   const { network, replica, add, counts } = await queueWorld();
-  const old = await replica({ copies: 1, file: "a" });
+  const old = await replica({ copies: 1, dataDir: "a" });
   await add(["a"]);
-  await openQueue(network.addPeer(), "mail", { copies: 1, file: "b" });
+  await openQueue(network.addPeer({ dataDir: "b" }), "mail", { copies: 1 });
   await network.until(old.peer.drain());
   expect(await counts()).toEqual({ ...empty, waiting: 1 });
 });
 
 test("a full disk accepts nothing, loses nothing, and is used again when it has space", async () => {
   const { network, replica, add, events, runs, counts } = await queueWorld();
-  const file = new TestDisk();
-  const first = await replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const first = await replica({ copies: 1, disk });
   await add(["a"]);
-  file.isFull = true;
+  disk.isFull = true;
   await expect(add(["b"], { waitMs: 3_000 })).rejects.toThrow("the disk is full");
   network.crash(first.peer);
-  const second = await replica({ copies: 1, file });
+  const second = await replica({ copies: 1, disk });
   second.work();
   await network.advance(3_000);
   expect([runs, second.local().fileError]).toEqual([["a"], "cannot write mail.queue: the disk is full"]);
-  file.isFull = false;
+  disk.isFull = false;
   await add(["c"], { delayMs: 600_000 });
   network.crash(second.peer);
-  await replica({ copies: 1, file });
+  await replica({ copies: 1, disk });
   expect(await counts()).toEqual({ ...empty, delayed: 1 });
   expect(events.map(({ message }) => /full|incomplete|again/.exec(message)?.[0])).toEqual([
     "full",
@@ -106,21 +102,21 @@ test("a full disk accepts nothing, loses nothing, and is used again when it has 
 
 test("a damaged file is set aside, reported, and refilled", async () => {
   const { network, replica, add, events, counts } = await queueWorld();
-  const file = new TestDisk();
-  const [first, second] = [await replica({ file }), await replica()];
+  const disk = new TestDisk();
+  const [first, second] = [await replica({ disk }), await replica()];
   for (const payload of ["first", "second", "third"]) await add([payload]);
   network.crash(first.peer);
-  file.content[file.content.indexOf("second")] = 0;
-  const { content } = file;
-  const third = await replica({ file });
+  disk.content[disk.content.indexOf("second")] = 0;
+  const { content } = disk;
+  const third = await replica({ disk });
   await add(["fourth"]);
-  expect(file.aside).toBe(content);
+  expect(disk.aside).toBe(content);
   expect(events).toMatchObject([
     { code: "file-damaged", message: expect.stringMatching(/damaged.* 2 jobs were recovered/) },
     { code: "queue-recovered", message: expect.stringContaining("without 1 of its 2 voters") },
   ]);
   for (const { peer } of [second, third]) network.crash(peer);
-  await replica({ copies: 1, file });
+  await replica({ copies: 1, disk });
   expect(await counts()).toEqual({ ...empty, waiting: 4 });
 });
 
@@ -131,19 +127,19 @@ test.each([
   [25, "follows"],
 ])("a replica whose file is %i hours old repeats no job if it %s", async (hours, role) => {
   const { network, replica, add, runs, failed, doubtful, counts } = await queueWorld();
-  const file = new TestDisk();
-  const first = await replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const first = await replica({ copies: 1, disk });
   await add(["finished"]);
   await network.until(first.queue.add("delayed", { delayMs: 1e9 }));
-  const stale = diskWith(file.content);
+  const stale = diskWith(disk.content);
   first.work();
   await network.advance(100);
   await network.until(first.peer.drain());
   const laterMs = hours * 3_600_000;
-  const second = await replica({ copies: 1, file }, laterMs);
+  const second = await replica({ copies: 1, disk }, laterMs);
   await network.until(second.queue.add("new"));
   await network.until(second.peer.drain());
-  for (const disk of role === "leads" ? [stale, file] : [file, stale]) (await replica({ file: disk }, laterMs)).work();
+  for (const disk of role === "leads" ? [stale, disk] : [disk, stale]) (await replica({ disk }, laterMs)).work();
   await network.advance(5_000);
   expect(runs).toEqual(["finished", "new"]);
   expect(await doubtful()).toEqual(hours > 24 ? ["finished"] : []);
@@ -158,24 +154,24 @@ test.each([
   "old files that return in the order %i, %i, %i leave a finished job doubtful until it is retried",
   async (...order) => {
     const { network, client, replica, add, runs, doubtful, counts } = await queueWorld();
-    const file = new TestDisk();
-    const first = await replica({ copies: 1, file });
+    const disk = new TestDisk();
+    const first = await replica({ copies: 1, disk });
     const [id] = await add(["finished"], { attempts: 1 });
-    const stale = [diskWith(file.content)];
+    const stale = [diskWith(disk.content)];
     const stop = first.queue.work(() => Promise.reject(new AnswerError("no")));
     await network.advance(500);
-    stale.push(diskWith(file.content));
+    stale.push(diskWith(disk.content));
     stop();
     await network.until(client.retry(id!));
-    stale.push(diskWith(file.content));
+    stale.push(diskWith(disk.content));
     first.work();
     await network.advance(500);
     await network.until(first.peer.drain());
-    const current = await replica({ copies: 1, file }, 25 * 3_600_000);
+    const current = await replica({ copies: 1, disk }, 25 * 3_600_000);
     current.work();
     await network.until(current.queue.add("new"));
     for (const index of order) {
-      await replica({ copies: 1, file: stale[index] });
+      await replica({ copies: 1, disk: stale[index] });
       await network.advance(2_000);
       expect([runs, await doubtful(), await counts()]).toEqual([["finished", "new"], ["finished"], empty]);
     }
@@ -188,28 +184,28 @@ test.each([
 
 test("the full disk of the only follower does not stop the jobs of a leader without a file", async () => {
   const { network, replica, add, runs } = await queueWorld();
-  const file = new TestDisk();
+  const disk = new TestDisk();
   (await replica()).work();
-  await replica({ file });
+  await replica({ disk });
   await add(numbers(50), { delayMs: 1_000 });
-  file.isFull = true;
+  disk.isFull = true;
   await network.advance(5_000);
   expect(runs).toEqual(numbers(50));
 });
 
 test("compaction shrinks the file, and keeps the jobs that are added meanwhile", async () => {
   const { network, replica, add, client, counts } = await queueWorld();
-  const file = new TestDisk();
-  const { peer } = await replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const { peer } = await replica({ copies: 1, disk });
   const ids = await add(numbers(30).map((one) => one.padEnd(200_000)));
-  file.stall = () => sleep(peer, 20);
+  disk.stall = () => sleep(peer, 20);
   await network.until(Promise.all(ids.slice(4).map((id) => client.remove(id))));
   let added = 0;
-  for (; file.content.length > 1_000_000 && added < 50; added++) await add(["small"]);
+  for (; disk.content.length > 1_000_000 && added < 50; added++) await add(["small"]);
   expect(added).toBeGreaterThan(1);
   expect(added).toBeLessThan(50);
   network.crash(peer);
-  await replica({ copies: 1, file: diskWith(file.content) });
+  await replica({ copies: 1, disk: diskWith(disk.content) });
   expect(await counts()).toEqual({ ...empty, waiting: 4 + added });
 });
 
@@ -238,7 +234,7 @@ const version1 = () => readFileSync(new URL("format-1.queue", import.meta.url));
 
 test("a file of format 1 opens with all its jobs and its pause", async () => {
   const { network, replica, client, add, failed, events } = await queueWorld();
-  const { queue } = await replica({ copies: 1, file: diskWith(version1()) });
+  const { queue } = await replica({ copies: 1, disk: diskWith(version1()) });
   expect(await network.until(client.status())).toMatchObject({
     isPaused: true,
     counts: { waiting: 2, delayed: 1, running: 1, failed: 1 },
@@ -265,9 +261,9 @@ test("the file of another queue or of a later release is refused, and stays as i
     ["other", version1(), 'holds the queue "mail"'],
     ["mail", later, "format 4"],
   ] as const) {
-    const file = diskWith(content);
-    await expect(openQueue(network.peers[0]!, name, { file })).rejects.toThrow(why);
-    expect(file.content).toBe(content);
+    const disk = diskWith(content);
+    await expect(network.until(openQueue(addPeerOn(network, { [name]: disk }), name))).rejects.toThrow(why);
+    expect(disk.content).toBe(content);
   }
 });
 
@@ -276,17 +272,17 @@ test.each(["leads", "follows"])(
   async (role) => {
     const { network, replica, start, add, runs, counts } = await queueWorld();
     const pair = [new TestDisk(), new TestDisk()];
-    const [first, outdated] = [await replica({ file: pair[0] }), await replica({ file: pair[1] })];
-    const second = await replica({ file: new TestDisk() });
+    const [first, outdated] = [await replica({ disk: pair[0] }), await replica({ disk: pair[1] })];
+    const second = await replica({ disk: new TestDisk() });
     await add(["x", "y"]);
     await network.advance(500);
     network.crash(outdated.peer);
     await network.advance(20_000);
-    const third = await replica({ file: new TestDisk() });
+    const third = await replica({ disk: new TestDisk() });
     (await start()).work();
     await network.advance(2_000);
     for (const { peer } of [first, second, third]) await network.until(peer.drain());
-    for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
+    for (const disk of role === "leads" ? pair : pair.reverse()) await replica({ disk });
     await network.advance(15_000);
     expect([runs, await counts()]).toEqual([["x", "y"], empty]);
   },
@@ -296,15 +292,15 @@ test.each(["leads", "follows"])(
   "a replica with an old emptied file that %s does not count as a copy, and makes no job doubtful",
   async (role) => {
     const { network, client, replica, add, events, doubtful, counts } = await queueWorld();
-    const files = numbers(3).map(() => new TestDisk());
+    const disks = numbers(3).map(() => new TestDisk());
     const all = [];
-    for (const file of files) all.push(await replica({ file }));
+    for (const disk of disks) all.push(await replica({ disk }));
     await network.until(all[0]!.queue.add("delayed", { delayMs: 1e9 }));
     const [id] = await add(["removed"]);
     await network.until(client.remove(id!));
     await network.advance(500);
     const standby = new TestDisk();
-    all.push(await replica({ file: standby }));
+    all.push(await replica({ disk: standby }));
     await network.advance(660_000);
     await add(["wakes the leader"]).then(([other]) => network.until(client.remove(other!)));
     await network.advance(500);
@@ -312,11 +308,11 @@ test.each(["leads", "follows"])(
     const laterMs = 25 * 3_600_000;
     const pair = [standby, new TestDisk()];
     const early = [];
-    for (const file of role === "leads" ? pair : pair.reverse()) early.push(await replica({ file }, laterMs));
+    for (const disk of role === "leads" ? pair : pair.reverse()) early.push(await replica({ disk }, laterMs));
     await network.advance(15_000);
     expect(events.filter(({ code }) => code === "jobs-missing")).toHaveLength(role === "leads" ? 1 : 0);
     await network.until(early[0]!.queue.add("new"));
-    await replica({ file: files[0] }, laterMs);
+    await replica({ disk: disks[0] }, laterMs);
     expect([await doubtful(), await counts()]).toEqual([[], { ...empty, waiting: 1, delayed: 1 }]);
   },
 );
@@ -345,7 +341,7 @@ test.each([
       fileWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" }),
       fileWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError }),
     ];
-    for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
+    for (const disk of role === "leads" ? pair : pair.reverse()) await replica({ disk });
     (await start()).work();
     await network.advance(5_000);
     expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
@@ -354,9 +350,9 @@ test.each([
 
 test("a file of format 2 opens with all its data, also after it has been rewritten", async () => {
   const { network, client, replica } = await queueWorld();
-  const file = diskWith(readFileSync(new URL("format-2.queue", import.meta.url)));
-  network.crash((await replica({ copies: 1, file })).peer);
-  await replica({ copies: 1, file });
+  const disk = diskWith(readFileSync(new URL("format-2.queue", import.meta.url)));
+  network.crash((await replica({ copies: 1, disk })).peer);
+  await replica({ copies: 1, disk });
   const reads = [client.get("a"), client.logs("a"), client.get("b"), client.settings(), client.schedules()];
   expect(await network.until(Promise.all(reads))).toMatchObject([
     { state: "completed", progress: 50, result: { sent: true } },
@@ -369,9 +365,9 @@ test("a file of format 2 opens with all its data, also after it has been rewritt
 
 test("a file of format 3 opens with all its data, also after it has been rewritten", async () => {
   const { network, client, replica, doubtful } = await queueWorld();
-  const file = diskWith(readFileSync(new URL("format-3.queue", import.meta.url)));
-  network.crash((await replica({ copies: 1, file })).peer);
-  await replica({ copies: 1, file });
+  const disk = diskWith(readFileSync(new URL("format-3.queue", import.meta.url)));
+  network.crash((await replica({ copies: 1, disk })).peer);
+  await replica({ copies: 1, disk });
   const jobs = ["completed", "retried", "changed", "removed", "taken"].map((key) => client.get(key));
   const reads = [...jobs, client.logs("completed"), client.status(), client.settings(), client.schedules()];
   expect([await doubtful(), ...(await network.until(Promise.all(reads)))]).toMatchObject([

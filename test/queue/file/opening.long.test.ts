@@ -7,11 +7,11 @@ import { Journal } from "../../../src/queue/file/journal.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { Store } from "../../../src/queue/model/store.js";
 import { tempFolder } from "../../support/cleanup.js";
-import { queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.js";
+import { addPeerOn, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.js";
 
 async function journalOnDisk(progressed = () => {}) {
   const { network } = await queueWorld();
-  const file = new DiskFile(join(realpathSync(tempFolder()), "mail"));
+  const file = new DiskFile(join(realpathSync(tempFolder()), "mail"), () => true);
   const warnings: string[] = [];
   const journal = new Journal(file, {
     name: "mail",
@@ -61,16 +61,16 @@ test("close waits for each write that has begun, however soon that follows the o
 
 test("a step of the clock while a replica waits for its file does not overwrite the jobs", async () => {
   const { network, replica, start, add, counts, events } = await queueWorld();
-  const file = new TestDisk();
-  const first = await replica({ file, copies: 1 });
+  const disk = new TestDisk();
+  const first = await replica({ disk, copies: 1 });
   await add(["a", "b"]);
   await network.until(first.peer.close());
 
-  const peer = network.addPeer();
+  const peer = addPeerOn(network, { mail: disk });
   let stepMs = 0;
   Object.assign(scheduleOf(peer).runner, { monotonicMs: () => network.now - stepMs });
-  file.open = () => sleep(peer, 2_000).then(() => file.content);
-  const opening = openQueue(peer, "mail", { file, copies: 1 });
+  disk.open = () => sleep(peer, 2_000).then(() => disk.content);
+  const opening = openQueue(peer, "mail", { copies: 1 });
   await network.advance(500);
   stepMs = 100;
   // A change of the members makes the replica read its clock.

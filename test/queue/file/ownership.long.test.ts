@@ -1,42 +1,13 @@
 /** A file belongs to one queue of one network, and to one process at a time. */
 import { expect, test } from "vitest";
 import { blockOf, headOf, networkBlockOf, networkOf, newMarker } from "../../../src/queue/file/format.js";
-import type { LockedStorage } from "../../../src/queue/file/locked-storage.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { doubtfulError, type QueueRecord, type StateRecord } from "../../../src/queue/model/records.js";
 import { readContent } from "../support/file-content.js";
-import { empty, numbers, queueWorld, TestDisk } from "../support/world.js";
+import { addPeerOn, diskWith, empty, numbers, queueWorld, TestDisk } from "../support/world.js";
 
-/** A volume that several containers mount. Each `open` takes the lock from whoever has it. */
-class Volume {
-  readonly disk = new TestDisk();
-  owner: object | undefined;
-
-  mount(): LockedStorage {
-    const { disk } = this;
-    const mustHold = async () => {
-      if (this.owner !== mount) throw new Error("another process has taken it over");
-    };
-    const mount: LockedStorage = {
-      path: disk.path,
-      wasEmpty: false,
-      peek: async () => this.owner && disk.content,
-      isHeld: () => this.owner === mount,
-      isFree: () => this.owner === undefined,
-      open: async () => {
-        this.owner = mount;
-        return disk.content;
-      },
-      append: (bytes) => mustHold().then(() => disk.append(bytes)),
-      replace: (chunks) => mustHold().then(() => disk.replace(chunks)),
-      setAside: () => disk.setAside(),
-      close: async () => {
-        if (this.owner === mount) this.owner = undefined;
-      },
-    };
-    return mount;
-  }
-}
+/** A file that programs outside its data directory also open. Each of them takes the lock from whoever has it. */
+const contestedDisk = () => Object.assign(new TestDisk(), { isOwnerForeign: true });
 
 function contentOf(records: readonly QueueRecord[]): Buffer<ArrayBuffer> {
   const marker = newMarker();
@@ -47,19 +18,19 @@ function fileOf(network: string) {
   const marker = newMarker();
   const pause = blockOf([{ type: "pause", version: 1, isPaused: true }], marker);
   const content = Buffer.concat([headOf("mail", marker), networkBlockOf(network, marker), pause, blockOf([], marker)]);
-  return Object.assign(new TestDisk(), { content });
+  return diskWith(content);
 }
 
 test("the file of another network is refused until it is adopted, and then belongs to this network", async () => {
   const { network, replica, client } = await queueWorld();
-  const file = fileOf("staging");
-  const { content } = file;
-  await expect(replica({ file })).rejects.toThrow('pass adoptFrom: "staging"');
-  await expect(replica({ file, adoptFrom: "other" })).rejects.toMatchObject({ code: "storage" });
-  expect(file.content).toBe(content);
-  const { peer } = await replica({ file, adoptFrom: "staging" });
+  const disk = fileOf("staging");
+  const { content } = disk;
+  await expect(replica({ disk })).rejects.toThrow('pass adoptFrom: "staging"');
+  await expect(replica({ disk, adoptFrom: "other" })).rejects.toMatchObject({ code: "storage" });
+  expect(disk.content).toBe(content);
+  const { peer } = await replica({ disk, adoptFrom: "staging" });
   expect(await network.until(client.status())).toMatchObject({ isPaused: true });
-  expect(networkOf(file.content)).toBe(peer.network);
+  expect(networkOf(disk.content)).toBe(peer.network);
 });
 
 test.each(["a", "ü".repeat(127)])("the block with the network's name has no records (%#)", async (name) => {
@@ -69,24 +40,26 @@ test.each(["a", "ü".repeat(127)])("the block with the network's name has no rec
 });
 
 test("a process that refuses a file does not take its lock", async () => {
-  const volume = new Volume();
+  const disk = contestedDisk();
   const { replica, add, events } = await queueWorld();
-  await replica({ copies: 1, file: volume.mount() });
+  await replica({ copies: 1, disk });
   await add(["x".repeat(40_000)]);
   const { network } = await queueWorld({ config: { maxPayloadBytes: 32_768 } });
-  await expect(openQueue(network.peers[0]!, "renamed", { file: volume.mount() })).rejects.toThrow("holds the queue");
-  await expect(openQueue(network.peers[0]!, "mail", { file: volume.mount() })).rejects.toThrow("raise maxPayload");
+  const peer = addPeerOn(network, { renamed: disk, mail: disk });
+  const open = (name: string) => network.until(openQueue(peer, name));
+  await expect(open("renamed")).rejects.toThrow("holds the queue");
+  await expect(open("mail")).rejects.toThrow("raise maxPayload");
   await add(["next"]);
   expect(events).toEqual([]);
 });
 
 test.each(["its own", "a separate"])("a replica that loses its file gives %s worker no more jobs", async (which) => {
-  const volume = new Volume();
+  const disk = contestedDisk();
   const { network, replica, start, add, runs, events } = await queueWorld();
-  const old = await replica({ copies: 1, file: volume.mount() });
+  const old = await replica({ copies: 1, disk });
   (which === "its own" ? old : await start()).work();
   await add(numbers(20), { delayMs: 5_000 });
-  await volume.mount().open();
+  disk.owner = {};
   await network.advance(20_000);
   await network.until(old.peer.drain());
   expect(runs).toEqual([]);
@@ -94,13 +67,13 @@ test.each(["its own", "a separate"])("a replica that loses its file gives %s wor
 });
 
 test("a replica retakes a free lock, and keeps what the other process has added and finished", async () => {
-  const volume = new Volume();
+  const disk = contestedDisk();
   const { network, replica, add, runs, counts } = await queueWorld();
-  const old = await replica({ copies: 1, file: volume.mount() });
+  const old = await replica({ copies: 1, disk });
   await add(["finished"]);
   await add(["delayed"], { delayMs: 1e9 });
   const other = await queueWorld({ randomSeed: 2 });
-  const usurper = await other.replica({ copies: 1, file: volume.mount() });
+  const usurper = await other.replica({ copies: 1, disk });
   const stop = usurper.work();
   await other.network.until(() => other.runs.length > 0);
   stop();
@@ -115,15 +88,15 @@ test("a replica retakes a free lock, and keeps what the other process has added 
 });
 
 test("a replica whose file and lock are deleted writes its jobs again", async () => {
-  const volume = new Volume();
+  const disk = contestedDisk();
   const { network, replica, add, counts } = await queueWorld();
-  const { peer } = await replica({ copies: 1, file: volume.mount() });
+  const { peer } = await replica({ copies: 1, disk });
   await add(["a"]);
-  volume.owner = undefined;
-  volume.disk.content = Buffer.alloc(0);
+  disk.owner = undefined;
+  disk.content = Buffer.alloc(0);
   await add(["b"]);
   network.crash(peer);
-  await replica({ copies: 1, file: volume.mount() });
+  await replica({ copies: 1, disk });
   expect(await counts()).toEqual({ ...empty, waiting: 2 });
 });
 
@@ -132,26 +105,26 @@ test.each([
   [[2, 0], 0],
 ])("after a power loss, the replicas %j emit %i warnings that only a standby has returned", async (slots, warnings) => {
   const { network, replica, add, events } = await queueWorld();
-  const files = numbers(3).map(() => new TestDisk());
+  const disks = numbers(3).map(() => new TestDisk());
   const all = [];
-  for (const file of files) all.push(await replica({ copies: 1, file }));
+  for (const disk of disks) all.push(await replica({ copies: 1, disk }));
   await add(["a"]);
   // No call waits for the standby's mark.
   await network.advance(100);
   for (const { peer } of all) network.crash(peer);
   await network.advance(10_000);
-  for (const slot of slots) await replica({ copies: 1, file: files[slot] });
+  for (const slot of slots) await replica({ copies: 1, disk: disks[slot] });
   await network.advance(15_000);
   expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
 });
 
 test("replicas of a queue that never had a job emit no warning when they drain in turn and restart", async () => {
   const { network, replica, events } = await queueWorld();
-  const files = numbers(3).map(() => new TestDisk());
+  const disks = numbers(3).map(() => new TestDisk());
   const all = [];
-  for (const file of files) all.push(await replica({ file }));
+  for (const disk of disks) all.push(await replica({ disk }));
   for (const { peer } of all) await network.until(peer.drain());
-  for (const file of files) await replica({ file });
+  for (const disk of disks) await replica({ disk });
   await network.advance(15_000);
   expect(events).toEqual([]);
 });
@@ -164,7 +137,7 @@ test.each([
 ])(
   "a replica that retakes its lock merges a doubtful job of release 0.5 with %s in the %s",
   async (_, place, version, afterMs, ran) => {
-    const volume = new Volume();
+    const disk = contestedDisk();
     const { network, replica, runs, doubtful } = await queueWorld();
     const key = { producer: "aaaa-1-1", seq: 1 };
     const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
@@ -175,11 +148,11 @@ test.each([
       ]);
     const waiting = contentWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" });
     const doubt = contentWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError });
-    volume.disk.content = place === "file" ? doubt : waiting;
-    const { work } = await replica({ copies: 1, file: volume.mount() });
+    disk.content = place === "file" ? doubt : waiting;
+    const { work } = await replica({ copies: 1, disk });
     await network.advance(1_000);
-    volume.owner = undefined;
-    volume.disk.content = place === "file" ? waiting : doubt;
+    disk.owner = undefined;
+    disk.content = place === "file" ? waiting : doubt;
     work();
     await network.advance(5_000);
     expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
@@ -193,12 +166,12 @@ test.each([
   ["had followed", ["a"], 1],
 ])("a standby that %s returns alone after the jobs %j, and emits %i warnings", async (past, jobs, warnings) => {
   const { network, replica, add, events } = await queueWorld();
-  const file = new TestDisk();
+  const disk = new TestDisk();
   const followerFile = new TestDisk();
-  const all = [await replica({ copies: 1, file: new TestDisk() })];
+  const all = [await replica({ copies: 1, disk: new TestDisk() })];
   followerFile.isFull = past === "had followed";
-  all.push(await replica({ copies: 1, file: followerFile }));
-  const standby = await replica({ copies: 1, file });
+  all.push(await replica({ copies: 1, disk: followerFile }));
+  const standby = await replica({ copies: 1, disk });
   expect(standby.local().role).toBe(followerFile.isFull ? "follower" : "standby");
   followerFile.isFull = false;
   await network.advance(5_000);
@@ -207,21 +180,21 @@ test.each([
   await network.advance(500);
   for (const { peer } of [...all, standby]) network.crash(peer);
   await network.advance(10_000);
-  await replica({ copies: 1, file });
+  await replica({ copies: 1, disk });
   await network.advance(15_000);
   expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
 });
 
 test("the follower of an emptied leader does not count as a copy after a restart", async () => {
   const { network, replica, events } = await queueWorld();
-  const files = [new TestDisk(), new TestDisk()];
-  files[0]!.content = contentOf([
+  const disks = [new TestDisk(), new TestDisk()];
+  disks[0]!.content = contentOf([
     { type: "done", producer: "aaaa-1-1", seq: 1, last: 1, at: network.now },
     { type: "clear" },
   ]);
   for (const warnings of [1, 2]) {
     const all = [];
-    for (const file of files) all.push(await replica({ file }));
+    for (const disk of disks) all.push(await replica({ disk }));
     await network.advance(15_000);
     expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(warnings);
     for (const { peer } of all) network.crash(peer);

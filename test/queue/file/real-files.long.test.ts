@@ -1,8 +1,7 @@
 /** What operators and failing disks do to a real file. */
 import { existsSync, readFileSync, realpathSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { join } from "node:path";
-import { Readable } from "node:stream";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../../src/index.js";
@@ -15,13 +14,11 @@ import { numbers } from "../support/world.js";
 
 const newFile = () => join(realpathSync(tempFolder()), "mail.queue");
 
-async function start(file: string, kind = "file") {
-  const peer = closedAtEnd(
-    await createPeer(kind === "file" ? { listen: "127.0.0.1:0" } : { dataDir: join(file, "..") }),
-  );
+async function start(file: string) {
+  const peer = closedAtEnd(await createPeer({ dataDir: dirname(file) }));
   const messages: string[] = [];
   peer.on("storage", ({ message }) => messages.push(message));
-  return { peer, messages, queue: await openQueue(peer, "mail", kind === "file" ? { copies: 1, file } : {}) };
+  return { peer, messages, queue: await openQueue(peer, "mail") };
 }
 
 /** A replica goes on writing after it has confirmed a call, and a write in another thread would land in either version. */
@@ -48,14 +45,14 @@ const restores: Record<string, (file: string, backup: Buffer) => void> = {
 };
 
 test.each([
-  ...["file", "dataDir"].flatMap((kind) => Object.keys(restores).map((how) => [kind, how, "close"])),
-  ["file", "overwritten", "add"],
-  ["file", "restored without its lock", "add"],
-  ["file", "replaced", "idle check"],
-])("with %s, a file that is %s is noticed by the next %s, and both versions stay", async (kind, how, next) => {
+  ...Object.keys(restores).map((how) => [how, "close"]),
+  ["overwritten", "add"],
+  ["restored without its lock", "add"],
+  ["replaced", "idle check"],
+])("a file that is %s is noticed by the next %s, and both versions stay", async (how, next) => {
   const file = newFile();
   const betweenWrites = watchWrites();
-  const { peer, queue, messages } = await start(file, kind);
+  const { peer, queue, messages } = await start(file);
   await queue.add("a");
   const backup = readFileSync(file);
   await queue.add("b");
@@ -77,7 +74,7 @@ async function* chunks(text: string, meanwhile = () => {}) {
 
 test("a backup that arrives during a compaction, or before the file is deleted, survives", async () => {
   const path = newFile();
-  const file = new DiskFile(path);
+  const file = new DiskFile(path, () => true);
   await file.open();
   await file.replace(chunks("old"));
   await file.replace(chunks("new", () => writeFileSync(path, "backup")));
@@ -95,15 +92,6 @@ test("touching a file is harmless", async () => {
   await queue.add("a");
   await peer.close();
   expect(messages).toEqual([]);
-});
-
-// Without a peer, whose close may have a last record to write. Any write notices the deletion.
-test("the check between writes lets an application delete its own file", async () => {
-  const file = closedAtEnd(new DiskFile(newFile()));
-  await file.open();
-  await file.replace(Readable.from([Buffer.from("jobs")]));
-  rmSync(file.path);
-  expect(file.isGone()).toBe(false);
 });
 
 test("files are read in chunks, and a bad sector costs few jobs and is reported until its copy is gone", async () => {

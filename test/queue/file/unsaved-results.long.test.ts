@@ -4,19 +4,19 @@ import { numbers, queueWorld, TestDisk } from "../support/world.js";
 
 async function workedOff(areFull: boolean[], keepsCompleted = false) {
   const world = await queueWorld();
-  const files = areFull.map(() => new TestDisk());
+  const disks = areFull.map(() => new TestDisk());
   const replicas = [];
-  for (const file of files) replicas.push(await world.replica({ copies: files.length, file }));
+  for (const disk of disks) replicas.push(await world.replica({ copies: disks.length, disk }));
   if (keepsCompleted) await world.network.until(world.client.configure({ keepCompleted: { count: 100 } }));
   replicas[0]!.work(1_000);
   await world.add(["saved"]);
   await world.network.advance(2_000);
   const ids = await world.add(numbers(10));
   await world.network.advance(500);
-  for (const [index, file] of files.entries()) file.isFull = areFull[index]!;
+  for (const [index, disk] of disks.entries()) disk.isFull = areFull[index]!;
   await world.network.advance(10_000);
   const unsaved = () => [...new Set(world.events.flatMap((event) => event.unsaved?.jobIds ?? []))].sort();
-  return { ...world, files, peers: replicas.map(({ peer }) => peer), ids: ids.sort(), unsaved };
+  return { ...world, disks, peers: replicas.map(({ peer }) => peer), ids: ids.sort(), unsaved };
 }
 
 test.each([false, true])("a sole replica's drain rejects, naming unsaved jobs (retained: %s)", async (keeps) => {

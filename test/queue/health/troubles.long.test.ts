@@ -43,8 +43,8 @@ test("a process that opens a queue without replicas emits queue-trouble", async 
 test("a replica that cannot write is reported as a missing copy", async () => {
   const { network, client, replica } = await queueWorld();
   const disk = new TestDisk();
-  await replica({ file: new TestDisk() });
-  await replica({ file: disk });
+  await replica({ disk: new TestDisk() });
+  await replica({ disk });
   const { events } = troublesOf(network.peers[0]!);
   disk.isFull = true;
   client.add("unsaved").catch(() => {});

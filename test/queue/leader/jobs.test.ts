@@ -162,7 +162,7 @@ test("the error for an invalid argument names that argument", async () => {
   };
   for (const [name, value] of Object.entries(invalid))
     await expect(queue.add("", { [name]: value })).rejects.toThrow(name);
-  for (const [name, value] of Object.entries({ copies: 0, file: 1, store: "yes", maxJobs: Number.NaN }))
+  for (const [name, value] of Object.entries({ copies: 0, store: "yes", maxJobs: Number.NaN }))
     await expect(openQueue(peer, "other", { [name]: value })).rejects.toThrow(name);
   await expect(queue.add({} as never)).rejects.toMatchObject({ code: "bad-payload" });
   await expect(openQueue(peer, "a*")).rejects.toMatchObject({ code: "bad-topic" });
@@ -186,11 +186,11 @@ test("an observer finds a queue and reads its status, and leaves nothing behind"
 });
 
 test("a job that runs during a drain can add another job, which runs after the restart", async () => {
-  const { network, peer, queue, add, replica, runs } = await single({ file: "mail" });
+  const { network, peer, queue, add, replica, runs } = await single({ dataDir: "mail" });
   queue.work(() => sleep(peer, 1_000).then(() => queue.add("second")));
   await add(["first"]);
   await network.until(peer.drain());
-  (await replica({ copies: 1, file: "mail" })).work();
+  (await replica({ copies: 1, dataDir: "mail" })).work();
   await network.advance(10_000);
   expect(runs).toEqual(["second"]);
 });

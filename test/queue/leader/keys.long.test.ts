@@ -102,10 +102,10 @@ test("defaults apply to each job that does not override them", async () => {
 
 test("a file of an earlier format is rewritten in the latest one, which `status` shows", async () => {
   const { network, client, replica } = await queueWorld();
-  const file = new TestDisk();
-  file.content = readFileSync(new URL("../file/format-2.queue", import.meta.url));
-  await replica({ copies: 1, file, adoptFrom: networkOf(file.content) });
-  expect([file.content[8], (await network.until(client.status())).format]).toEqual([3, 3]);
+  const disk = new TestDisk();
+  disk.content = readFileSync(new URL("../file/format-2.queue", import.meta.url));
+  await replica({ copies: 1, disk, adoptFrom: networkOf(disk.content) });
+  expect([disk.content[8], (await network.until(client.status())).format]).toEqual([3, 3]);
 });
 
 test.each([

@@ -71,10 +71,10 @@ async function tenantWorld() {
   const stores = watchStores();
   const { network, app, until } = await cluster("");
   const names = ["one", "other"];
-  async function replica(folder) {
-    const peer = network.addPeer();
+  async function replica(dataDir) {
+    const peer = network.addPeer({ dataDir });
     HeapShare.of(scheduleOf(peer)).heapBytes = smallHeap;
-    for (const name of names) await until(openQueue(peer, name, { file: `/${folder}/${name}` }));
+    for (const name of names) await until(openQueue(peer, name));
     await network.advance(1_000);
     return peer;
   }

@@ -14,20 +14,20 @@ describe.each(["leads", "follows"])("if the old machine %s", (role) => {
     const { network, replica } = world;
     const [old, fresh] = [new TestDisk(), new TestDisk()];
     /** Runs one file by itself, on a machine whose clock is this far ahead. */
-    async function alone(file, atMs, use) {
-      const { queue, peer } = await replica({ copies: 1, file }, atMs);
+    async function alone(disk, atMs, use) {
+      const { queue, peer } = await replica({ copies: 1, disk }, atMs);
       await network.until(use(queue, peer));
       await network.until(peer.drain());
     }
     /** Gives a file a horizon that is later than its jobs so far. */
-    async function age(file) {
+    async function age(disk) {
       for (const atMs of [hourMs, 2 * dayMs])
-        await alone(file, atMs, async (queue) => queue.remove(await queue.add("x")));
+        await alone(disk, atMs, async (queue) => queue.remove(await queue.add("x")));
     }
     async function meet(oldMs, freshMs = oldMs, other = fresh) {
       const sides = [
-        () => replica({ copies: 1, file: old }, oldMs),
-        () => replica({ copies: 1, file: other }, freshMs),
+        () => replica({ copies: 1, disk: old }, oldMs),
+        () => replica({ copies: 1, disk: other }, freshMs),
       ];
       const all = [];
       for (const start of role === "leads" ? sides : sides.reverse()) all.push(await start());
@@ -39,12 +39,12 @@ describe.each(["leads", "follows"])("if the old machine %s", (role) => {
 
   test("neither side's horizon makes the other's jobs doubtful, even if a replica returns later", async () => {
     const { network, old, fresh, alone, age, meet, replica, doubtful, counts } = await twoSides();
-    for (const file of [old, fresh]) await alone(file, 0, (queue) => queue.add("reminder", { delayMs: 30 * dayMs }));
-    for (const file of [old, fresh]) await age(file);
+    for (const disk of [old, fresh]) await alone(disk, 0, (queue) => queue.add("reminder", { delayMs: 30 * dayMs }));
+    for (const disk of [old, fresh]) await age(disk);
     const away = [old, fresh].map(copyOf);
     const [leader] = await meet(2 * dayMs);
     network.crash(leader.peer);
-    for (const file of away) await replica({ copies: 1, file }, 2 * dayMs);
+    for (const disk of away) await replica({ copies: 1, disk }, 2 * dayMs);
     await network.advance(5_000);
     expect([await doubtful(), await counts()]).toEqual([[], { ...empty, delayed: 2 }]);
   });

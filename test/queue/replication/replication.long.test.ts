@@ -67,8 +67,8 @@ test("an idle leader that was frozen learns what its successor has accepted", as
 });
 
 test.each([
-  ["two replicas without files", {}, 2],
-  ["one replica with a file", { copies: 1, file: "mail" }, 1],
+  ["two replicas in memory", {}, 2],
+  ["one replica with a data directory", { copies: 1, dataDir: "mail" }, 1],
 ])("with %s, a job that crashes every worker fails alone", async (_, options, count) => {
   const { network, replica, add, runs, failed, counts } = await queueWorld();
   const pods = [];

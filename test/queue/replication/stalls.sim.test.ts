@@ -2,16 +2,16 @@
 import { describe, expect, test } from "vitest";
 import { type Announcement, type Member, memberOf, queuePrefix } from "../../../src/queue/group/members.js";
 import { stalledReplicasOf } from "../../../src/queue/group/stalled-replicas.js";
-import { localQueues, openQueue, type Queue, type QueueOptions } from "../../../src/queue/index.js";
-import { empty, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { localQueues, openQueue, type Queue } from "../../../src/queue/index.js";
+import { addProcess, empty, type ProcessOptions, queueWorld, sleep, TestDisk } from "../support/world.js";
 
 const later = { delayMs: 1e9 };
 
 async function pausingWorld(count: number, { copies = 2, hasFiles = true } = {}) {
   const world = await queueWorld();
   const { network, runs } = world;
-  async function start(options: QueueOptions = {}) {
-    const peer = network.addPeer({ maxPauseMs: 30_000 });
+  async function start(processOptions: ProcessOptions = {}) {
+    const { peer, options } = addProcess(network, processOptions, { maxPauseMs: 30_000 });
     const queue = await network.until(openQueue(peer, "mail", options));
     await network.advance(300);
     const work = (forMs: number, concurrency = 1) =>
@@ -26,7 +26,7 @@ async function pausingWorld(count: number, { copies = 2, hasFiles = true } = {})
   }
   const replicas: Awaited<ReturnType<typeof start>>[] = [];
   while (replicas.length < count)
-    replicas.push(await start({ copies, ...(hasFiles ? { file: new TestDisk() } : { store: true }) }));
+    replicas.push(await start({ copies, ...(hasFiles ? { disk: new TestDisk() } : { store: true }) }));
   await network.advance(5_000);
   async function addMs(queue: Queue = world.client): Promise<number> {
     const calledAt = network.now;
@@ -220,7 +220,7 @@ describe("a report of a stall", () => {
   const replica = (rank: number, isDraining = false) => ({
     rank,
     copies: 2,
-    kind: "file" as const,
+    kind: "directory" as const,
     hasFile: true,
     isDraining,
     mayPause: true,

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Schedule } from "../../../src/api/scheduling/schedule.js";
-import { openQueue, type QueueOptions } from "../../../src/queue/index.js";
+import { openQueue } from "../../../src/queue/index.js";
 import { QueueClock } from "../../../src/queue/replication/queue-clock.js";
-import { queueWorld, scheduleOf, TestDisk } from "../support/world.js";
+import { addProcess, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.js";
 
 const hourMs = 3_600_000;
 
@@ -39,8 +39,8 @@ test.each([
 async function worldWithClocks() {
   const world = await queueWorld();
   const { network, runs } = world;
-  async function replica(options: QueueOptions, errorMs = 0) {
-    const peer = network.addPeer();
+  async function replica(processOptions: ProcessOptions, errorMs = 0) {
+    const { peer, options } = addProcess(network, processOptions);
     const clocks = machine(() => network.now, errorMs);
     const schedule = scheduleOf(peer);
     Object.defineProperty(schedule, "now", { get: () => clocks.now });
@@ -86,13 +86,13 @@ test.each(["while it runs", "between two starts"])(
   "a replica whose clock is behind at its start runs no job early if the clock is corrected %s",
   async (when) => {
     const { network, replica, add, counts, runs } = await worldWithClocks();
-    const file = new TestDisk();
-    const first = await replica({ file });
+    const disk = new TestDisk();
+    const first = await replica({ disk });
     await add(["a"], { delayMs: 60_000 });
     await network.until(first.peer.drain());
-    const second = await replica({ file }, -2 * hourMs);
+    const second = await replica({ disk }, -2 * hourMs);
     if (when === "while it runs") second.step(2 * hourMs);
-    else await network.until(second.peer.drain()).then(() => replica({ file }));
+    else await network.until(second.peer.drain()).then(() => replica({ disk }));
     await counts();
     await network.advance(40_000);
     expect(runs).toEqual([]);
@@ -103,14 +103,14 @@ test.each(["while it runs", "between two starts"])(
 
 test("a replica whose fast clock is corrected while it leads delays no job after a restart", async () => {
   const { network, replica, add, runs } = await worldWithClocks();
-  const file = new TestDisk();
-  const [first, second] = [await replica({}), await replica({ file }, 2 * hourMs)];
+  const disk = new TestDisk();
+  const [first, second] = [await replica({}), await replica({ disk }, 2 * hourMs)];
   await add(["a"], { delayMs: 60_000 });
   await network.until(first.peer.drain());
   second.step(-2 * hourMs);
   await network.until(second.peer.drain());
   await network.advance(60_000);
-  await replica({ file });
+  await replica({ disk });
   await network.advance(1_000);
   expect(runs).toEqual(["a"]);
 });
@@ -119,7 +119,7 @@ test.each([2, -2])(
   "after a restart of three replicas, the first one's error of %i hours moves no job",
   async (hours) => {
     const { network, replica, add, runs } = await worldWithClocks();
-    const options = [0, 1, 2].map(() => ({ copies: 2, file: new TestDisk() }));
+    const options = [0, 1, 2].map(() => ({ copies: 2, disk: new TestDisk() }));
     const all = [];
     for (const one of options) all.push(await replica(one));
     await add(["a"], { delayMs: 60_000 });

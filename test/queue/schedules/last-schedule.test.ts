@@ -77,7 +77,7 @@ test("the next run is handed over to a replica that stays", async () => {
 test("a next run that a file could not save is reported", async () => {
   const { network, replica, events } = await queueWorld();
   const disk = new TestDisk();
-  const { peer, queue } = await replica({ copies: 1, file: disk });
+  const { peer, queue } = await replica({ copies: 1, disk });
   await network.until(queue.schedule("report", "run", { everyMs: 3_600_000 }));
   disk.isFull = true;
   queue.pause().catch(() => {});

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Peer } from "../../../src/index.js";
-import { openQueue, type Queue, type QueueOptions } from "../../../src/queue/index.js";
+import { openQueue, type Queue } from "../../../src/queue/index.js";
 import type { CronSchedule, Timing } from "../../../src/queue/model/schedule-entry.js";
 import { planAfterRun, planForClock } from "../../../src/queue/schedules/cron-plan.js";
 import { nextDueAt } from "../../../src/queue/schedules/timing.js";
-import { listed, queueWorld, scheduleOf, TestDisk } from "../support/world.js";
+import { addProcess, listed, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.js";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
@@ -20,8 +20,8 @@ async function scheduleWorld() {
   /** The time in the key of each run, and how late the run was on its machine's clock. */
   const started: { minute: number; lateMs: number }[] = [];
 
-  async function machine(options: QueueOptions = {}, errorMs = 0) {
-    const peer = network.addPeer();
+  async function machine(processOptions: ProcessOptions = {}, errorMs = 0) {
+    const { peer, options } = addProcess(network, processOptions);
     const schedule = scheduleOf(peer);
     schedule.clockMs = () => network.now + errorMs;
     Object.assign(schedule.runner, { monotonicMs: () => network.now });
@@ -57,8 +57,8 @@ test.each([
   ["interval", "a restart", { everyMs: 2 * minuteMs }],
 ])("the removed and promoted runs of a schedule (%s) do not come back after %s", async (_, fault, timing) => {
   const { network, machine, minutes, reach, nextRun } = await scheduleWorld();
-  const file = new TestDisk();
-  const first = await machine(fault === "a restart" ? { file } : { copies: 2 });
+  const disk = new TestDisk();
+  const first = await machine(fault === "a restart" ? { disk } : { copies: 2 });
   if (fault === "a failover") for (const _ of [1, 2]) (await machine({ copies: 2 }, -20_000)).work();
   first.work();
   await reach(0);
@@ -67,7 +67,7 @@ test.each([
   await network.until(first.queue.update(await nextRun(first.queue), { delayMs: 0 }));
   await network.advance(1_000);
   network.crash(first.peer);
-  const second = await machine(fault === "a restart" ? { file } : { store: false, copies: undefined }, -20_000);
+  const second = await machine(fault === "a restart" ? { disk } : { store: false, copies: undefined }, -20_000);
   second.work();
   await network.until(second.queue.schedule("tick", "new", timing));
   await network.until(second.queue.remove(await nextRun(second.queue)));
@@ -114,14 +114,14 @@ test.each([
   "after %s from a clock that was off by %i ms, a cron schedule follows the new clock",
   async (fault, errorMs, wanted) => {
     const { network, machine, started, minutes, reach } = await scheduleWorld();
-    const file = fault === "a restart" ? new TestDisk() : undefined;
-    const first = await machine({ file }, errorMs);
-    const follower = file ? undefined : await machine();
+    const disk = fault === "a restart" ? new TestDisk() : undefined;
+    const first = await machine({ disk }, errorMs);
+    const follower = disk ? undefined : await machine();
     first.work();
     await network.until(first.queue.schedule("tick", "", everyMinute));
     await reach(1);
     await network.until(first.peer.drain());
-    (follower ?? (await machine({ file }))).work();
+    (follower ?? (await machine({ disk }))).work();
     await reach(3);
     expect(minutes()).toEqual(wanted);
     for (const { lateMs } of started) expect(lateMs).toBeGreaterThanOrEqual(0);
@@ -257,8 +257,8 @@ test.each([
   "if an empty replica defines a schedule before the file returns, %s",
   async (_, timing, minute, payload, errorMs, wanted) => {
     const { network, machine, minutes, reach } = await scheduleWorld();
-    const file = new TestDisk();
-    const old = await machine({ file });
+    const disk = new TestDisk();
+    const old = await machine({ disk });
     await network.until(old.queue.schedule("tick", "same", timing));
     old.setError(errorMs);
     await network.advance(2_000);
@@ -268,7 +268,7 @@ test.each([
     fresh.work();
     await network.until(fresh.queue.schedule("tick", payload, timing));
     await reach(minute + 1);
-    await machine({ file });
+    await machine({ disk });
     await reach(minute + 2);
     expect([minutes().map(Math.floor), await network.until(listed(fresh.queue, "delayed"))]).toEqual([
       wanted,

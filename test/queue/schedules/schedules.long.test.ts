@@ -22,13 +22,13 @@ test("a schedule runs once per interval through failovers, however often it is s
 
 test("the runs that are due during an outage become one late run, with the new payload", async () => {
   const { network, replica, runs } = await queueWorld();
-  const file = new TestDisk();
-  const before = await replica({ copies: 1, file });
+  const disk = new TestDisk();
+  const before = await replica({ copies: 1, disk });
   await network.until(before.queue.schedule("report", "old", { cron: "* * * * *" }));
   const [{ nextAt }] = await network.until(before.queue.schedules());
   network.crash(before.peer);
   await network.advance(nextAt + 185_000 - network.now);
-  const after = await replica({ copies: 1, file });
+  const after = await replica({ copies: 1, disk });
   await network.until(after.queue.schedule("report", "new", { cron: "* * * * *" }));
   after.work();
   await network.advance(10_000);

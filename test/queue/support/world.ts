@@ -1,7 +1,14 @@
 /** Queues in a test network. */
 import { onTestFinished } from "vitest";
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import { createTestNetwork, type Peer, type StorageEvent, type TestNetworkOptions } from "../../../src/index.js";
+import {
+  createTestNetwork,
+  type Peer,
+  type StorageEvent,
+  type TestNetwork,
+  type TestNetworkOptions,
+  type TestPeerOptions,
+} from "../../../src/index.js";
 import {
   type AddOptions,
   type FailedOptions,
@@ -10,8 +17,10 @@ import {
   openQueue,
   type Queue,
   type QueueOptions,
-  type QueueStorage,
 } from "../../../src/queue/index.js";
+import { addPeerOn, type TestDisk } from "./disk.js";
+
+export { addPeerOn, diskWith, TestDisk } from "./disk.js";
 
 export const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
 export const scheduleOf = (peer: Peer) => hooksOf(peer).schedule;
@@ -33,48 +42,30 @@ export async function listed(queue: Queue, state: JobListState) {
   return payloads;
 }
 
-/** A disk that a test can fill, stall and damage. */
-export class TestDisk implements QueueStorage {
-  readonly path = "mail.queue";
-  content = Buffer.alloc(0);
-  aside: Buffer | undefined;
-  isFull = false;
-  appends = 0;
-  /** Each write waits for this. */
-  stall: () => unknown = () => {};
-
-  async open() {
-    return this.content;
-  }
-  async append(bytes: Uint8Array) {
-    await this.stall();
-    this.appends++;
-    this.content = Buffer.concat([this.content, this.isFull ? bytes.subarray(0, 20) : bytes]);
-    this.#mustHaveRoom();
-  }
-  async replace(chunks: AsyncIterable<Uint8Array>) {
-    const draft = [];
-    for await (const chunk of chunks) {
-      draft.push(chunk);
-      await this.stall();
-    }
-    this.#mustHaveRoom();
-    this.content = Buffer.concat(draft);
-  }
-  async setAside() {
-    this.aside = this.content;
-    return `${this.path}.damaged`;
-  }
-  async close() {}
-
-  #mustHaveRoom() {
-    if (this.isFull) throw Object.assign(new Error("no space"), { code: "ENOSPC" });
-  }
+/** The options of a queue, and where its process stores it. */
+export interface ProcessOptions extends QueueOptions {
+  /** The name of a virtual data directory. */
+  readonly dataDir?: string | undefined;
+  /** Gives the process a data directory in which the queue's file is on this disk. */
+  readonly disk?: TestDisk | undefined;
 }
 
-/** A network with one client of the queue, whose peer outlives all others. */
+/** Starts a peer with the data directory that the options name, if any. @returns it, and the options of its queue */
+export function addProcess(
+  network: TestNetwork,
+  { dataDir, disk, ...options }: ProcessOptions,
+  peerOptions: TestPeerOptions = {},
+) {
+  const peer = disk ? addPeerOn(network, { mail: disk }, peerOptions) : network.addPeer({ dataDir, ...peerOptions });
+  return { peer, options };
+}
+
+/**
+ * A network with one client of the queue, whose peer outlives all others. They join through its address, because with a
+ * seed, fewer than three data directories would found no deployment.
+ */
 export async function queueWorld(options: TestNetworkOptions = {}) {
-  const network = await createTestNetwork({ peers: 1, seeds: 1, latencyMs: [1, 5], ...options });
+  const network = await createTestNetwork({ peers: 1, latencyMs: [1, 5], ...options });
   onTestFinished(() => {
     for (const peer of network.peers) network.crash(peer);
   });
@@ -83,11 +74,15 @@ export async function queueWorld(options: TestNetworkOptions = {}) {
   /** The payload of each attempt that has started. */
   const runs: string[] = [];
 
-  async function start(queueOptions: QueueOptions = {}, skewMs = 0) {
-    const peer = network.addPeer();
+  async function start(processOptions: ProcessOptions = {}, skewMs = 0) {
+    const { peer, options: queueOptions } = addProcess(network, processOptions);
     scheduleOf(peer).clockMs = () => network.now + skewMs;
     peer.on("storage", (event) => events.push(event));
-    const queue = await network.until(openQueue(peer, "mail", queueOptions));
+    const queue = await network.until(openQueue(peer, "mail", queueOptions)).catch((error) => {
+      // An application exits if it can't open its queue. Otherwise its directory would keep trying.
+      network.crash(peer);
+      throw error;
+    });
     await network.advance(300);
     const work = (forMs = 0, concurrency = 4) =>
       queue.work(
@@ -107,7 +102,8 @@ export async function queueWorld(options: TestNetworkOptions = {}) {
     events,
     runs,
     start,
-    replica: (more: QueueOptions = {}, skewMs = 0) => start({ store: true, ...more }, skewMs),
+    /** Starts a replica. It keeps its jobs in memory, unless it gets a `dataDir` or a `disk`. */
+    replica: (more: ProcessOptions = {}, skewMs = 0) => start({ store: true, ...more }, skewMs),
     add: (payloads: string[], how?: AddOptions) =>
       network.until(Promise.all(payloads.map((one) => client.add(one, how)))),
     counts: () => network.until(client.counts()),

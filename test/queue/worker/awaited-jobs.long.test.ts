@@ -4,12 +4,11 @@ import { createTestNetwork, type Peer } from "../../../src/index.js";
 import { openQueue, type Queue } from "../../../src/queue/index.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 import { kept, run, shop } from "../support/shop.js";
-import { sleep, TestDisk } from "../support/world.js";
+import { sleep } from "../support/world.js";
 
 describe.each([
   ["the holder of a data directory", {}],
   ["a client of the holder", { peers: 2 }],
-  ["the only replica, with files", { dataDir: "", options: () => ({ file: new TestDisk(), copies: 1 }) }],
   ["the only replica, in memory", { dataDir: "", options: () => ({ store: true, copies: 1 }) }],
 ])("the drain of %s", (_name, setup) => {
   test.each([0, 1_200])("finishes a job that awaits jobs of two more queues, %i ms after its start", async (ms) => {
@@ -101,10 +100,10 @@ test.each(["a job", "a responder"])("a leader that drains too stays for the jobs
   expect(done.filter((text) => text !== "order")).toEqual(["a", "b", "c"]);
 });
 
-test("a draining leader of dedicated files stays for a responder of another process, and does not fail for it", async () => {
-  const network = closedAtEnd(await createTestNetwork({ peers: 2, latencyMs: [1, 2] }));
-  const [leader, app] = network.peers;
-  await network.until(openQueue(leader, "parcels", { file: new TestDisk(), copies: 1 }));
+test("a draining leader on another machine stays for a responder of another process, and does not fail for it", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 1, latencyMs: [1, 2] }));
+  const [app, leader] = [network.peers[0], network.addPeer({ dataDir: "leader" })];
+  await network.until(openQueue(leader, "parcels", { copies: 1 }));
   const parcels = await network.until(openQueue(app, "parcels"));
   const done = [];
   parcels.work((job) => void done.push(job.text()));
@@ -119,9 +118,9 @@ test("a draining leader of dedicated files stays for a responder of another proc
 });
 
 test("a drain whose own replica leads ends although a listener keeps awaiting jobs", async () => {
-  const network = closedAtEnd(await createTestNetwork({ peers: 2, latencyMs: [1, 2] }));
-  const [publisher, app] = network.peers;
-  const labels = await network.until(openQueue(app, "labels", { file: new TestDisk(), copies: 1 }));
+  const network = closedAtEnd(await createTestNetwork({ peers: 1, latencyMs: [1, 2] }));
+  const [publisher, app] = [network.peers[0], network.addPeer({ dataDir: "app" })];
+  const labels = await network.until(openQueue(app, "labels", { copies: 1 }));
   labels.work(() => sleep(app, 1_000), { concurrency: 8 });
   app.listen("print", () => run(labels, "label"));
   void (async () => {

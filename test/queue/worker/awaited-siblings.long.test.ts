@@ -6,7 +6,7 @@ import { openQueue } from "../../../src/queue/index.js";
 import { Store } from "../../../src/queue/model/store.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 import { kept, run, shop } from "../support/shop.js";
-import { numbers, sleep, TestDisk } from "../support/world.js";
+import { numbers, sleep } from "../support/world.js";
 
 /**
  * Runs one order, which adds parcels, and drains when the order calls `drain`. The parcels' worker starts only then, so
@@ -139,9 +139,10 @@ test("steps keep their order if they get the numbers of refused jobs", async () 
 });
 
 test.each([0, 1_050, 2_500])("a drain goes on with the siblings if the leader crashes after %i ms", async (afterMs) => {
-  const network = closedAtEnd(await createTestNetwork({ peers: 4, latencyMs: [1, 2] }));
-  const [app, ...replicas] = network.peers;
-  await network.until(Promise.all(replicas.map((peer) => openQueue(peer, "parcels", { file: new TestDisk() }))));
+  const network = closedAtEnd(await createTestNetwork({ peers: 1, latencyMs: [1, 2] }));
+  const [app] = network.peers;
+  const replicas = ["a", "b", "c"].map((dataDir) => network.addPeer({ dataDir }));
+  await network.until(Promise.all(replicas.map((peer) => openQueue(peer, "parcels"))));
   const parcels = await network.until(openQueue(app, "parcels"));
   const starts: string[] = [];
   async function pack(job): Promise<void> {

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import type { Peer } from "../../../src/index.js";
 import { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { openQueue } from "../../../src/queue/index.js";
-import { empty, numbers, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.js";
+import { addPeerOn, empty, numbers, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.js";
 
 /** Makes a process leave the leader's requests unanswered while it stays alive, as with `maxPauseMs`. */
 function computeFor(peer: Peer, forMs: number): void {
@@ -59,7 +59,7 @@ test("a worker that is blocked from its start does not delay the jobs of other w
 test("a follower that is blocked beyond the timeout of a call does not delay jobs", async () => {
   const world = await queueWorld();
   const replicas = [];
-  for (const file of ["a", "b", "c"]) replicas.push(await world.replica({ file }));
+  for (const dataDir of ["a", "b", "c"]) replicas.push(await world.replica({ dataDir }));
   replicas[0]!.work();
   await world.add(["first"]);
   computeFor(replicas[1]!.peer, 50_000);
@@ -67,13 +67,15 @@ test("a follower that is blocked beyond the timeout of a call does not delay job
 });
 
 test("a write of one queue waits for one blocking handler of another queue, and not for a whole batch", async () => {
-  const { network, replica, add } = await queueWorld();
-  const { peer, queue } = await replica({ copies: 1 });
-  const file = new TestDisk();
-  const other = await network.until(openQueue(peer, "other", { copies: 1, file }));
+  const { network, add } = await queueWorld();
+  const disk = new TestDisk();
+  const peer = addPeerOn(network, { other: disk });
+  const [queue, other] = await network.until(
+    Promise.all(["mail", "other"].map((name) => openQueue(peer, name, { copies: 1 }))),
+  );
   await add(numbers(8));
   await network.until(other.counts());
-  file.stall = () => sleep(peer, 30);
+  disk.stall = () => sleep(peer, 30);
   let computedMs = 0;
   Object.assign(scheduleOf(peer).runner, { monotonicMs: () => network.now + computedMs });
   const order: string[] = [];

@@ -44,11 +44,11 @@ test.each(Object.entries(shutdowns))(
   "jobs that %s interrupts in a lone replica are waiting after its restart",
   async (_, stop) => {
     const { network, replica, add, counts } = await queueWorld();
-    const first = await replica({ copies: 1, file: "mail" });
+    const first = await replica({ copies: 1, dataDir: "mail" });
     workForever(first);
     await add(numbers(3), once);
     await network.until(stop(first).catch(() => {}));
-    await replica({ copies: 1, file: "mail" });
+    await replica({ copies: 1, dataDir: "mail" });
     expect(await counts()).toEqual({ ...empty, waiting: 3 });
   },
 );
@@ -85,13 +85,13 @@ test.each([
 
 test.each([
   ["a separate worker", 2, undefined],
-  ["a lone replica", 0, { copies: 1, file: "mail" }],
-  ["one of several replicas", 1, { file: "mail" }],
+  ["a lone replica", 0, { copies: 1, dataDir: "mail" }],
+  ["one of several replicas", 1, { dataDir: "mail" }],
 ])("a job fails if it always makes %s close its peer", async (_, others, options) => {
   const { network, replica, start, add, failed } = await queueWorld();
   const restart = () => (options === undefined ? start() : replica(options));
   let process = await restart();
-  for (let other = 0; other < others; other++) await replica({ file: `other-${other}` });
+  for (let other = 0; other < others; other++) await replica({ dataDir: `other-${other}` });
   await add(["poison"], { maxCrashes: 3, backoff: { initialMs: 0 } });
   const attempts: number[] = [];
   for (let round = 0; round < 5; round++) {
@@ -107,7 +107,7 @@ test.each([
 
 test("a crash still counts if the next replica drains before it has given up on the worker", async () => {
   const { network, replica, add, failed } = await queueWorld();
-  const restart = () => replica({ copies: 1, file: "mail" });
+  const restart = () => replica({ copies: 1, dataDir: "mail" });
   const crashing = await restart();
   await add(["poison"], once);
   crashing.work();
@@ -121,7 +121,7 @@ test("a crash still counts if the next replica drains before it has given up on 
 async function twoReplicasAndWorker() {
   const world = await queueWorld();
   const startAll = async () => {
-    const [a, b] = [await world.replica({ file: "a" }), await world.replica({ file: "b" })];
+    const [a, b] = [await world.replica({ dataDir: "a" }), await world.replica({ dataDir: "b" })];
     return { a, b, worker: await world.start() };
   };
   return { ...world, startAll };
@@ -187,7 +187,7 @@ test("an attempt that fails while no replica runs still counts", async () => {
   await network.advance(500);
   await network.until(Promise.all([a.peer.drain(), b.peer.drain()]));
   await network.advance(20_000);
-  for (const file of ["a", "b"]) await replica({ file });
+  for (const dataDir of ["a", "b"]) await replica({ dataDir });
   await network.advance(5_000);
   expect([attempts, await failed()]).toMatchObject([1, [{ attempts: 1 }]]);
 });
@@ -200,7 +200,7 @@ test.each([
   const { network, replica, add, counts, events } = await queueWorld();
   const attempts: number[][] = [];
   async function startPod(index: number) {
-    const pod = await replica(hasFiles ? { file: `pod-${index}` } : {});
+    const pod = await replica(hasFiles ? { dataDir: `pod-${index}` } : {});
     attempts.push(workForever(pod));
     return pod;
   }
