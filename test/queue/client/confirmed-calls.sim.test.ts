@@ -160,7 +160,7 @@ test("a job that has succeeded at a cut-off leader is not repeated after that le
 });
 
 test("a follower whose session breaks right after a call does not undo the next call", async () => {
-  const { network, replicas, app, until } = await cluster("ABC", { disk: undefined, store: true });
+  const { network, replicas, app, until } = await memoryCluster("ABC");
   await until(app.queue.add("old", { key: "k", ...later }));
   await network.advance(1_000);
   await until(app.queue.update("k", { payload: "first" }));
@@ -229,7 +229,7 @@ describe("a leader without enough replicas", () => {
   );
 
   test("answers no read if the others have left while it was frozen", async () => {
-    const { network, replicas, app, until } = await cluster("ABC");
+    const { network, replicas, app, until } = await memoryCluster("ABC");
     await until(app.queue.add("mail", { key: "k", ...later }));
     network.freeze(replicas[0].peer);
     await until(app.queue.remove("k"));
@@ -253,28 +253,33 @@ describe("a leader without enough replicas", () => {
     expect(await until(replicas[1].queue.get("k"))).toBeUndefined();
   });
 
-  test("answers no read after a restart from its file, until a second replica has started", async () => {
+  test("answers no read after a restart from its file, until a second voter has started", async () => {
     const { network, replicas, app, start, until } = await cluster("ABC");
     for (const { peer } of replicas) network.crash(peer);
     await network.advance(20_000);
     await start("C");
     expect(outcomes(await until(reads(app.queue)))).toEqual(["timeout", "timeout"]);
     await start("new");
+    expect(outcomes(await until(reads(app.queue)))).toEqual(["timeout", "timeout"]);
+    await start("A");
     expect(outcomes(await until(reads(app.queue)))).toEqual(["fulfilled", "fulfilled"]);
   });
 
-  test.each(["crash", "drain"])("answers reads if its follower's successor has joined before the %s", async (end) => {
-    const { network, replicas, app, start, until } = await cluster("AB");
-    // A frozen process stays listed for a while, as a crashed one can.
-    if (end === "crash") network.freeze(replicas[1].peer);
-    const successor = await start("C");
-    expect((await until(app.queue.status())).replicas).toHaveLength(3);
-    await (end === "crash" ? network.crash(replicas[1].peer) : until(replicas[1].peer.drain()));
-    await network.advance(70_000);
-    network.crash(replicas[0].peer);
-    await network.advance(20_000);
-    expect(outcomes(await until(reads(successor.queue)))).toEqual(["fulfilled", "fulfilled"]);
-  });
+  test.each(["crash", "drain"])(
+    "answers reads in memory if its follower's successor has joined before the %s",
+    async (end) => {
+      const { network, replicas, app, start, until } = await memoryCluster("AB");
+      // A frozen process stays listed for a while, as a crashed one can.
+      if (end === "crash") network.freeze(replicas[1].peer);
+      const successor = await start("C");
+      expect((await until(app.queue.status())).replicas).toHaveLength(3);
+      await (end === "crash" ? network.crash(replicas[1].peer) : until(replicas[1].peer.drain()));
+      await network.advance(70_000);
+      network.crash(replicas[0].peer);
+      await network.advance(20_000);
+      expect(outcomes(await until(reads(successor.queue)))).toEqual(["fulfilled", "fulfilled"]);
+    },
+  );
 
   test("answers no stale read if a replica that it has released restarts on the other side", async () => {
     const { network, replicas, start, until } = await cluster("ABC");
@@ -305,16 +310,16 @@ describe("a leader without enough replicas", () => {
   test.each([
     ["the only other replica has crashed", "AB", "crash"],
     ["the others have left", "ABC", "drain"],
-  ])("answers reads if %s", async (_, names, end) => {
-    const { network, replicas, app, until } = await cluster(names);
+  ])("answers reads in memory if %s", async (_, names, end) => {
+    const { network, replicas, app, until } = await memoryCluster(names);
     for (const { peer } of replicas.slice(1)) await (end === "crash" ? network.crash(peer) : until(peer.drain()));
     await network.advance(20_000);
     expect(outcomes(await until(reads(app.queue)))).toEqual(["fulfilled", "fulfilled"]);
   });
 });
 
-test("standbys that are cut off right after a call keep the pause, the limits and the schedules", async () => {
-  const { network, replicas, app, until } = await cluster("ABCDE");
+test("standbys in memory that are cut off right after a call keep the pause, the limits and the schedules", async () => {
+  const { network, replicas, app, until } = await memoryCluster("ABCDE");
   await until(app.queue.schedule("report", "", { everyMs: dayMs }));
   const [{ nextAt }] = await until(app.queue.schedules());
   await until(app.queue.configure({ concurrency: 3 }));

@@ -1,6 +1,7 @@
 /** Queues together with an application's own wildcards, limits, errors and disks. */
 import { expect, test, vi } from "vitest";
 import { createPeer, HearsayError, type TestNetwork } from "../../../src/index.js";
+import { createSecret } from "../../../src/net/security/secret.js";
 import { queuePrefix } from "../../../src/queue/group/members.js";
 import { openQueue, type QueueOptions } from "../../../src/queue/index.js";
 import { tempFolder } from "../../support/cleanup.js";
@@ -40,7 +41,7 @@ test("a replica reports full shared maps, and joins when they have capacity", as
 });
 
 test("pages and new jobs fit the member with the lowest payload limit", async () => {
-  const place = { listen: "127.0.0.1:0", network: "queue-limits" };
+  const place = { listen: "127.0.0.1:0", network: "queue-limits", secret: createSecret() };
   await using first = await createPeer({ ...place, dataDir: tempFolder() });
   await using second = await createPeer({ ...place, dataDir: tempFolder(), peers: [first.address], config: small });
   const queue = await openQueue(first, "mail", { copies: 2 });

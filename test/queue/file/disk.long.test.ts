@@ -1,5 +1,4 @@
 import {
-  lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -14,6 +13,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../../src/index.js";
 import { DiskFile } from "../../../src/queue/file/disk-file.js";
+import { FileLock } from "../../../src/queue/file/lock.js";
 import { openQueue } from "../../../src/queue/index.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 
@@ -37,20 +37,29 @@ async function* chunks(text: string) {
 }
 
 test("a real file serves one replica at a time, and survives a restart", async () => {
-  const [{ folder, file }, other] = [temporaryFile(), temporaryFile()];
+  const { folder } = temporaryFile();
+  const link = join(tempFolder(), "link");
+  symlinkSync(folder, link);
+  mkdirSync(join(folder, "reports.queue"));
   const { peer: first } = await start(folder);
   const id = await (await openQueue(first, "mail")).add("hello");
-  symlinkSync(file, other.file);
-  mkdirSync(join(other.folder, "reports.queue"));
-  const { peer: second } = await start(other.folder);
-  await expect(openQueue(second, "mail")).rejects.toThrow("already uses it");
-  await expect(openQueue(second, "reports")).rejects.toThrow("not a regular file");
-  await first.close();
+  await expect(openQueue(first, "reports")).rejects.toThrow("not a regular file");
+  const { peer: second } = await start(link);
   const queue = await openQueue(second, "mail");
+  expect((await queue.status()).replicas).toMatchObject([{ id: first.id }]);
+  await first.close();
   expect(await new Promise((resolve) => queue.work((job) => resolve([job.id, job.text()])))).toEqual([id, "hello"]);
   await second.drain();
   expect(readdirSync(folder).filter((name) => name.startsWith("mail"))).toEqual(["mail.queue"]);
-  expect(lstatSync(other.file).isSymbolicLink()).toBe(true);
+});
+
+test("a file that a running process has locked from outside the directory is refused, also through a link", async () => {
+  const [{ file }, other] = [temporaryFile(), temporaryFile()];
+  writeFileSync(file, "");
+  const lock = new FileLock(file);
+  onTestFinished(() => lock.release());
+  symlinkSync(file, other.file);
+  await expect(openQueue((await start(other.folder)).peer, "mail")).rejects.toThrow("already uses it");
 });
 
 test("damaged and deleted files are reported and written again", async () => {

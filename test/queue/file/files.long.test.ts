@@ -2,10 +2,13 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { AnswerError } from "../../../src/index.js";
 import { blockOf, headOf, newMarker, whyForeign } from "../../../src/queue/file/format.js";
-import { openQueue } from "../../../src/queue/index.js";
+import { openQueue, recoverQueue } from "../../../src/queue/index.js";
 import { doubtfulError, type StateRecord } from "../../../src/queue/model/records.js";
 import { readContent } from "../support/file-content.js";
 import { addPeerOn, diskWith, empty, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+
+const isEmptied = async ({ content }: TestDisk) =>
+  (await readContent(content)).records.some(({ type }) => type === "clear");
 
 test.each([0, 1])("add waits for the disk of replica %i, and a burst shares one write", async (slow) => {
   const { network, replica, add, runs } = await queueWorld();
@@ -139,7 +142,7 @@ test.each([
   const second = await replica({ copies: 1, disk }, laterMs);
   await network.until(second.queue.add("new"));
   await network.until(second.peer.drain());
-  for (const disk of role === "leads" ? [stale, disk] : [disk, stale]) (await replica({ disk }, laterMs)).work();
+  for (const one of role === "leads" ? [stale, disk] : [disk, stale]) (await replica({ disk: one }, laterMs)).work();
   await network.advance(5_000);
   expect(runs).toEqual(["finished", "new"]);
   expect(await doubtful()).toEqual(hours > 24 ? ["finished"] : []);
@@ -268,9 +271,9 @@ test("the file of another queue or of a later release is refused, and stays as i
 });
 
 test.each(["leads", "follows"])(
-  "a replica with an emptied file that %s keeps an outdated file from repeating jobs",
+  "a drained replica that %s after a recovery keeps an outdated file from repeating jobs",
   async (role) => {
-    const { network, replica, start, add, runs, counts } = await queueWorld();
+    const { network, client, replica, start, add, runs, counts } = await queueWorld();
     const pair = [new TestDisk(), new TestDisk()];
     const [first, outdated] = [await replica({ disk: pair[0] }), await replica({ disk: pair[1] })];
     const second = await replica({ disk: new TestDisk() });
@@ -284,6 +287,7 @@ test.each(["leads", "follows"])(
     for (const { peer } of [first, second, third]) await network.until(peer.drain());
     for (const disk of role === "leads" ? pair : pair.reverse()) await replica({ disk });
     await network.advance(15_000);
+    await network.until(recoverQueue(client));
     expect([runs, await counts()]).toEqual([["x", "y"], empty]);
   },
 );
@@ -305,10 +309,13 @@ test.each(["leads", "follows"])(
     await add(["wakes the leader"]).then(([other]) => network.until(client.remove(other!)));
     await network.advance(500);
     for (const { peer } of all.reverse()) await network.until(peer.drain());
+    expect(await isEmptied(standby)).toBe(true);
     const laterMs = 25 * 3_600_000;
     const pair = [standby, new TestDisk()];
     const early = [];
     for (const disk of role === "leads" ? pair : pair.reverse()) early.push(await replica({ disk }, laterMs));
+    await network.advance(15_000);
+    await network.until(recoverQueue(client));
     await network.advance(15_000);
     expect(events.filter(({ code }) => code === "jobs-missing")).toHaveLength(role === "leads" ? 1 : 0);
     await network.until(early[0]!.queue.add("new"));
@@ -368,6 +375,8 @@ test("a file of format 3 opens with all its data, also after it has been rewritt
   const disk = diskWith(readFileSync(new URL("format-3.queue", import.meta.url)));
   network.crash((await replica({ copies: 1, disk })).peer);
   await replica({ copies: 1, disk });
+  // The queue's clock must first pass the time at which the job was retried.
+  await network.advance(2_000);
   const jobs = ["completed", "retried", "changed", "removed", "taken"].map((key) => client.get(key));
   const reads = [...jobs, client.logs("completed"), client.status(), client.settings(), client.schedules()];
   expect([await doubtful(), ...(await network.until(Promise.all(reads)))]).toMatchObject([

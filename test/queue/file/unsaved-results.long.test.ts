@@ -26,8 +26,8 @@ test.each([false, true])("a sole replica's drain rejects, naming unsaved jobs (r
 });
 
 test("a drain resolves if the disk has space by then", async () => {
-  const { network, peers, files, unsaved } = await workedOff([true]);
-  files[0]!.isFull = false;
+  const { network, peers, disks, unsaved } = await workedOff([true]);
+  disks[0]!.isFull = false;
   await network.until(peers[0]!.drain());
   expect(unsaved()).toEqual([]);
 });

@@ -70,11 +70,13 @@ const sumOf = (stores, amountOf) => stores.reduce((sum, store) => sum + amountOf
 async function tenantWorld() {
   const stores = watchStores();
   const { network, app, until } = await cluster("");
+  // The directories would store this queue too.
+  await until(app.queue.close());
   const names = ["one", "other"];
   async function replica(dataDir) {
     const peer = network.addPeer({ dataDir });
     HeapShare.of(scheduleOf(peer)).heapBytes = smallHeap;
-    for (const name of names) await until(openQueue(peer, name));
+    await until(Promise.all(names.map((name) => openQueue(peer, name))));
     await network.advance(1_000);
     return peer;
   }

@@ -3,14 +3,15 @@
  * in the order of the replies. `t2:5/7` is a span of a history: term 2, confirmed up to position 5 of 7.
  */
 import { expect, test } from "vitest";
-import { cluster, dayMs } from "../support/cluster.js";
+import { cluster, dayMs, memoryCluster } from "../support/cluster.js";
 import { transcribe } from "../support/transcript.js";
 import { listed } from "../support/world.js";
 
-async function scene(names: string, ...options) {
-  const world = await cluster(names, ...options);
-  return { ...world, ...transcribe(world.namesByPeer) };
-}
+const transcribed = (world: Awaited<ReturnType<typeof cluster>>) => ({ ...world, ...transcribe(world.namesByPeer) });
+/** Replicas in memory, whose open quorum needs the fewest messages. */
+const scene = (...given: Parameters<typeof cluster>) => memoryCluster(...given).then(transcribed);
+/** Replicas that can return with their copies. */
+const sceneOnDisks = (names: string) => cluster(names).then(transcribed);
 
 const later = { delayMs: dayMs };
 
@@ -106,7 +107,7 @@ test("a frozen leader that returns starts no job that its successor has postpone
 });
 
 test("the unconfirmed removal of a crashed leader is discarded", async () => {
-  const { network, replicas, app, start, until, note, matches } = await scene("ABC");
+  const { network, replicas, app, start, until, note, matches } = await sceneOnDisks("ABC");
   const id = await until(app.queue.add("mail", later));
   await network.advance(1_000);
   network.partition([replicas[0].peer]);
@@ -122,7 +123,7 @@ test("the unconfirmed removal of a crashed leader is discarded", async () => {
 });
 
 test("a job that only a superseded copy has is admitted, unless its key is taken", async () => {
-  const { network, replicas, app, start, until, note, matches } = await scene("ABC");
+  const { network, replicas, app, start, until, note, matches } = await sceneOnDisks("ABC");
   network.partition([replicas[0].peer]);
   for (const key of ["taken", "free"]) replicas[0].queue.add("late", { key, ...later }).catch(() => {});
   await network.advance(100);
@@ -179,14 +180,14 @@ test("a leader hands over to the replicas that stay", async () => {
   const { network, replicas, app, until, note, matches } = await scene("ABC");
   await until(app.queue.add("mail", later));
   await network.advance(1_000);
-  note("A drains. B is elected without waiting for A's lease, empties A's file, and releases it");
+  note("A drains. B is elected without waiting for A's lease, empties A's copy, and releases it");
   await until(replicas[0].peer.drain());
   expect(await until(app.queue.count("delayed"))).toBe(1);
   await matches("12-handover");
 });
 
 test("the last replicas keep the job in their files across a restart", async () => {
-  const { network, replicas, app, start, until, note, matches } = await scene("AB");
+  const { network, replicas, app, start, until, note, matches } = await sceneOnDisks("AB");
   await until(app.queue.add("mail", later));
   await network.advance(1_000);
   note("Both drain, and leave the job in their files");
