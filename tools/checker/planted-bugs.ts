@@ -342,7 +342,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ),
   "no-poison-guard": {
     ...queueBug("no job lost", 1615, "leader/scheduler", "link.member.name !== reserved", "true"),
-    needs: (plan) => callsOf(plan).some(({ crashes }) => crashes) && plan.slots.every(({ store }) => store !== "file"),
+    needs: (plan) =>
+      callsOf(plan).some(({ crashes }) => crashes) && plan.slots.every(({ store }) => store !== "directory"),
   },
   "unreported-attempts": queueBug(
     "no job repeated",

@@ -18,6 +18,8 @@ const requiredFields: readonly string[] = [
   "store",
   "volume",
   "isForeign",
+  "peers",
+  "aloneUntilMs",
   "directory",
 ];
 

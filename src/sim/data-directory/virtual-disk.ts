@@ -18,6 +18,11 @@ export class VirtualDisk {
     this.volume = volume;
   }
 
+  /** The names of the queues that have a file. */
+  get files(): string[] {
+    return [...this.volume.files.keys()];
+  }
+
   /** A copy of a queue's file, including what is only in the page cache. Empty if there is no file. */
   read(queue: string): Buffer {
     return Buffer.concat(this.volume.files.get(queue)?.chunks ?? []);
@@ -42,7 +47,7 @@ export class VirtualDisk {
   losePower(remainsOf: (unsynced: Buffer) => Uint8Array = () => new Uint8Array()): void {
     // A crashed test peer still runs its pending microtasks. Without its locks, they can't write any more.
     this.volume.fileLocks.clear();
-    for (const queue of this.volume.files.keys()) {
+    for (const queue of this.files) {
       const [content, syncedBytes] = [this.read(queue), this.syncedBytes(queue)];
       this.write(queue, Buffer.concat([content.subarray(0, syncedBytes), remainsOf(content.subarray(syncedBytes))]));
     }

@@ -15,10 +15,14 @@ import { tempFolder } from "../../support/cleanup.js";
 const restartBesideFrozenWorker = {
   randomSeed: 1,
   latencyMaxMs: 1,
-  seeds: 1,
-  contacts: 0,
+  seeds: 0,
+  contacts: 3,
   queue: { copies: 1 },
-  slots: [{ concurrency: 0, store: "file", syncMs: 1 }, { concurrency: 1, maxPauseMs: 120_000 }, { concurrency: 1 }],
+  slots: [
+    { concurrency: 0, store: "directory", syncMs: 1 },
+    { concurrency: 1, maxPauseMs: 120_000 },
+    { concurrency: 1 },
+  ],
   steps: [
     { atMs: 14_000, slot: 1, do: "freeze", forMs: 45_000 },
     { atMs: 15_000, slot: 0, do: "drain", downMs: 300 },

@@ -5,7 +5,7 @@ import { singleServerPeriods } from "../../../tools/checker/queues/model/periods
 import { coverageOf, likeASingleServer } from "../../../tools/checker/queues/model/single-server.js";
 import { Story } from "./peers/histories.js";
 
-const [memory, file] = [{ store: "memory" }, { store: "file" }];
+const [memory, directory] = [{ store: "memory" }, { store: "directory" }];
 const hourMs = 3_600_000;
 const timedOut = { code: "timeout" };
 const [found, missing] = [{ isFound: true }, { isFound: false }];
@@ -15,7 +15,7 @@ class ModelStory extends Story {
   readonly #client: number;
   #processes: number;
 
-  constructor(replicas = [file, file, file], copies = 2, settings = {}, client = {}) {
+  constructor(replicas = [directory, directory, directory], copies = 2, settings = {}, client = {}) {
     super([...replicas, client], { queue: { copies }, features: { settings, claims: false } });
     this.#client = this.#processes = replicas.length + 1;
   }
@@ -274,7 +274,7 @@ describe("the single-server guarantee", () => {
   });
 
   test("is suspended for four replicas by an outage, or by two crashes at once", () => {
-    const four = () => new ModelStory([file, file, file, file]);
+    const four = () => new ModelStory([directory, directory, directory, directory]);
     const firstEnd = (story) => story.periodsS[0][1];
     expect(firstEnd(four().freezes(20, 0, 10))).toBe(20);
     expect(firstEnd(four().restarts(20, 0, 3))).toBe(Number.POSITIVE_INFINITY);
@@ -282,7 +282,7 @@ describe("the single-server guarantee", () => {
   });
 
   test("counts the calls that it has checked", () => {
-    const story = new ModelStory([file, file, file]);
+    const story = new ModelStory([directory, directory, directory]);
     story.adds(20, "a");
     expect({ ...coverageOf(story.gets(21).history), isValid: story.isValid }).toEqual({
       confirmed: 2,
@@ -295,7 +295,7 @@ describe("the single-server guarantee", () => {
     [2, true],
     [3, false],
   ])("lets a leader of %i replicas show an unconfirmed job during an outage: %s", (count, isValid) => {
-    const story = new ModelStory(Array(count).fill(file)).freezes(20, 1, 20);
+    const story = new ModelStory(Array(count).fill(directory)).freezes(20, 1, 20);
     expect(story.gets(25, "a", story.adds([21, 41], "a")).gets(30).isValid).toBe(isValid);
   });
 
@@ -310,7 +310,7 @@ describe("the single-server guarantee", () => {
 });
 
 describe("when five replicas split", () => {
-  const split = () => new ModelStory([file, file, file, file, file]).freezes(60, 0, 30);
+  const split = () => new ModelStory([directory, directory, directory, directory, directory]).freezes(60, 0, 30);
 
   test.each([
     [20, true],

@@ -3,13 +3,13 @@ import { describe, expect, test } from "vitest";
 import { earlinessMs } from "../../../tools/checker/queues/clocks.js";
 import { unexplainedCopy } from "../../../tools/checker/queues/copies.js";
 import { drainReportsLosses, noJobLost } from "../../../tools/checker/queues/durability.js";
-import { fileHasOneOwner, finishedStaysFinished } from "../../../tools/checker/queues/files.js";
+import { finishedStaysFinished } from "../../../tools/checker/queues/files.js";
 import { gracefulStopRepeatsNothing, interruptionIsFree } from "../../../tools/checker/queues/graceful-stops.js";
 import { eachJobIsSentOnce, reportNamesOnlyLosses } from "../../../tools/checker/queues/handover.js";
 import { dueJobsStart } from "../../../tools/checker/queues/stalls.js";
 import { Story } from "./peers/histories.js";
 
-const [memory, file] = [{ store: "memory" }, { store: "file" }];
+const [memory, directory] = [{ store: "memory" }, { store: "directory" }];
 const hourMs = 3_600_000;
 
 /** Process 1 adds the job `j` at 20 s. */
@@ -115,7 +115,7 @@ describe("a lost job", () => {
     ["power-loss", 1],
     [undefined, 1],
   ])("may be missing from a file only after damage: %s", (disk, holder) => {
-    expect(heldByAll([file], 1).kills(30_000, 1, disk).starts(31_000, 0).unexplainedHolder).toBe(holder);
+    expect(heldByAll([directory], 1).kills(30_000, 1, disk).starts(31_000, 0).unexplainedHolder).toBe(holder);
   });
 });
 
@@ -158,7 +158,7 @@ test.each([
 ])(
   "a job that finishes after its replicas have stopped must not run again if the drain has %s: %s",
   (code, isWrong) => {
-    const story = new QueueStory([file, {}], 1).drains(21_000, 1, 2_000).drains(22_000, 2, 5_000, code);
+    const story = new QueueStory([directory, {}], 1).drains(21_000, 1, 2_000).drains(22_000, 2, 5_000, code);
     story.runs(20_100, 2, 1, 26_000).starts(30_000, 0).runs(35_000, 3, 2, 36_000);
     expect(story.violates(gracefulStopRepeatsNothing)).toBe(isWrong);
   },
@@ -168,17 +168,9 @@ test.each([
   [true, false],
   [false, true],
 ])("days later, a finished job may be listed only as doubtful: %s", (isDoubtful, isWrong) => {
-  const story = new QueueStory([file], 1).runs(20_100, 1, 1, 20_200).audits({ isDoubtful });
+  const story = new QueueStory([directory], 1).runs(20_100, 1, 1, 20_200).audits({ isDoubtful });
   story.outage(50_000, { do: "skip", slot: 0, byMs: 48 * hourMs, forMs: 0 });
   expect(story.violates(finishedStaysFinished)).toBe(isWrong);
-});
-
-test.each([
-  [30_500, false],
-  [33_000, true],
-])("a lone process starts a job at %i ms, after losing its file at 30 s (violation: %s)", (atMs, isWrong) => {
-  const story = new QueueStory([{ ...file, volume: 0 }], 1).starts(30_000, 0).runs(atMs, 1, 1, atMs + 10);
-  expect(story.violates(fileHasOneOwner)).toBe(isWrong);
 });
 
 test.each([
@@ -186,12 +178,12 @@ test.each([
   [{ do: "clock", byMs: hourMs }, true],
   [{ do: "freeze" }, false],
 ])("a due job waits next to an idle worker during %o (violation: %s)", (fault, isWrong) => {
-  const story = heldByAll([file, file], 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
+  const story = heldByAll([directory, directory], 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
   expect(story.runs(40_000, 1, 1, 40_010).violates(dueJobsStart)).toBe(isWrong);
 });
 
 test("the correction of a clock excuses an early start only if the process did not start with the error", () => {
-  const story = new QueueStory([file], 1).outage(30_000, { do: "clock", slot: 0, byMs: -hourMs, forMs: 8_000 });
+  const story = new QueueStory([directory], 1).outage(30_000, { do: "clock", slot: 0, byMs: -hourMs, forMs: 8_000 });
   expect(earlinessMs(story.history, 20_000, 40_000)).toBeGreaterThan(hourMs);
   expect(earlinessMs(story.drains(30_000, 1, 100).starts(31_000, 0).history, 20_000, 40_000)).toBeLessThan(10);
 });

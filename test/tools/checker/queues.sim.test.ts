@@ -4,6 +4,7 @@ import { QueueHandle } from "../../../src/queue/entry/handle.js";
 import { Admission } from "../../../src/queue/leader/admission.js";
 import { areOnlyCrashedLeft } from "../../../src/queue/leader/last-copy.js";
 import type { Plan } from "../../../tools/checker/common/plan.js";
+import { withContacts } from "../../../tools/checker/queues/draw-contacts.js";
 import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { seededRuns } from "../../support/seeded.js";
@@ -19,7 +20,7 @@ const calls = (atMs, ...all) => ({ atMs, slot: 0, do: "calls", stages: all.map((
 
 function planOf(store, ...steps): Plan {
   const slots = [0, 1].map(() => ({ concurrency: 1, store }));
-  return { randomSeed: 1, latencyMaxMs: 2, seeds: 1, contacts: 0, queue: { copies: 2 }, slots, steps };
+  return withContacts({ randomSeed: 1, latencyMaxMs: 2, seeds: 1, contacts: 0, queue: { copies: 2 }, slots, steps });
 }
 
 seededRuns("random plans keep the queue's guarantees, and determine their runs", 1, async (randomSeed) => {
@@ -32,8 +33,8 @@ seededRuns("random plans keep the queue's guarantees, and determine their runs",
 test.each([
   ["both copies in memory are killed at once", "memory", 0, undefined, 1],
   ["there is time for a repair between two kills", "memory", 12_000, undefined, 0],
-  ["both files lose power", "file", 0, "power-loss", 0],
-  ["both files are replaced by older ones", "file", 0, "stale", 1],
+  ["both disks lose power", "directory", 0, "power-loss", 0],
+  ["both disks are wiped", "directory", 0, "wiped", 1],
 ])("a loss is excused only without a surviving copy: %s", async (_name, store, gapMs, disk, lost) => {
   const kills = [0, 1].map((slot) => ({ atMs: 3_000 + slot * gapMs, slot, do: "crash", downMs: 100, disk }));
   const report = await simulateQueue(planOf(store, calls(2_000, { kind: "add", delayMs: 20_000 }), ...kills));
@@ -44,12 +45,13 @@ test.each([
   ["no other replica runs", 1, 1],
   ["another replica could take the jobs", 2, 0],
 ])(
-  "a stale file after a drain excuses a loss only if no replica could take the jobs: %s",
+  "a stale disk after a drain excuses a loss only if no replica could take the jobs: %s",
   async (_name, replicas, lost) => {
     const drain = { atMs: 8_000, slot: 0, do: "drain", downMs: 100, disk: "stale" };
     const add = calls(7_000, { kind: "add", delayMs: 20_000 });
-    const plan = planOf("file", { atMs: 6_000, slot: 0, do: "backup" }, add, drain);
-    const report = await simulateQueue({ ...plan, queue: { copies: 1 }, slots: plan.slots.slice(0, replicas) });
+    const plan = planOf("directory", { atMs: 6_000, slot: 0, do: "backup" }, add, drain);
+    const slots = plan.slots.slice(0, replicas);
+    const report = await simulateQueue(withContacts({ ...plan, queue: { copies: 1 }, slots }));
     expect(report).toMatchObject({ violations: [], jobs: { atRisk: lost, excused: lost } });
   },
 );
@@ -60,7 +62,7 @@ test.each([
   ["resume", QueueHandle, undefined, {}, [{ kind: "pause" }, { kind: "resume" }]],
   ["holderOf", Admission, undefined, { delayMs: 5_000, dedupeKey: "a" }, [{ kind: "add", dedupeKey: "a" }]],
 ])("it is a violation if %s does nothing", async (method, owner, result, job, later) => {
-  const plan = planOf("file", calls(2_000, { kind: "add", ...job }), calls(3_000, ...later));
+  const plan = planOf("directory", calls(2_000, { kind: "add", ...job }), calls(3_000, ...later));
   expect((await simulateQueue(plan)).violations).toEqual([]);
   vi.spyOn(owner.prototype, method).mockReturnValue(result);
   const promises = (await simulateQueue(plan)).violations.map(({ promise }) => promise);

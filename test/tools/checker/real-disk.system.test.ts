@@ -9,8 +9,9 @@ import { RealDisk, watchSyncs } from "../../../tools/checker/real/real-disk.js";
 
 test("a commit counts as synced and fails on a full disk, and a plain write is not synced", async () => {
   const folder = await mkdtemp(join(tmpdir(), "hearsay-disk-"));
-  const path = join(folder, "queue");
-  const [file, disk] = [new DiskFile(path), new RealDisk(path)];
+  const [directory, name] = [join(folder, "data"), "jobs.queue"];
+  const path = join(directory, name);
+  const [file, disk] = [new DiskFile(path), new RealDisk(directory)];
   await file.open();
   await file.replace(Readable.from([new Uint8Array(10)]));
   const plain = await open(path, "a");
@@ -21,11 +22,11 @@ test("a commit counts as synced and fails on a full disk, and a plain write is n
     await rm(folder, { recursive: true });
   });
   let isFull = false;
-  await watchSyncs(path, 0, () => isFull);
+  await watchSyncs(directory, 0, () => isFull);
 
   await file.append(new Uint8Array(5));
   await plain.write(new Uint8Array(3));
-  expect([disk.syncedBytes, disk.content.length]).toEqual([15, 18]);
+  expect([disk.syncedBytes(name), disk.read(name).length]).toEqual([15, 18]);
   await plain.truncate(15);
   isFull = true;
   await expect(file.append(new Uint8Array(5))).rejects.toMatchObject({ code: "ENOSPC" });

@@ -3,9 +3,10 @@ import type { BackendFactory, Job, Queue } from "bullmq";
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
 import type { Peer } from "../../../src/api/peer.js";
 import { createBackendFactory } from "../../../src/bullmq/index.js";
-import { localQueues, openQueue, type QueueStorage } from "../../../src/queue/index.js";
+import { localQueues } from "../../../src/queue/index.js";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
 import type { Stages } from "../common/plan.js";
+import { storageOptionsOf } from "../queues/app.js";
 import type { BullCall, BullPlan, BullSlot } from "./plan.js";
 import { Recorder } from "./recorder.js";
 import { loadBullmq, type VirtualBullmq } from "./virtual-bullmq.js";
@@ -19,7 +20,6 @@ type Data = BullCall & { readonly label: string };
 export interface BullAppOptions {
   readonly plan: BullPlan;
   readonly slot: BullSlot;
-  readonly file: QueueStorage;
   /** What the clocks showed at the start of the history. */
   readonly originMs: number;
 }
@@ -55,12 +55,10 @@ export class BullApp implements Application {
     else void this.#shutDown(command.do);
   }
 
-  async #start({ plan, slot, file, originMs }: BullAppOptions): Promise<Queue> {
+  async #start({ plan, slot, originMs }: BullAppOptions): Promise<Queue> {
     const { Queue, Worker } = this.#bullmq;
-    const { concurrency, store, skipLockRenewal = false } = slot;
-    // `dataDir` can't name the checker's disk, but the factory uses a replica that is already open.
-    if (store === "file") await openQueue(this.#peer, `bull:${queueName}`, { ...plan.queue, file });
-    const create = createBackendFactory(this.#peer, store ? { ...plan.queue, store: true } : {});
+    const { concurrency, skipLockRenewal = false } = slot;
+    const create = createBackendFactory(this.#peer, storageOptionsOf(slot, plan.queue));
     const recorder = new Recorder(this.#host, originMs);
     const factory: BackendFactory = function (this: unknown, ...args) {
       return recorder.watch(create.apply(this, args));
@@ -149,6 +147,7 @@ export class BullApp implements Application {
   /** The report sends nothing, because traffic could wake a stalled queue. */
   #report(): void {
     const unused = { members: [], owner: undefined, latest: {}, presence: [], presenceByChanges: [], inUse: {} };
-    this.#host.record({ event: "state", ...unused, queue: localQueues(this.#peer)[0] });
+    const queue = localQueues(this.#peer).find(({ name }) => name === `bull:${queueName}`);
+    this.#host.record({ event: "state", ...unused, queue });
   }
 }

@@ -65,11 +65,11 @@ export function endOf(step: Step): number {
   return step.atMs + ("forMs" in step ? step.forMs : "downMs" in step ? step.downMs : 0);
 }
 
-/** Up to three patterns. They overlap only if each replica has a file, and none is a standby. */
+/** Up to three patterns. They overlap only if each replica has a directory, and none is a standby. */
 export function drawFaults(dice: Dice, slots: readonly Slot[], copies: number): Step[] {
   const all = [...slots.keys()];
   const replicas = all.filter((slot) => slots[slot]!.store !== undefined);
-  const isDurable = replicas.length < 2 * copies && replicas.every((slot) => slots[slot]!.store === "file");
+  const isDurable = replicas.length < 2 * copies && replicas.every((slot) => slots[slot]!.store === "directory");
   const steps: Step[] = [];
   let startMs = dice.between(3_000, 6_000);
   for (let left = dice.pick(isDurable ? [0, 1, 1, 2, 2, 2, 3, 3] : [1, 1, 2]); left > 0; left--) {

@@ -12,15 +12,15 @@ const dayMs = 86_400_000;
 
 /** The last deployment has more replicas than the guarantee covers during an outage. */
 const deployments = [
-  { replicas: 1, copies: 1, store: "file" },
-  { replicas: 2, copies: 2, store: "file" },
-  { replicas: 3, copies: 2, store: "file" },
-  { replicas: 3, copies: 2, store: "file" },
-  { replicas: 3, copies: 2, store: "file" },
-  { replicas: 3, copies: 2, store: "file" },
+  { replicas: 1, copies: 1, store: "directory" },
+  { replicas: 2, copies: 2, store: "directory" },
+  { replicas: 3, copies: 2, store: "directory" },
+  { replicas: 3, copies: 2, store: "directory" },
+  { replicas: 3, copies: 2, store: "directory" },
+  { replicas: 3, copies: 2, store: "directory" },
   { replicas: 3, copies: 2, store: "memory" },
   { replicas: 3, copies: 2, store: "memory" },
-  { replicas: 4, copies: 2, store: "file" },
+  { replicas: 4, copies: 2, store: "directory" },
 ] as const;
 
 /** The plan of a random seed. */
@@ -68,13 +68,13 @@ export function drawBullPlan(randomSeed: number): BullPlan {
 }
 
 /** One replica in memory runs no jobs, so replicas are idle only next to a process that stores nothing. */
-function drawSlots(dice: Dice, { replicas, store }: { replicas: number; store: "file" | "memory" }): BullSlot[] {
+function drawSlots(dice: Dice, { replicas, store }: { replicas: number; store: "directory" | "memory" }): BullSlot[] {
   const clients = dice.pick(replicas === 1 ? [0, 1, 2] : [0, 1]);
   return Array.from({ length: replicas + clients }, (_none, index) => ({
     concurrency: index < replicas && clients > 0 && dice.oneIn(2) ? 0 : dice.pick([1, 2, 4]),
     startMs: dice.between(0, 500),
     ...(index < replicas && { store }),
-    ...(index < replicas && store === "file" && { syncMs: dice.pick([1, 5, 30]) }),
+    ...(index < replicas && store === "directory" && { syncMs: dice.pick([1, 5, 30]) }),
     ...(dice.oneIn(4) && { skipLockRenewal: true }),
     ...(dice.oneIn(4) && { keepsIdentity: true }),
   }));

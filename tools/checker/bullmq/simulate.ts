@@ -1,6 +1,5 @@
 /** Runs the plans of the workload `bullmq`. */
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import { ownLibrary } from "../common/library.js";
 import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
 import { QueueCluster } from "../queues/cluster.js";
 import { BullApp } from "./app.js";
@@ -9,9 +8,9 @@ import type { BullPlan } from "./plan.js";
 
 /** Runs a plan in the simulator. */
 export function simulateBullmq(plan: BullPlan): Promise<SimulatedReport> {
-  const cluster = new QueueCluster(plan, ownLibrary, (peer, host, slot, disk, nowMs) => {
+  const cluster = new QueueCluster(plan, (peer, host, slot, nowMs) => {
     const { schedule }: ExtensionHooks = Reflect.get(peer, extensionKey);
-    return new BullApp(peer, host, { plan, slot, file: disk.storageFor(host), originMs: schedule.clockMs() - nowMs });
+    return new BullApp(peer, host, { plan, slot, originMs: schedule.clockMs() - nowMs });
   });
   return runCluster(cluster, bullChecks);
 }

@@ -4,11 +4,11 @@ import type { Command } from "./host.js";
 import type { Entry } from "./lines.js";
 import type { DiskFault, Outage } from "./plan.js";
 
-/** Carries out the steps of a plan that concern files. */
+/** Carries out the steps of a plan that concern disks. */
 export interface DiskFaults {
-  /** Copies the file on the volume that a slot has mounted, for a later fault `stale` of that slot. */
+  /** Copies the data directory on the volume that a slot has mounted, for a later fault `stale` of that slot. */
   backUp(slot: number, volume: number): void;
-  /** Changes the file on a volume before the slot's next process starts. */
+  /** Changes the data directory on a volume before the slot's next process starts. */
   inject(fault: DiskFault, slot: number, volume: number, randomSeed: number): void;
 }
 
@@ -17,7 +17,7 @@ export interface Cluster {
   readonly history: History;
   /** Milliseconds since the start. */
   readonly now: number;
-  /** Only a back end whose processes store files has this. */
+  /** Only a back end whose processes have disks has this. */
   readonly diskFaults?: DiskFaults;
   /** Appends a line to the history. `process` is the number of a process, or 0 for the checker itself. */
   record(process: number, entry: Entry): void;

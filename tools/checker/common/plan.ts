@@ -13,7 +13,8 @@ export const writeKinds = ["set", "delete", "track", "untrack"] as const;
 /**
  * The methods of a durable queue. Without a key, `retry` takes each failed job, `update` each delayed one, and `remove`
  * the latest job of its process. `configure` stores the plan's settings and the call's, `completed` and `delayed`
- * list those jobs, and `key` also names a schedule. `update` changes the payload if it has `bytes`.
+ * list those jobs, and `key` also names a schedule. `update` changes the payload if it has `bytes`. `recover`
+ * is an operator's `recoverQueue`.
  */
 export type QueueKind =
   | "add"
@@ -32,7 +33,8 @@ export type QueueKind =
   | "configure"
   | "schedule"
   | "unschedule"
-  | "schedules";
+  | "schedules"
+  | "recover";
 
 /**
  * `poll` awaits a method in a loop for `waitMs`: the one that `key` names, or any. `reload` replaces the worker and a
@@ -105,10 +107,10 @@ export type Stages = readonly (readonly Call[])[];
 export type Ending = "crash" | "drain" | "close";
 
 /**
- * What happens to a queue's file between two processes. After `power-loss`, only a part of the unsynced writes remains.
- * `stale` restores the last `backup`, or leaves an empty disk.
+ * What happens to a data directory between two processes. After `power-loss`, only a part of the unsynced writes
+ * remains. `stale` restores the last `backup`, and is `wiped` without one. The last two strike each queue file.
  */
-export type DiskFault = "power-loss" | "stale" | "bit-flip" | "truncated";
+export type DiskFault = "power-loss" | "stale" | "wiped" | "bit-flip" | "truncated";
 
 /**
  * A temporary fault of a slot's machine. `freeze` stops the process, and `suspend` its kernel too. `partition` separates
@@ -134,14 +136,14 @@ export type Step = { readonly atMs: number; readonly slot: number } & (
   | { readonly do: "calls"; readonly stages: Stages }
   /**
    * Ends the slot's process. Its successor starts after `downMs`. A successor that reuses the address, the identity or
-   * a file also waits for the exit.
+   * a data directory also waits for the exit.
    */
   | { readonly do: Ending; readonly downMs: number; readonly disk?: DiskFault }
   /** Drains the slot's process, and starts no other. Unless another slot mounts its volume, that is deleted. */
   | { readonly do: "retire" }
   /** Drains the processes of two slots. Each successor mounts the other's volume. */
   | { readonly do: "swap"; readonly other: number }
-  /** Copies the file of the queue. */
+  /** Copies the data directory. */
   | { readonly do: "backup" }
   | Outage
 );
@@ -180,10 +182,16 @@ export interface Slot {
   /** The bandwidth of its uplink, and of each connection to it, for the whole run. */
   readonly bytesPerS?: number;
   /** Where it stores the queue's jobs. Default: it is not one of the queue's replicas. */
-  readonly store?: "memory" | "file";
+  readonly store?: "memory" | "directory";
   /** How long a sync of its disk takes. */
   readonly syncMs?: number;
-  /** The slot whose volume it mounts, even while that is in use. Default: its own. */
+  /** With a queue: the slots that it names in `peers`, instead of the plan's seeds and contacts. */
+  readonly peers?: readonly number[];
+  /** With a queue: processes that start before this time have no seeds or peers, and listen on an unknown port. */
+  readonly aloneUntilMs?: number;
+  /** Until this time, its application uses only another queue. */
+  readonly opensAtMs?: number;
+  /** The slot whose volume it mounts, once that is unused. Needs `isBystander`. Default: its own. */
   readonly volume?: number;
   /** Whether the process is alone in another network, where it stores a queue on its volume. Needs `isBystander`. */
   readonly isForeign?: boolean;

@@ -74,7 +74,7 @@ export class Supervisor {
       const isBlocked =
         before &&
         !before.exited &&
-        (keepsAddress(history.plan, slot) || before.slot.keepsIdentity || before.slot.store === "file");
+        (keepsAddress(history.plan, slot) || before.slot.keepsIdentity || before.slot.store === "directory");
       if (atMs <= now && !isBlocked && !this.#awaitsVolume(slot)) this.#start(slot);
     }
   }

@@ -45,7 +45,7 @@ export class MachineCluster extends VirtualCluster {
   }
 
   addMachine(syncMs: number, kind: MachineKind): Machine {
-    this.machines.push(new Machine(this.#slots.push({ concurrency: 2, store: "file" }) - 1, syncMs, kind));
+    this.machines.push(new Machine(this.#slots.push({ concurrency: 2, store: "directory" }) - 1, syncMs, kind));
     return this.machines.at(-1)!;
   }
 
@@ -112,7 +112,7 @@ export class MachineCluster extends VirtualCluster {
     return host;
   }
 
-  #startApp(peer: Peer, host: VirtualHost): QueueApp<undefined> {
+  #startApp(peer: Peer, host: VirtualHost): QueueApp {
     const { library, isScript } = this.#launches[host.number - 1]!;
     const { kind, file } = this.machines[host.slot]!;
     peer.on("queue-trouble", ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
@@ -124,9 +124,8 @@ export class MachineCluster extends VirtualCluster {
       queue.schedule(weekly.name, "", { everyMs: weekly.everyMs, waitMs: 10_000 }).catch(() => {});
       return queue;
     };
-    const noOptions = { file: undefined, features: undefined };
     const slot = { concurrency: isScript ? 0 : 2, isBystander: kind === "neighbor" };
-    return new QueueApp(peer, host, slot, noOptions, { ...library, openQueue: open });
+    return new QueueApp(peer, host, slot, {}, { ...library, openQueue: open });
   }
 
   #applyOutages(): void {

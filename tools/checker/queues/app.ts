@@ -11,16 +11,35 @@ import { jobLabelOf } from "./labels.js";
 import { JobWaiter } from "./waits.js";
 import { watchHoldings } from "./watch-holdings.js";
 
-const reopenMs = 500;
+/** The `copies` of a data directory that has seeds or peers, unless the application passes another number. */
+const defaultCopies = 2;
 
 /** What the application needs of `hearsay/queue`. */
-export interface QueueLibrary<File> {
-  openQueue(peer: Peer, name: string, options: Omit<QueueOptions, "file"> & { file?: File }): Promise<Queue>;
+export interface QueueLibrary {
+  openQueue(peer: Peer, name: string, options: QueueOptions): Promise<Queue>;
   localQueues(peer: Peer): LocalQueue[];
 }
 
+/** The options of the queue, and what the application needs of its plan. */
+export interface QueueAppSettings extends Pick<QueueOptions, "copies" | "maxJobs"> {
+  readonly features?: Plan["features"];
+  readonly waits?: Plan["waits"];
+  /** The time since the start of the history. Only a slot with `opensAtMs` needs it. */
+  readonly nowMs?: number;
+}
+
+/** The options with which the process of a slot opens its queue. A directory passes only what is no default. */
+export function storageOptionsOf(
+  { store, queue }: Slot,
+  limits: Pick<QueueOptions, "copies" | "maxJobs">,
+): Pick<QueueOptions, "copies" | "maxJobs" | "store"> {
+  const { copies, ...others } = { ...limits, ...queue };
+  if (store === "directory") return copies === defaultCopies ? others : { ...others, copies };
+  return store === "memory" ? { ...others, copies, store: true } : {};
+}
+
 /** Adds, stores and runs jobs. The process's slot says which of these it does. */
-export class QueueApp<File> implements Application {
+export class QueueApp implements Application {
   readonly #peer: Peer;
   readonly #host: Host;
   readonly #local: () => LocalQueue | undefined;
@@ -28,7 +47,6 @@ export class QueueApp<File> implements Application {
   readonly #client: Promise<QueueClient | undefined>;
   readonly #drainMs: number | undefined;
   #runs = 0;
-  #isStopped = false;
   /** In the simulator, the current microtasks still run after a kill. */
   #isKilled = false;
 
@@ -37,34 +55,30 @@ export class QueueApp<File> implements Application {
     peer: Peer,
     host: Host,
     slot: Slot,
-    {
-      file,
-      features,
-      waits,
-      ...limits
-    }: Omit<QueueOptions, "file"> & { file: File; features: Plan["features"]; waits?: Plan["waits"] },
-    library: QueueLibrary<File>,
+    { features, waits, nowMs = 0, ...limits }: QueueAppSettings,
+    library: QueueLibrary,
   ) {
     this.#peer = peer;
     this.#host = host;
     this.#drainMs = slot.drainMs;
-    this.#local = () => (slot.isBystander ? undefined : library.localQueues(peer)[0]);
+    this.#local = () => (slot.isBystander ? undefined : library.localQueues(peer).find(({ name }) => name === "jobs"));
     host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
     for (const event of ["join", "alive", "dead", "leave"] as const)
       peer.on(event, (change) => host.record({ event, subject: nameOf(change.peer) }));
     const open = async (): Promise<QueueClient | undefined> => {
-      if (slot.isBystander) return this.#strayFrom(slot, () => library.openQueue(peer, "jobs", { copies: 1, file }));
+      if (slot.isBystander) return this.#strayFrom(slot, () => library.openQueue(peer, "jobs", { copies: 1 }));
       peer.on("storage", ({ message, lost }) =>
         host.record({ event: "storage", text: message, unsaved: lost?.keys ?? [] }),
       );
       // The script's errors are expected, and are in the history already.
       peer.on("handler-error", () => {});
-      const options = slot.store
-        ? { ...limits, ...slot.queue, store: true, ...(slot.store === "file" && { file }) }
-        : {};
+      const options = storageOptionsOf(slot, limits);
+      if (slot.opensAtMs !== undefined) {
+        const opening = host.sleep(Math.max(0, slot.opensAtMs - nowMs));
+        await Promise.all([opening, library.openQueue(peer, "older", options)]);
+      }
       const observe = slot.store && watchHoldings(peer, host, "jobs");
-      const queue = await this.#open(() => library.openQueue(peer, "jobs", options), slot.volume !== undefined);
-      if (queue === undefined) return undefined;
+      const queue = await library.openQueue(peer, "jobs", options);
       observe?.();
       let stop: (() => void) | undefined;
       const replaceWorker = (): void => {
@@ -92,19 +106,6 @@ export class QueueApp<File> implements Application {
     else void this.#shutDown(command.do);
   }
 
-  /** Opening fails while another process uses the volume. The application then retries until it is told to stop. */
-  async #open(open: () => Promise<Queue>, mayBeInUse: boolean): Promise<Queue | undefined> {
-    do {
-      try {
-        return await open();
-      } catch (error) {
-        if (!mayBeInUse || rejectionOf(error).code !== "storage") throw error;
-      }
-      await this.#host.sleep(reopenMs);
-    } while (!this.#isStopped);
-    return undefined;
-  }
-
   /**
    * A foreign bystander leaves a paused queue with one job on its volume. A bystander that mounts such a volume tries
    * to open the file, and records `adopted` if that succeeds.
@@ -123,7 +124,6 @@ export class QueueApp<File> implements Application {
   }
 
   async #shutDown(how: "drain" | "close"): Promise<void> {
-    this.#isStopped = true;
     (await this.#client)?.stop();
     const closing = how === "drain" ? this.#peer.drain({ timeoutMs: this.#drainMs }) : this.#peer.close();
     const outcome = await closing.then(() => ({ code: "resolved" }), rejectionOf);

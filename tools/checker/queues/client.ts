@@ -1,5 +1,6 @@
 /** The calling side of the queue's application. It records each call and its outcome. */
 
+import { recoverQueue } from "../../../src/queue/entry/recover-queue.js";
 import type { JobInfo, Queue, QueueSettings, ScheduleInfo } from "../../../src/queue/types.js";
 import type { HandlerRun } from "../common/history.js";
 import { type Host, rejectionOf } from "../common/host.js";
@@ -191,6 +192,9 @@ export class QueueClient {
         return {};
       case "failed":
         return { failed: await this.#listFailed() };
+      case "recover":
+        await recoverQueue(queue, options);
+        return {};
       case "reload":
         this.#context.replaceWorker();
         return {};

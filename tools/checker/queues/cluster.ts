@@ -1,50 +1,104 @@
-/** The simulator's back end for processes that store a queue in a file. */
+/** The simulator's back end for processes that store a queue in memory, or in a data directory of their own. */
+import { processName } from "../../../src/api/data-directory.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
 import type { Peer } from "../../../src/api/peer.js";
+import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
+import {
+  defaultMaxPauseMs,
+  VirtualDirectory,
+  type VirtualDirectoryUser,
+} from "../../../src/sim/data-directory/virtual-directory.js";
+import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.js";
+import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
 import type { DiskFaults } from "../common/cluster.js";
 import type { Application } from "../common/host.js";
-import type { Library } from "../common/library.js";
+import { ownLibrary } from "../common/library.js";
 import type { Outage, Plan, Slot } from "../common/plan.js";
-import { VirtualCluster } from "../common/virtual-cluster.js";
-import type { VirtualHost, VirtualHostOptions } from "../common/virtual-host.js";
+import { addressOf, VirtualCluster } from "../common/virtual-cluster.js";
+import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
 import { diskFaultsOf } from "./disk.js";
-import { VirtualDisk } from "./virtual-disk.js";
+import { mountsDirectory } from "./volumes.js";
 
-/** Starts the application of one process, on the volume that it mounts. `nowMs` counts from the start of the history. */
-export type StartQueueApp = (
-  peer: Peer,
-  host: VirtualHost,
-  slot: Slot,
-  disk: VirtualDisk,
-  nowMs: number,
-) => Application;
+/** A process that is alone listens on a port above this, which no other machine knows. */
+const unknownPortMin = 40_000;
 
-/** Each slot has a volume with the same number, which holds one file. */
+/** Starts the application of one process. `nowMs` counts from the start of the history. */
+export type StartQueueApp = (peer: Peer, host: VirtualHost, slot: Slot, nowMs: number) => Application;
+
+/** Each slot has a volume with the same number, which holds one data directory. */
 export class QueueCluster extends VirtualCluster {
-  readonly diskFaults: DiskFaults = diskFaultsOf((volume) => this.#disks[volume]!);
-  readonly #disks: readonly VirtualDisk[];
+  readonly diskFaults: DiskFaults = diskFaultsOf((volume) => new VirtualDisk(this.#volumes[volume]!));
+  readonly #volumes: readonly VirtualVolume[];
 
-  constructor(plan: Plan, library: Library, startApp: StartQueueApp) {
-    super(plan, library, (peer, host, slot) => {
-      const { volume } = this.history.processes[host.number - 1]!.spawned;
-      return startApp(peer, host, slot, this.#disks[volume!]!, this.now);
-    });
-    this.#disks = plan.slots.map(({ syncMs = 1 }) => new VirtualDisk(syncMs));
+  constructor(plan: Plan, startApp: StartQueueApp) {
+    super(plan, ownLibrary, (peer, host, slot) => startApp(peer, host, slot, this.now));
+    this.#volumes = plan.slots.map(({ syncMs = 1 }) => new VirtualVolume("/data", syncMs));
   }
 
   override setOutages(outages: readonly Outage[]): void {
-    for (const [slot, disk] of this.#disks.entries())
-      disk.isFull = outages.some((one) => one.slot === slot && one.do === "full-disk");
+    for (const [slot, volume] of this.#volumes.entries())
+      volume.isFull = outages.some((one) => one.slot === slot && one.do === "full-disk");
     super.setOutages(outages);
   }
 
-  protected override createHost(options: VirtualHostOptions): VirtualHost {
-    return super.createHost({
-      ...options,
+  protected override createHost(given: VirtualHostOptions): VirtualHost {
+    const { slot, spawned } = this.history.processes[given.number - 1]!;
+    const options: VirtualHostOptions = {
+      ...given,
+      ...this.#contactsOf(slot, given),
       startApp(peer, host) {
         // Opening a queue starts microtasks, which must run before virtual time passes.
-        options.onActivity();
-        return options.startApp(peer, host);
+        given.onActivity();
+        return given.startApp(peer, host);
+      },
+    };
+    if (!mountsDirectory(slot)) return super.createHost(options);
+    return this.#createWithDirectory(options, this.#volumes[spawned.volume!]!, slot);
+  }
+
+  #contactsOf({ peers, aloneUntilMs = 0 }: Slot, options: VirtualHostOptions): Partial<VirtualHostOptions> {
+    const { slot, number, self } = options;
+    if (this.now < aloneUntilMs) {
+      const contact = { ...self.contact, address: addressOf(slot, unknownPortMin + number) };
+      return { self: { ...self, contact }, beginning: { seeds: [], peers: [] } };
+    }
+    const others = peers?.filter((other) => other !== slot).map((other) => addressOf(other));
+    return others === undefined ? {} : { beginning: { seeds: [], peers: others } };
+  }
+
+  /** Starts a process as `createPeer` starts one with `dataDir`. */
+  #createWithDirectory(options: VirtualHostOptions, volume: VirtualVolume, slot: Slot): VirtualHost {
+    const { maxPauseMs = defaultMaxPauseMs, zone } = slot;
+    const { contact, epoch } = options.self;
+    const user: VirtualDirectoryUser = {
+      sleep: (forMs) => host.sleep(forMs),
+      systemCall: (takesMs) => host.sleep(takesMs),
+      get process() {
+        return host.virtual.process;
+      },
+    };
+    const entry = { contact, maxPauseMs, secret: "", startedAt: epoch };
+    const directory = new VirtualDirectory(volume, processName({ id: contact.id, epoch }), entry, user);
+    const tags = ownLibrary.ownTags({ slot: `${options.slot}` }, false, maxPauseMs, undefined, zone);
+    const host: VirtualHost = new VirtualHost(this.network, {
+      ...options,
+      dataDirectory: directory,
+      self: { ...options.self, tags },
+      beginning: { ...options.beginning, contacts: directory.enter() },
+      startApp(peer, own) {
+        DirectoryStorage.start(peer, hooks, directory.folder);
+        return options.startApp(peer, own);
       },
     });
+    const hooks: ExtensionHooks = Reflect.get(host.virtual.peer, extensionKey);
+    hooks.schedule.whenEnded(() => directory.close());
+    // A poison job kills its own process, so the cluster does not see every kill.
+    const kill = host.kill.bind(host);
+    host.kill = () => {
+      kill();
+      directory.kill();
+    };
+    void directory.watch();
+    return host;
   }
 }

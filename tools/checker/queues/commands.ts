@@ -1,6 +1,6 @@
 /** Checks of `retry`, `remove`, `pause` and deduplication, and of the errors of all calls. */
 
-import { computedMs, detectionMs } from "../common/checks/conditions.js";
+import { computedMs, detectionMs, hadOutage } from "../common/checks/conditions.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
 import {
@@ -13,8 +13,8 @@ import {
   wasDisturbed,
 } from "./conditions.js";
 import { auditOf, callsOf, isSuccess, jobsOf, mayActBetween } from "./jobs.js";
+import { mayLackMajority } from "./majorities.js";
 import { isSingleServer } from "./model/periods.js";
-import { hadOutage } from "./outages.js";
 import { mayBeTrimmed } from "./retention.js";
 
 const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
@@ -120,13 +120,16 @@ export function* errorsHaveCauses(history: History): Iterable<Violation> {
   }
 }
 
-function hasCause(history: History, { caller, called }: CallRecord, settled: LineOf<"settled">): boolean {
+function hasCause(history: History, { plan, caller, called }: CallRecord, settled: LineOf<"settled">): boolean {
+  // A recovery is refused while a majority is in reach.
+  if (plan.kind === "recover") return settled.code === "failed";
   if (settled.code === "busy") return unfinishedMax(history, called, settled) > maxJobsOf(history);
   if (settled.code === "closed") return isBefore(caller.ending, settled);
   if (settled.code !== "timeout") return false;
   const sinceMs = settled.at - detectionMs;
   return (
     hadOutage(history, called.at, settled.at) ||
+    mayLackMajority(history, sinceMs, settled.at) ||
     steadyReplicas(history, sinceMs, settled.at).length < copiesOf(history).max ||
     replicasOf(history).some(({ killed }) => isBefore(killed, settled) && killed!.at >= sinceMs)
   );

@@ -8,10 +8,11 @@ import {
   endedAbruptly,
   gossipMs,
   hadEnding,
+  hadOutage,
   listedSince,
 } from "../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { hadOutage, withoutOutages } from "./outages.js";
+import { withoutOutages } from "./outages.js";
 import { isDamaged, isDeletedWith, volumeOf, volumesAt } from "./volumes.js";
 
 /** Lost copies must have been replaced after this long without a fault. */
@@ -98,7 +99,7 @@ export function mayHaveLostAllCopies(
     holders.add(overlaps ? process : slot);
     hadDestruction ||= ending!.how === "crash" || ending!.how === "close" || (killed !== undefined && copies === 1);
     hadDestruction ||= isUnavoidable(process);
-    const isFileLost = slot.store === "file" && (isDamaged(process) || isDeletedWith(history, process));
+    const isFileLost = slot.store === "directory" && (isDamaged(process) || isDeletedWith(history, process));
     hadDestruction ||= isFileLost && handoverTargetsOf(history, process).length === 0;
     if (hadDestruction && holders.size >= copies) return true;
   }
@@ -108,8 +109,8 @@ export function mayHaveLostAllCopies(
 /** Whether the end of a process takes a copy away. */
 export function losesCopy(history: History, process: ProcessRecord): boolean {
   const { slot } = process;
-  if (slot.store === "file" && isDamaged(process)) return true;
-  if (slot.store === "file" && !isDeletedWith(history, process)) return false;
+  if (slot.store === "directory" && isDamaged(process)) return true;
+  if (slot.store === "directory" && !isDeletedWith(history, process)) return false;
   if (slot.store === undefined || process.started === undefined) return false;
   return endedAbruptly(process) || handoverTargetsOf(history, process).length < copiesOf(history).max;
 }
@@ -145,7 +146,7 @@ export function lagBeforeMs(history: History, { at }: LineOf): number {
 export function mayHaveDiverged(history: History, fromMs: number, toMs: number): boolean {
   if (hadOutage(history, fromMs, toMs)) return true;
   const replicas = replicasOf(history);
-  const isLone = replicas.every(({ slot }) => slot === replicas[0]!.slot && slot.store === "file");
+  const isLone = replicas.every(({ slot }) => slot === replicas[0]!.slot && slot.store === "directory");
   if (isLone) return false;
   return replicas.some((replica) => {
     const { at } = replica.started!;

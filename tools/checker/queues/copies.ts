@@ -1,9 +1,8 @@
 /** Which replicas have held a job, and what became of each copy. */
 
-import { computedMs } from "../common/checks/conditions.js";
+import { computedMs, hadOutage } from "../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { copiesOf, replicasOf, transitMs } from "./conditions.js";
-import { hadOutage } from "./outages.js";
 import { isDamaged, sharersOf } from "./volumes.js";
 import { pollMs } from "./watch-holdings.js";
 

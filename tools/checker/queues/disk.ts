@@ -1,35 +1,41 @@
-/** Faults of a queue's file, which are the same on both back ends. */
+/** Faults of a data directory's disk, which are the same on both back ends. */
 import type { DiskFaults } from "../common/cluster.js";
 import { Dice } from "../common/dice.js";
 import type { DiskFault } from "../common/plan.js";
 
-/** The file of one slot, as the checker sees it. */
-export interface Disk {
+/** The disk of one volume, as the checker sees it. It is changed only while no process uses it. */
+export interface Disk<Backup> {
+  /** The names of the queue files. */
+  readonly files: readonly string[];
   /** A copy of all bytes, including those that are only in the page cache. */
-  readonly content: Uint8Array;
-  readonly syncedBytes: number;
-  /** Replaces the content durably. No process may have the file open. */
-  overwrite(content: Uint8Array): void;
+  read(file: string): Uint8Array;
+  syncedBytes(file: string): number;
+  /** Replaces the content durably. */
+  write(file: string, content: Uint8Array): void;
+  wipe(): void;
+  backUp(): Backup;
+  restore(backup: Backup): void;
 }
 
-/** The disk faults of one run, on the files that `diskOf` returns for each volume. */
-export function diskFaultsOf(diskOf: (volume: number) => Disk): DiskFaults {
-  const backups = new Map<number, Uint8Array>();
+/** The disk faults of one run, on the disks that `diskOf` returns for each volume. */
+export function diskFaultsOf<Backup>(diskOf: (volume: number) => Disk<Backup>): DiskFaults {
+  const backups = new Map<number, Backup>();
   return {
     backUp(slot, volume) {
-      backups.set(slot, diskOf(volume).content);
+      backups.set(slot, diskOf(volume).backUp());
     },
     inject(fault, slot, volume, randomSeed) {
-      const disk = diskOf(volume);
-      disk.overwrite(contentAfter(fault, disk, backups.get(slot), new Dice(randomSeed)));
+      const [disk, backup, dice] = [diskOf(volume), backups.get(slot), new Dice(randomSeed)];
+      if (fault === "stale" && backup !== undefined) disk.restore(backup);
+      else if (fault === "stale" || fault === "wiped") disk.wipe();
+      else for (const file of disk.files) disk.write(file, contentAfter(fault, disk, file, dice));
     },
   };
 }
 
-/** What the next process finds in the file. */
-function contentAfter(fault: DiskFault, disk: Disk, backup: Uint8Array | undefined, dice: Dice): Uint8Array {
-  const { content, syncedBytes } = disk;
-  if (fault === "stale") return backup ?? new Uint8Array();
+/** What the next process finds in a file. */
+function contentAfter(fault: DiskFault, disk: Disk<unknown>, file: string, dice: Dice): Uint8Array {
+  const [content, syncedBytes] = [disk.read(file), disk.syncedBytes(file)];
   if (content.length === 0) return content;
   if (fault === "power-loss") {
     const keptBytes = dice.oneIn(2) ? syncedBytes : dice.between(syncedBytes, content.length);

@@ -7,6 +7,7 @@ import { Dice } from "../common/dice.js";
 import { type Call, isKind, type Plan, type Slot, type Step } from "../common/plan.js";
 import { farMs } from "./client.js";
 import { Changes } from "./draw-changes.js";
+import { withContacts } from "./draw-contacts.js";
 import { type Cast, evenSplit, failovers, freeze, stall } from "./draw-failovers.js";
 
 /** Replicas start one after another, so that their order of succession is known. */
@@ -85,7 +86,7 @@ export function drawContentionPlan(randomSeed: number, { isStalling = false } = 
     cast = { ...cast, replicas: [...cast.replicas.filter((slot) => !restarted.includes(slot)), ...restarted] };
     atMs += forMs + leadMs + dice.pick([3_000, 8_000]);
   }
-  return {
+  return withContacts({
     randomSeed,
     latencyMaxMs,
     ...(dice.oneIn(2) ? { seeds: 1, contacts: 0 } : { seeds: 0, contacts: count }),
@@ -93,11 +94,11 @@ export function drawContentionPlan(randomSeed: number, { isStalling = false } = 
     features: { settings: topics.expiry ? { keepFailed } : {}, claims: false },
     slots,
     steps: script.steps.toSorted((one, other) => one.atMs - other.atMs),
-  };
+  });
 }
 
 function drawSlots(dice: Dice, count: number, syncMs: number): Slot[] {
-  const storage = dice.oneIn(5) ? ({ store: "memory" } as const) : ({ store: "file", syncMs } as const);
+  const storage = dice.oneIn(5) ? ({ store: "memory" } as const) : ({ store: "directory", syncMs } as const);
   const replicas = Array.from({ length: count }, (_none, index) => ({
     concurrency: dice.pick([0, 2, 2]),
     startMs: index * staggerMs,

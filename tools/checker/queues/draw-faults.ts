@@ -7,10 +7,10 @@ import { repairMs } from "./conditions.js";
 /** The slots that a fault may strike, by their numbers. */
 interface Targets {
   readonly all: readonly number[];
-  readonly withFile: readonly number[];
+  readonly onDisk: readonly number[];
   /** The replicas that may lose their copy. Usually they are fewer than `copies`. */
   readonly expendable: readonly number[];
-  /** The slots whose kill loses no further copy: the expendable ones, and those that store nothing or have a file. */
+  /** The slots whose kill loses no further copy: the expendable ones, and those that store nothing or have a directory. */
   readonly killable: readonly number[];
 }
 
@@ -65,13 +65,13 @@ const outage: Pattern = (dice, { all, killable }) =>
     .pick(outagePatterns)(dice, all)
     .filter((step) => step.do !== "crash" || killable.includes(step.slot));
 
-/** A machine is cut off, and then dies and loses its file. Changes that only it knew are gone. */
+/** A machine is cut off, and then dies and loses its disk. Changes that only it knew are gone. */
 const isolatedCrash: Pattern = (dice, { all, expendable }) =>
   expendable.flatMap((slot): Step[] => {
     const atMs = dice.pick([300, 2_000, 8_000]);
     return [
       { atMs: 0, slot, do: "partition", others: all.filter((other) => other !== slot), forMs: atMs + 1_000 },
-      { atMs, slot, do: "crash", downMs: 1_000, disk: "stale" },
+      { atMs, slot, do: "crash", downMs: 1_000, disk: "wiped" },
     ];
   });
 
@@ -87,10 +87,10 @@ const powerLoss: Pattern = (dice, { killable }) => {
   return dice.repeat(1, 3, round).flat();
 };
 
-/** Some replicas restart with a stale or damaged file. They often start before the others, and so one of them leads. */
-const badFiles: Pattern = (dice, { withFile, expendable }) => {
+/** Some replicas restart with a stale disk or damaged files. They often start before the others, and so one of them leads. */
+const badFiles: Pattern = (dice, { onDisk, expendable }) => {
   const [atMs, isTotal] = [dice.between(1_000, 8_000), dice.oneIn(2)];
-  return withFile.flatMap((slot): Step[] => {
+  return onDisk.flatMap((slot): Step[] => {
     if (!expendable.includes(slot))
       return isTotal ? [{ atMs, slot, do: "crash", downMs: dice.between(100, 5_000) }] : [];
     return [
@@ -106,12 +106,12 @@ const badFiles: Pattern = (dice, { withFile, expendable }) => {
   });
 };
 
-const longAbsence: Pattern = (dice, { withFile }) => [
-  { atMs: 0, slot: dice.pick(withFile), do: dice.pick(["crash", "drain"]), downMs: dice.between(10_000, 30_000) },
+const longAbsence: Pattern = (dice, { onDisk }) => [
+  { atMs: 0, slot: dice.pick(onDisk), do: dice.pick(["crash", "drain"]), downMs: dice.between(10_000, 30_000) },
 ];
 
-const fullDisk: Pattern = (dice, { withFile }) =>
-  (dice.oneIn(3) ? withFile : [dice.pick(withFile)]).map((slot) => ({
+const fullDisk: Pattern = (dice, { onDisk }) =>
+  (dice.oneIn(3) ? onDisk : [dice.pick(onDisk)]).map((slot) => ({
     atMs: 0,
     slot,
     do: "full-disk",
@@ -129,7 +129,7 @@ const patterns: readonly Pattern[] = [
   outage,
   isolatedCrash,
 ];
-const filePatterns: readonly Pattern[] = [powerLoss, powerLoss, badFiles, badFiles, longAbsence, fullDisk];
+const diskPatterns: readonly Pattern[] = [powerLoss, powerLoss, badFiles, badFiles, longAbsence, fullDisk];
 
 /** Draws up to three patterns of faults, which may overlap. */
 export function drawQueueFaults(dice: Dice, slots: readonly Slot[], copies: number): Step[] {
@@ -137,14 +137,14 @@ export function drawQueueFaults(dice: Dice, slots: readonly Slot[], copies: numb
   const expendable = all.filter((slot) => slots[slot]!.store !== undefined);
   // The queue must also work again after it has lost every copy.
   if (!dice.oneIn(20)) while (expendable.length >= copies) expendable.splice(dice.between(0, expendable.length - 1), 1);
-  const withFile = all.filter((slot) => slots[slot]!.store === "file");
+  const onDisk = all.filter((slot) => slots[slot]!.store === "directory");
   const killable = all.filter((slot) => slots[slot]!.store !== "memory" || expendable.includes(slot));
-  const possible = withFile.length > 0 ? [...patterns, ...filePatterns] : patterns;
+  const possible = onDisk.length > 0 ? [...patterns, ...diskPatterns] : patterns;
   const drawn = Array.from({ length: dice.pick([0, 1, 1, 1, 2, 2, 2, 3]) }, () => dice.pick(possible));
   let startMs = 3_000;
   return (dice.oneIn(8) ? [rollout] : copies > 1 && dice.oneIn(20) ? [attrition] : drawn).flatMap((pattern) => {
     startMs += dice.between(0, 8_000);
-    return pattern(dice, { all, withFile, expendable, killable }).map((step) => ({
+    return pattern(dice, { all, onDisk, expendable, killable }).map((step) => ({
       ...step,
       atMs: startMs + step.atMs,
     }));

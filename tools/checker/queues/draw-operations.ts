@@ -17,12 +17,12 @@ const calmMs = repairMs + 4_000;
 /** Replicas start one after another, so that each knows the first. */
 const staggerMs = 600;
 
-function drawReplicas(dice: Dice, count: number, store: "memory" | "file", more: Partial<Slot> = {}): Slot[] {
+function drawReplicas(dice: Dice, count: number, store: "memory" | "directory", more: Partial<Slot> = {}): Slot[] {
   return Array.from({ length: count }, (_none, index) => ({
     concurrency: dice.pick([1, 2, 4]),
     startMs: index * staggerMs,
     store,
-    ...(store === "file" && { syncMs: dice.pick([1, 5, 30]) }),
+    ...(store === "directory" && { syncMs: dice.pick([1, 5, 30]) }),
     ...(dice.oneIn(4) && { keepsIdentity: true }),
     ...more,
   }));
@@ -44,12 +44,12 @@ function trickle(slot: number, fromMs: number, toMs: number): Step[] {
 /** New replicas start before the old ones leave, one at a time (start-first) or all at once (blue-green). */
 const replacement: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
-  const store = dice.pick(["memory", "memory", "file"]);
+  const store = dice.pick(["memory", "memory", "directory"]);
   const [everyMs, overlapMs] = [dice.pick([0, 0, 3_000]), dice.pick([100, 2_500, 2_500, 5_000])];
   const changed = dice.oneIn(3) ? drawSize(dice) : { count, copies };
   const options = { queue: { copies: changed.copies, ...(dice.oneIn(8) && { maxJobs: 10 }) } };
   const startMs = dice.pick([6_000, calmMs]);
-  const green = drawReplicas(dice, changed.count, dice.oneIn(6) ? dice.pick(["memory", "file"]) : store, options);
+  const green = drawReplicas(dice, changed.count, dice.oneIn(6) ? dice.pick(["memory", "directory"]) : store, options);
   const slots = [
     ...drawReplicas(dice, count, store),
     ...green.map((slot, index) => ({ ...slot, startMs: startMs + index * everyMs })),
@@ -91,11 +91,11 @@ const lateReplacement: Operation = (dice) => {
 /** All but one of the replicas that hold the jobs are killed at once. */
 const soleSurvivor: Operation = (dice) => {
   const copies = dice.pick([1, 2, 2]);
-  const slots = drawReplicas(dice, copies + 1, dice.pick(["memory", "memory", "file"]));
+  const slots = drawReplicas(dice, copies + 1, dice.pick(["memory", "memory", "directory"]));
   const survivor = dice.between(0, copies);
   const kills = [...slots.keys()]
     .filter((slot) => slot !== survivor)
-    .map((slot): Step => ({ atMs: 7_000, slot, do: "crash", downMs: dice.pick([300, 5_000]), disk: "stale" }));
+    .map((slot): Step => ({ atMs: 7_000, slot, do: "crash", downMs: dice.pick([300, 5_000]), disk: "wiped" }));
   return { queue: { copies }, slots, steps: kills };
 };
 
@@ -106,7 +106,7 @@ const longJobs: Operation = (dice) => {
   const replicas = drawReplicas(
     dice,
     3,
-    dice.pick(["memory", "file"]),
+    dice.pick(["memory", "directory"]),
     areWorkersSeparate ? { concurrency: 0 } : { drainMs },
   );
   const slots = [
@@ -122,10 +122,13 @@ const longJobs: Operation = (dice) => {
   return { queue: { copies: 2 }, slots, steps: [jobs, ...drains] };
 };
 
-/** Replicas with files and their workers all stop gracefully, in any order, and start again. */
+/** Replicas with directories and their workers all stop gracefully, in any order, and start again. */
 const fullStop: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
-  const slots = [...drawReplicas(dice, count, "file", dice.oneIn(2) ? { concurrency: 0 } : {}), { concurrency: 4 }];
+  const slots = [
+    ...drawReplicas(dice, count, "directory", dice.oneIn(2) ? { concurrency: 0 } : {}),
+    { concurrency: 4 },
+  ];
   const spreadMs = dice.pick([50, 3_000, 3_000]);
   const drains = slots.map((_slot, slot): Step => {
     const afterMs = dice.between(0, spreadMs);
@@ -140,7 +143,7 @@ const fullStop: Operation = (dice) => {
 /** Replicas return with old files after their jobs have finished, mostly after the completion records have expired. */
 const returningFiles: Operation = (dice) => {
   const [copies, absent] = [dice.pick([1, 2]), dice.pick([1, 2, 2])];
-  const slots = drawReplicas(dice, copies + absent, "file");
+  const slots = drawReplicas(dice, copies + absent, "directory");
   const how = dice.pick(["drain", "crash", "restore"]);
   const dueMs = calmMs + (how === "crash" ? repairMs : 0) + 2_000;
   const skipMs = dueMs + repairMs + 2_000;
@@ -163,29 +166,9 @@ const returningFiles: Operation = (dice) => {
   return { queue: { copies }, slots, steps };
 };
 
-/** A second container starts on the volume of the first. Then the first leaves, or the rollout is abandoned. */
-const sharedVolume: Operation = (dice) => {
-  const [first, second] = drawReplicas(dice, 2, "file");
-  const [slot, endMs] = [dice.between(0, 1), 8_000 + dice.pick([1_000, 5_000])];
-  const steps: Step[] = [
-    add(6_000, 0, { times: 30, waitMs: 300 }),
-    add(6_000, 0, { times: 2, delayMs: 15_000 }),
-    add(7_950, 0, { times: 2 }),
-    add(8_500, dice.pick([0, 1]), { delayMs: 10_000 }),
-    ...(dice.oneIn(3) ? [{ atMs: endMs, slot, do: "crash", downMs: 1_000 } as const] : []),
-    { atMs: endMs, slot, do: "retire" },
-  ];
-  return {
-    seeds: dice.pick([0, 1]),
-    queue: { copies: 1 },
-    slots: [first!, { ...second!, startMs: 8_000, volume: 0 }],
-    steps,
-  };
-};
-
 /** Two replicas restart with each other's volumes. */
 const swappedVolumes: Operation = (dice) => {
-  const slots = drawReplicas(dice, dice.pick([2, 3, 4]), "file");
+  const slots = drawReplicas(dice, dice.pick([2, 3, 4]), "directory");
   const swaps = dice.repeat(1, 2, (index): Step => {
     const slot = dice.between(0, slots.length - 1);
     return { atMs: 7_000 + index * 6_000, slot, do: "swap", other: (slot + 1) % slots.length };
@@ -197,7 +180,7 @@ const swappedVolumes: Operation = (dice) => {
 const foreignVolume: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
   const slots: Slot[] = [
-    ...drawReplicas(dice, count, "file"),
+    ...drawReplicas(dice, count, "directory"),
     { concurrency: 0, isBystander: true, isForeign: true },
     { concurrency: 0, isBystander: true, volume: count, startMs: calmMs },
   ];
@@ -211,7 +194,7 @@ const foreignVolume: Operation = (dice) => {
 /** The clock of one machine is wrong for some seconds, also while its process restarts. */
 const clockStep: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
-  const slots = [...drawReplicas(dice, count, "file"), { concurrency: 2 }];
+  const slots = [...drawReplicas(dice, count, "directory"), { concurrency: 2 }];
   const slot = dice.oneIn(2) ? 0 : dice.between(0, count);
   const byMs = dice.pick([-2 * hourMs, -2 * hourMs, -30_000, 30_000, hourMs]);
   const steps: Step[] = [
@@ -227,7 +210,7 @@ const clockStep: Operation = (dice) => {
 const computingWorker: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
   const slots = [
-    ...drawReplicas(dice, count, dice.pick(["memory", "file"]), { concurrency: 0 }),
+    ...drawReplicas(dice, count, dice.pick(["memory", "directory"]), { concurrency: 0 }),
     { concurrency: 1, maxPauseMs: 120_000 },
     { concurrency: 1, startMs: calmMs + 2_000 },
   ];
@@ -240,8 +223,11 @@ const computingWorker: Operation = (dice) => {
 
 /** One replica's disk is full while stored jobs become due. */
 const fullDisk: Operation = (dice) => {
-  const others = drawReplicas(dice, dice.pick([1, 1, 2]), dice.pick(["memory", "file"]));
-  const full = drawReplicas(dice, 1, "file", { startMs: dice.pick([0, 2_000, 2_000]), concurrency: dice.pick([0, 1]) });
+  const others = drawReplicas(dice, dice.pick([1, 1, 2]), dice.pick(["memory", "directory"]));
+  const full = drawReplicas(dice, 1, "directory", {
+    startMs: dice.pick([0, 2_000, 2_000]),
+    concurrency: dice.pick([0, 1]),
+  });
   const steps: Step[] = [
     ...[2_000, 4_000, 6_000].map((delayMs) => add(calmMs - 1_000, 0, { times: 2, delayMs })),
     { atMs: calmMs, slot: others.length, do: "full-disk", forMs: 15_000 },
@@ -258,7 +244,7 @@ const operations: readonly Operation[] = [
   replacement,
   fullStop,
   returningFiles,
-  sharedVolume,
+  soleSurvivor,
   replacement,
   swappedVolumes,
   foreignVolume,

@@ -3,6 +3,7 @@
 import { Dice } from "../common/dice.js";
 import type { Plan, Slot } from "../common/plan.js";
 import { drawCalls } from "./draw-calls.js";
+import { withContacts } from "./draw-contacts.js";
 import { drawContentionPlan } from "./draw-contention.js";
 import { drawQueueFaults } from "./draw-faults.js";
 import { withFeatures } from "./draw-features.js";
@@ -14,7 +15,7 @@ import { drawOperation } from "./draw-operations.js";
  * operation runs with and without them.
  *
  * The seeds of competing calls end in 0, 6 or 7. The faults are those of peers, and also power loss, full disks, clock
- * skew and steps, and stale, truncated or bit-flipped files. No unsynced rename is undone, and the order of priorities
+ * skew and steps, wiped or stale disks, and truncated or bit-flipped files. No unsynced rename is undone, and the order of priorities
  * is not checked.
  */
 export function drawQueuePlan(randomSeed: number): Plan {
@@ -29,7 +30,7 @@ function drawBasicQueuePlan(randomSeed: number): Plan {
   // The last two of every five seeds cycle through the operations, so a short range of seeds covers them all.
   const place = (randomSeed % 5) - 3;
   const plan = place < 0 ? drawDeployment(dice) : drawOperation(dice, 2 * Math.floor(randomSeed / 5) + place);
-  return { randomSeed, ...plan, steps: plan.steps.toSorted((one, other) => one.atMs - other.atMs) };
+  return withContacts({ randomSeed, ...plan, steps: plan.steps.toSorted((one, other) => one.atMs - other.atMs) });
 }
 
 /** A fixed set of slots, with random faults. */
@@ -53,7 +54,7 @@ function drawDeployment(dice: Dice): Omit<Plan, "randomSeed"> {
 
 function drawSlots(dice: Dice, count: number, copies: number): Slot[] {
   const replicas = dice.oneIn(2) ? count : dice.between(copies, count);
-  const stores = dice.pick([["memory"], ["memory"], ["file"], ["file"], ["memory", "file"]]);
+  const stores = dice.pick([["memory"], ["memory"], ["directory"], ["directory"], ["memory", "directory"]]);
   const [worker, skewMs] = [dice.between(0, count - 1), dice.pick([0, 0, 0, 300, 5_000, 40_000])];
   const slots: Slot[] = [];
   const insert = (slot: Slot): unknown => slots.splice(dice.between(0, slots.length), 0, slot);
@@ -63,7 +64,7 @@ function drawSlots(dice: Dice, count: number, copies: number): Slot[] {
       concurrency: index !== worker && dice.oneIn(4) ? 0 : dice.pick([1, 2, 4, 8]),
       startMs: dice.between(0, dice.oneIn(12) ? 8_000 : 500),
       ...(store && { store }),
-      ...(store === "file" && { syncMs: dice.pick([1, 5, 30, 200]) }),
+      ...(store === "directory" && { syncMs: dice.pick([1, 5, 30, 200]) }),
       ...(skewMs > 0 && { clockAheadMs: dice.between(-skewMs, skewMs) }),
       ...(dice.oneIn(3) && { changesAddress: true }),
       ...(dice.oneIn(4) && { keepsIdentity: true }),

@@ -2,6 +2,7 @@
 import { Dice } from "../common/dice.js";
 import type { Plan, Slot, Step } from "../common/plan.js";
 import { drawCalls } from "./draw-calls.js";
+import { withContacts } from "./draw-contacts.js";
 import { drawContentionPlan } from "./draw-contention.js";
 import { drawQueuePlan } from "./draw-plan.js";
 
@@ -16,7 +17,7 @@ export function drawStallPlan(randomSeed: number): Plan {
   let plan: Plan;
   if (place === 0) plan = drawContentionPlan(randomSeed, { isStalling: true });
   else if (place === 1) plan = withStall(dice, drawQueuePlan(randomSeed));
-  else plan = { randomSeed, ...drawRepeatedStalls(dice) };
+  else plan = withContacts({ randomSeed, ...drawRepeatedStalls(dice) });
   return {
     ...plan,
     slots: plan.slots.map((slot) => (slot.store === undefined ? slot : { ...slot, maxPauseMs })),
@@ -42,7 +43,7 @@ function drawRepeatedStalls(dice: Dice): Omit<Plan, "randomSeed"> {
     [2, 2],
     [2, 1],
   ]);
-  const storage = dice.oneIn(3) ? ({ store: "memory" } as const) : ({ store: "file", syncMs: 5 } as const);
+  const storage = dice.oneIn(3) ? ({ store: "memory" } as const) : ({ store: "directory", syncMs: 5 } as const);
   const slots: Slot[] = [
     ...Array.from({ length: count }, (_none, index) => ({
       concurrency: dice.pick([0, 2, 2]),

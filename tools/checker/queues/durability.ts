@@ -1,12 +1,11 @@
 /** Checks that accepted jobs are not lost. */
 
-import { detectionMs, hadEnding } from "../common/checks/conditions.js";
+import { detectionMs, hadEnding, hadOutage } from "../common/checks/conditions.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { drainMsOf, handoverTargetsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.js";
 import { unexplainedCopy } from "./copies.js";
 import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
-import { hadOutage } from "./outages.js";
 import { mayBeTrimmed } from "./retention.js";
 
 /** What became of the accepted jobs of some runs. */
@@ -117,7 +116,7 @@ export function* drainReportsLosses(history: History): Iterable<Violation> {
     const { number, slot, ending, closed, storageEvents } = process;
     const report = storageEvents.find(({ unsaved }) => unsaved.length > 0);
     if (ending?.how !== "drain" || closed === undefined || report === undefined) continue;
-    const hasFile = slot.store === "file" && !hadOutage(history, ending.at, closed.at);
+    const hasFile = slot.store === "directory" && !hadOutage(history, ending.at, closed.at);
     if (closed.code === "resolved")
       yield violation(
         "drain reports losses",
@@ -131,7 +130,7 @@ export function* drainReportsLosses(history: History): Iterable<Violation> {
       yield violation("drain reports losses", `peer ${number} did not wait for its replacement`, ending, report);
   }
   const { shutdown } = history.phases;
-  if (shutdown === undefined || replicas.some(({ slot, exited }) => slot.store === "file" || !exited)) return;
+  if (shutdown === undefined || replicas.some(({ slot, exited }) => slot.store === "directory" || !exited)) return;
   const parked = callsOf(history, "add").at(-1)!;
   const keepsFailed = history.plan.features?.settings.keepFailed?.ageMs === undefined;
   for (const job of jobsOf(history).filter(({ failed, adds }) => (failed && keepsFailed) || adds.includes(parked))) {

@@ -1,10 +1,9 @@
-/** Checks of files that are stale, shared, or from another network. */
-import { computedMs, detectionMs } from "../common/checks/conditions.js";
+/** Checks of files that are stale, or from another network. */
+import { detectionMs } from "../common/checks/conditions.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type History, isBefore } from "../common/history.js";
-import { mayHaveForgotten, transitMs, wasDisturbed } from "./conditions.js";
+import { mayHaveForgotten, wasDisturbed } from "./conditions.js";
 import { auditOf, isSuccess, jobsOf } from "./jobs.js";
-import { takeoversOf } from "./volumes.js";
 
 /** However old a returning file is, a finished job is never listed as an ordinary failure, which operators retry. */
 export function* finishedStaysFinished(history: History): Iterable<Violation> {
@@ -17,7 +16,7 @@ export function* finishedStaysFinished(history: History): Iterable<Violation> {
   }
 }
 
-/** The file of another network is refused, and a process whose file was taken over starts no job on its own. */
+/** The file of another network is refused. */
 export function* fileHasOneOwner(history: History): Iterable<Violation> {
   const { processes } = history;
   for (const { number, spawned, adopted } of processes) {
@@ -31,15 +30,5 @@ export function* fileHasOneOwner(history: History): Iterable<Violation> {
         spawned,
         adopted,
       );
-  }
-  for (const [first, { ready, ending }] of takeoversOf(history)) {
-    // A former owner that knows other peers may get its jobs from the new owner.
-    if (ready === undefined || first.memberEvents.length > 0) continue;
-    const late = first.runs.find(
-      ({ began }) =>
-        began.at > ready.at + transitMs(history) + computedMs([first], ready.at, began.at) && isBefore(began, ending),
-    );
-    if (late !== undefined)
-      yield violation("a file has one owner", `peer ${first.number} starts jobs without its lock`, ready, late.began);
   }
 }

@@ -1,10 +1,9 @@
 /** Checks that a graceful stop costs a job nothing. */
-import { endedAbruptly, hadEnding } from "../common/checks/conditions.js";
+import { endedAbruptly, hadEnding, hadOutage } from "../common/checks/conditions.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.js";
 import { copiesOf, drainMsOf, mayHaveDiverged, replicasOf, steadyReplicas, transitMs } from "./conditions.js";
 import { isSuccess, jobsOf } from "./jobs.js";
-import { hadOutage } from "./outages.js";
 import { isDamaged, volumeOf, volumesAt } from "./volumes.js";
 
 /** Whether the timeout of its worker's drain has cut a run short. */
@@ -35,7 +34,7 @@ export function* interruptionIsFree(history: History): Iterable<Violation> {
  * A leader can know of a completion only once the file that has it is back, so earlier starts are excused.
  */
 export function* gracefulStopRepeatsNothing(history: History): Iterable<Violation> {
-  if (replicasOf(history).some(({ slot }) => slot.store !== "file")) return;
+  if (replicasOf(history).some(({ slot }) => slot.store !== "directory")) return;
   for (const { name, runs } of jobsOf(history)) {
     const run = runs.find(isSuccess);
     const next = runs.find(({ began }) => isBefore(run?.ended, began));

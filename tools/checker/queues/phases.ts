@@ -2,6 +2,7 @@
 
 import type { QueueStatus } from "../../../src/queue/types.js";
 import { callsSettle } from "../common/checks/calls.js";
+import { hadOutage } from "../common/checks/conditions.js";
 import { boundedConcurrency } from "../common/checks/jobs.js";
 import { membersConverge } from "../common/checks/members.js";
 import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.js";
@@ -12,7 +13,7 @@ import type { WorkloadChecks } from "../common/run.js";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
 import { farMs } from "./client.js";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
-import { maxJobsOf, wasDisturbed } from "./conditions.js";
+import { maxJobsOf, repairMs, wasDisturbed } from "./conditions.js";
 import { pauseRepeatsNoJob, stalledReplicaIsReplaced } from "./declared-pauses.js";
 import { drainFinishes, drainReportsLosses, type JobTally, noJobLost, tallyJobs } from "./durability.js";
 import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
@@ -21,6 +22,7 @@ import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.js";
 import { callsOf } from "./jobs.js";
 import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.js";
 import { globalConcurrency, rateLimitHolds } from "./limits.js";
+import { firstFatalLossOf } from "./majorities.js";
 import { noMixedCalls, sidesRemember } from "./model/merges.js";
 import { type Coverage, coverageOf, likeASingleServer } from "./model/single-server.js";
 import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
@@ -120,8 +122,17 @@ function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
       return [];
     },
   ];
-  const { features } = history.plan;
+  // An operator recovers only if faults may have destroyed a majority, and only once all other disks are back.
+  const recover: Phase = async () => {
+    await eventually([]);
+    if (firstFatalLossOf(history) === undefined) return [];
+    const stalled = await eventually([membersConverge, allAreBack]);
+    sendCommand(usersOf(history).find(({ slot }) => slot.store)!, { kind: "recover" });
+    return stalled;
+  };
+  const { features, slots } = history.plan;
   return [
+    ...(slots.some(({ store }) => store === "directory") ? [recover] : []),
     ...(features ? [...endSchedules, ...endDelays] : []),
     () => settle(() => (isPaused() ? [] : workIsDone(history))),
     async () => [...resumeHolds(history)],
@@ -173,6 +184,14 @@ function endlessJobs({ calls }: History): Violation[] {
     .map(({ name, called, runs }) =>
       violation("attempts count", `${name} runs without end`, called, runs.at(-1)!.began),
     );
+}
+
+/** All processes have run without an outage for long enough to elect a leader, if they can. */
+function* allAreBack(history: History): Iterable<Violation> {
+  const { last } = history;
+  for (const { number, spawned, ready = last } of usersOf(history))
+    if (last.at < ready.at + repairMs || hadOutage(history, last.at, last.at))
+      yield violation("queue finishes", `peer ${number} is not back`, spawned, last);
 }
 
 /** All processes agree on one leader, whose followers are in sync up to `copies` and one spare. */

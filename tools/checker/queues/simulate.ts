@@ -2,7 +2,7 @@
 
 import { openQueue } from "../../../src/queue/entry/open-queue.js";
 import { localQueues } from "../../../src/queue/local-queues.js";
-import { type Library, ownLibrary } from "../common/library.js";
+import type { Library } from "../common/library.js";
 import type { Plan } from "../common/plan.js";
 import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
 import { QueueApp } from "./app.js";
@@ -16,15 +16,11 @@ export interface LibraryWithQueues extends Library {
 }
 
 /** Runs a plan that has `queue` in the simulator. */
-export function simulateQueue(
-  plan: Plan,
-  library: LibraryWithQueues = { ...ownLibrary, openQueue, localQueues },
-): Promise<SimulatedReport & QueueTally> {
+export function simulateQueue(plan: Plan): Promise<SimulatedReport & QueueTally> {
   const settings = { ...plan.queue!, features: plan.features, waits: plan.waits };
   const cluster = new QueueCluster(
     plan,
-    library,
-    (peer, host, slot, disk) => new QueueApp(peer, host, slot, { ...settings, file: disk.storageFor(host) }, library),
+    (peer, host, slot, nowMs) => new QueueApp(peer, host, slot, { ...settings, nowMs }, { openQueue, localQueues }),
   );
   return runCluster(cluster, queueChecks);
 }

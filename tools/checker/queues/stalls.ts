@@ -9,6 +9,7 @@ import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.js";
 import { copiesOfJob } from "./copies.js";
 import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
 import { mayBeLimited } from "./limits.js";
+import { mayLackMajority } from "./majorities.js";
 import { withoutOutages } from "./outages.js";
 
 /** How long a due job may wait next to an idle worker: half of the time for which a new leader waits for a member. */
@@ -52,6 +53,7 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
       (one) => isUp(one) && !isPaused(one) && takesJobs(history, one, toMs) && isIdle(one, fromMs, toMs),
     );
     if (toMs >= end.at || worker === undefined || replicas.length < copiesOf(history).max) continue;
+    if (mayLackMajority(history, fromMs, toMs)) continue;
     const isHeld = copiesOfJob(history, id).some(
       ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
     );

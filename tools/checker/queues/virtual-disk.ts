@@ -1,10 +1,9 @@
 /** A queue's file in the simulator. It holds the real format, behind a page cache that takes time to sync. */
 import { type LockedStorage, lockLostMessage } from "../../../src/queue/file/locked-storage.js";
 import type { VirtualHost } from "../common/virtual-host.js";
-import type { Disk } from "./disk.js";
 
 /** The file of one slot. It outlives that slot's processes. */
-export class VirtualDisk implements Disk {
+export class VirtualDisk {
   syncedBytes = 0;
   isFull = false;
   readonly #syncMs: number;

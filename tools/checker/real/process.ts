@@ -1,6 +1,4 @@
 /** One process of `--real`: the checker's application, or a seed. */
-import { syncBuiltinESMExports } from "node:module";
-import os from "node:os";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { CreateSeedOptions, PeerOptions } from "../../../src/index.js";
 import { App } from "../common/app.js";
@@ -8,7 +6,7 @@ import type { Application, Command, Host } from "../common/host.js";
 import type { Outage, Plan } from "../common/plan.js";
 import { QueueApp } from "../queues/app.js";
 import { Firewall } from "./firewall.js";
-import { HistoryFile } from "./history-file.js";
+import { HistoryFile, monotonicMs } from "./history-file.js";
 import { watchSyncs } from "./real-disk.js";
 
 /** The argument of this program. `library` is what it imports. */
@@ -20,7 +18,6 @@ export type ProcessSettings = { readonly library: string } & (
       readonly release: string | undefined;
       readonly slot: number;
       readonly plan: Pick<Plan, "slots" | "queue" | "features">;
-      readonly queueFile: string;
       readonly clockAheadMs: number;
       readonly hasFirewall: boolean;
       readonly history: string;
@@ -51,18 +48,13 @@ process.on("disconnect", () => process.exit(1));
 // The library reads the clock when it is loaded.
 const trueNow = Date.now;
 Date.now = () => trueNow() + aheadMs;
-// A process that mounts the volume of another slot is in another container.
-if ("peer" in settings && settings.plan.slots[settings.slot]!.volume !== undefined) {
-  os.hostname = () => `container-${settings.number}`;
-  syncBuiltinESMExports();
-}
 const { createPeer, createSeed, AnswerError }: typeof import("../../../src/index.js") = await import(settings.library);
 
 if ("seed" in settings) {
   await createSeed(settings.seed);
   process.send!("listening");
 } else {
-  const { number, plan, queueFile: file } = settings;
+  const { number, plan } = settings;
   const slot = plan.slots[settings.slot]!;
   const history = new HistoryFile(settings.history, settings.startedAt);
   const host: Host = {
@@ -83,12 +75,19 @@ if ("seed" in settings) {
   const queues: typeof import("../../../src/queue/index.js") | undefined = queueLibrary && (await import(queueLibrary));
   let isOpen = false;
   const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);
-  if (slot.store === "file") await watchSyncs(file, slot.syncMs ?? 0, isFull);
+  const { dataDir } = settings.peer;
+  if (dataDir) await watchSyncs(dataDir, slot.syncMs ?? 0, isFull);
   const peer = await createPeer({ ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) });
-  // Only the queue's disk fills up, not that of the identity file.
+  // The disk fills up only after the start, so that the identity file can be written.
   isOpen = true;
   app = queues
-    ? new QueueApp(peer, host, slot, { ...plan.queue, features: plan.features, file }, queues)
+    ? new QueueApp(
+        peer,
+        host,
+        slot,
+        { ...plan.queue, features: plan.features, nowMs: monotonicMs() - settings.startedAt },
+        queues,
+      )
     : new App(peer, host, slot);
   for (const command of early) app.execute(command);
 }

@@ -15,6 +15,7 @@ import { keepsAddress, type Outage, type Plan, type Step } from "../common/plan.
 import { type CheckReport, peerChecks, runPlan } from "../common/run.js";
 import { diskFaultsOf } from "../queues/disk.js";
 import { queueChecks } from "../queues/phases.js";
+import { mountsDirectory } from "../queues/volumes.js";
 import type { Tally } from "../report.js";
 import { publicIpOf } from "./firewall.js";
 import { HistoryFile, monotonicMs } from "./history-file.js";
@@ -105,7 +106,7 @@ class RealCluster implements Cluster {
 
   spawn(slot: number, volume: number): void {
     const { plan } = this.history;
-    const { isForeign, keepsIdentity, maxPauseMs, zone } = plan.slots[slot]!;
+    const { isForeign, keepsIdentity, maxPauseMs, zone, peers, aloneUntilMs = 0 } = plan.slots[slot]!;
     const number = this.#peers.length + 1;
     const release = (number + plan.randomSeed) % 2 === 0 ? this.#programs.release : undefined;
     const peer = {
@@ -113,6 +114,9 @@ class RealCluster implements Cluster {
       listen: keepsAddress(plan, slot) ? listenOn(this.#addresses[slot]!) : { host },
       peers: this.#addresses.slice(0, plan.contacts),
       seeds: this.#addresses.slice(plan.slots.length),
+      ...(peers && { peers: peers.flatMap((other) => (other === slot ? [] : this.#addresses[other]!)), seeds: [] }),
+      ...(this.now < aloneUntilMs && { listen: { host }, peers: [], seeds: [] }),
+      ...(mountsDirectory(plan.slots[slot]!) && { dataDir: this.#diskOf(volume).path }),
       ...(isForeign && { network: `${this.#shared.network}-staging`, peers: [], seeds: [] }),
       tags: { slot: `${slot}` },
       ...(maxPauseMs !== undefined && { maxPauseMs }),
@@ -133,7 +137,6 @@ class RealCluster implements Cluster {
           ...(plan.queue && { queue: plan.queue }),
           ...(plan.features && { features: plan.features }),
         },
-        queueFile: this.#diskOf(volume).path,
         clockAheadMs: clockAheadMsOf(this.history, slot, this.#outages),
         hasFirewall: this.#hasFirewalls,
         history,
@@ -175,7 +178,7 @@ class RealCluster implements Cluster {
   };
 
   #diskOf(volume: number): RealDisk {
-    return new RealDisk(join(this.#folder, `queue-${volume}`));
+    return new RealDisk(join(this.#folder, `data-${volume}`));
   }
 
   #read(): void {

@@ -1,18 +1,24 @@
 /**
- * A real queue file that can lose power. Its process notes how much of the file each sync has covered, so that the
+ * A real data directory that can lose power. Its process notes how much of a file each sync has covered, so that the
  * checker can discard the rest. The queue's own file code runs unchanged.
  */
 import {
   appendFileSync,
   constants,
+  cpSync,
   existsSync,
   fstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
   readFileSync,
+  rmSync,
   type Stats,
   statSync,
   writeFileSync,
 } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Disk } from "../queues/disk.js";
 
@@ -57,29 +63,51 @@ export async function watchSyncs(path: string, syncMs: number, isFull: () => boo
   }
 }
 
-/** The checker's access to a real queue file. */
-export class RealDisk implements Disk {
+/** The checker's access to a real data directory. A backup is the path of a copy. */
+export class RealDisk implements Disk<string> {
   readonly path: string;
 
   constructor(path: string) {
     this.path = path;
   }
 
-  get content(): Uint8Array {
-    return new Uint8Array(existsSync(this.path) ? readFileSync(this.path) : []);
+  get files(): string[] {
+    return existsSync(this.path) ? readdirSync(this.path).filter((name) => name.endsWith(".queue")) : [];
   }
 
-  get syncedBytes(): number {
-    if (!existsSync(this.path)) return 0;
-    const { ino, size } = statSync(this.path);
+  read(file: string): Uint8Array {
+    return new Uint8Array(readFileSync(join(this.path, file)));
+  }
+
+  syncedBytes(file: string): number {
+    const { ino, size } = statSync(join(this.path, file));
     const line = readFileSync(syncLogOf(this.path), "utf8")
       .split("\n")
       .findLast((one) => one.startsWith(`${ino} `));
     return Math.min(size, Number(line?.split(" ")[1] ?? 0));
   }
 
-  overwrite(content: Uint8Array): void {
-    writeFileSync(this.path, content);
-    noteSync(this.path, statSync(this.path));
+  write(file: string, content: Uint8Array): void {
+    writeFileSync(join(this.path, file), content);
+    noteSync(this.path, statSync(join(this.path, file)));
+  }
+
+  wipe(): void {
+    rmSync(this.path, { recursive: true, force: true });
+  }
+
+  backUp(): string {
+    const backup = mkdtempSync(`${this.path}-backup-`);
+    // A socket can't be copied, and the running process may delete a temporary file at any time.
+    const filter = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isSocket() === false;
+    if (existsSync(this.path)) cpSync(this.path, backup, { recursive: true, filter });
+    return backup;
+  }
+
+  restore(backup: string): void {
+    this.wipe();
+    mkdirSync(this.path, { mode: 0o700 });
+    cpSync(backup, this.path, { recursive: true });
+    for (const file of this.files) noteSync(this.path, statSync(join(this.path, file)));
   }
 }

@@ -102,7 +102,7 @@ export const guarantees = [
   "drain reports losses",
   // Without faults, a new replica receives at most 1.5 times the size of the backlog.
   "each job is sent once",
-  // The file of another network is refused. A process that has lost its lock starts no job on its own.
+  // The file of another network is refused.
   // `directories`: No write is acknowledged after another process has read the file.
   "a file has one owner",
   // A holder loses the lock only by leaving, by outlasting its pause, or as a worker to a long-running process without

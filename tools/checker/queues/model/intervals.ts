@@ -1,11 +1,10 @@
 /** Between which lines a call or the start of a job has taken effect. */
-import { detectionMs } from "../../common/checks/conditions.js";
+import { detectionMs, hadOutage } from "../../common/checks/conditions.js";
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../common/history.js";
 import { isKind } from "../../common/plan.js";
 import { farMs } from "../client.js";
 import { earlinessMs } from "../clocks.js";
 import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.js";
-import { hadOutage } from "../outages.js";
 import { contains, mayBeAnsweredAlone, type Period } from "./periods.js";
 
 /** Whether a call changes nothing. */

@@ -48,7 +48,7 @@ function isKnownToAll(history: History, { called, settled }: CallRecord, line: L
     .every(
       (one) =>
         witnesses.includes(one) ||
-        (one.slot.store === "file" &&
+        (one.slot.store === "directory" &&
           witnesses.some((witness) => volumeOf(witness) === volumeOf(one)) &&
           !sharersOf(history, one).some(isDamaged)),
     );

@@ -16,7 +16,8 @@ import {
   steadyReplicas,
   transitMs,
 } from "../conditions.js";
-import { takeoversOf } from "../volumes.js";
+import { firstFatalLossOf } from "../majorities.js";
+import { recoveryOf } from "../volumes.js";
 
 /** A span of time in a history. `toMs` may be infinite. */
 export interface Period {
@@ -69,7 +70,8 @@ function exceptionsIn(history: History): Period[] {
   const outages = outagesIn(history);
   const absences = replicasOf(history).flatMap((process) => absenceOf(history, process) ?? []);
   const othersThan = ({ process }: Absence): Absence[] => absences.filter((one) => one.process.slot !== process.slot);
-  const exceptions: Period[] = [];
+  const recovery = recoveryOf(history);
+  const exceptions: Period[] = recovery ? [{ fromMs: firstFatalLossOf(history)!.at, toMs: recovery.at }] : [];
   for (const loss of absences.filter(({ process }) => losesCopy(history, process))) {
     exceptions.push(...overlapsOf(loss, [...outages, ...othersThan(loss)]));
     if (steadyReplicas(history, loss.fromMs - transitMs(history), loss.fromMs).length === 0 || copies === 1)
@@ -87,16 +89,11 @@ function exceptionsIn(history: History): Period[] {
   return [...exceptions, ...outages, ...strangers.map(({ started }) => ({ fromMs: started!.at, toMs: started!.at }))];
 }
 
-/** The outages, each with its recovery. A wrong clock makes no replica unreachable, but a shared file does. */
+/** The outages, each with its recovery. A wrong clock makes no replica unreachable. */
 function outagesIn(history: History): Period[] {
-  const planned = history.outages
+  return history.outages
     .filter(({ outage }) => outage.do !== "clock")
     .map(({ at, outage }) => ({ fromMs: at, toMs: at + 2 * outage.forMs + detectionMs }));
-  const shared = takeoversOf(history).map(([first, second]) => ({
-    fromMs: second.spawned.at,
-    toMs: Math.min(first.exited?.at ?? never, second.exited?.at ?? never) + detectionMs,
-  }));
-  return [...planned, ...shared];
 }
 
 /**
