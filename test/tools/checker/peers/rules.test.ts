@@ -342,6 +342,17 @@ describe("a gap of unknown size, long after its publisher has ended,", () => {
     expect(isReported(new Story(three).outage(20_000, freeze(0)))).toBe(true);
   });
 
+  test.each([
+    [[3], true],
+    [[2, 3], false],
+    [[], false],
+  ])("is not explained if the reader lacks a message that a survivor has: receivers %j", (receivers, expected) => {
+    const story = new Story(two).outage(20_000, freeze(1));
+    const call = story.call(21_000, 1, { kind: "publish" });
+    for (const receiver of receivers) story.run(90_050, receiver, call, "subscriber");
+    expect(isReported(story)).toBe(expected);
+  });
+
   test("is not explained by the pause of a publisher that wakes and drains", () => {
     expect(isReported(new Story(two).outage(20_000, freeze(0)), "drain")).toBe(true);
   });

@@ -157,7 +157,7 @@ function endedUnwitnessed(
   if (!isBefore(ending, gap)) return false;
   const isWitness = (one: ProcessRecord): boolean =>
     one !== reader && isBefore(one.spawned, ending) && !isBefore(one.ending, gap);
-  if (history.processes.some(isWitness)) return false;
+  if (history.processes.some(isWitness) || missesSurvivingMessage(history, reader, publisher)) return false;
   const endMs = (exited ?? gap).at;
   const wasPaused = (one: ProcessRecord): boolean => pausedMs(history, one, endMs - gossipMs, endMs) > 0;
   const isNoFreeze = ({ outage }: LineOf<"outage">): boolean => outage.do !== "freeze";
@@ -166,6 +166,19 @@ function endedUnwitnessed(
     (wasPaused(publisher) && closed === undefined) ||
     wasDisconnected(history, publisher, reader, endMs, endMs, isNoFreeze)
   );
+}
+
+/**
+ * Whether a reader that ran to the end never got a message that another such process did get. A gap without a count
+ * covers every message of its publisher, so it would hide that this one could have been fetched.
+ */
+function missesSurvivingMessage({ survivors }: History, reader: ProcessRecord, publisher: ProcessRecord): boolean {
+  if (!survivors.includes(reader)) return false;
+  return publisher.calls.some((call) => {
+    const receivers = call.runs.map(({ process }) => process);
+    const isWanted = isRetained(call) && isSubscribed(reader.slot, call.plan) && isBefore(reader.started, call.called);
+    return isWanted && !receivers.includes(reader) && receivers.some((one) => survivors.includes(one));
+  });
 }
 
 /** When a process had met all older ones, and they had probed each other. An earlier probe may have to end first. */
