@@ -13,6 +13,7 @@
  * very narrow link.
  */
 
+import { lruSet } from "../collections/lru.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
@@ -51,7 +52,7 @@ export type SuspicionEvent =
 export interface SuspicionSources {
   readonly members: Members;
   readonly keepalive: Pick<Keepalive, "lastHeardAt">;
-  readonly links: Pick<ConnectionPool, "lastProgressWith">;
+  readonly links: Pick<ConnectionPool, "lastProgressWith" | "wasHeardSince">;
   readonly untested: UntestedPeers;
   isDirectoryKnown(): boolean;
 }
@@ -86,8 +87,8 @@ interface Case {
   hearingSince: number;
   /** When bulk data last moved between the accused and this peer. A refutation may wait behind it. */
   progressAt: number;
-  /** Until when the verdict waits for this peer's own check. Undefined unless the case has needed one. */
-  ownCheckUntil: number | undefined;
+  /** The time for which the verdict waits for this peer's own check. Undefined unless the case has needed one. */
+  ownCheck: { readonly since: number; readonly until: number } | undefined;
 }
 
 /**
@@ -128,6 +129,8 @@ const lastSuspicionMinMs = 10_000;
 const unheardFactor = 4;
 /** Limit for the accusers that are remembered per suspect. No verdict needs more than this. */
 export const accusersMax = 8;
+/** Limit for the returned peers that are remembered. The accusations of earlier ones count as usual. */
+const returnedMax = 4_096;
 /** Limit for simultaneous suspects. Above it, accusations of further peers are ignored. */
 const casesMax = 100_000;
 /**
@@ -159,6 +162,8 @@ export class Suspicion {
   readonly #cases = new Map<PeerId, Case>();
   readonly #quorum: AccuserQuorum;
   readonly #desertion = new Desertion();
+  /** When each peer that was listed as dead has come back. */
+  readonly #returnedAt = new Map<PeerId, number>();
   #nextReviewAt = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -290,6 +295,11 @@ export class Suspicion {
     this.damping.onRefuted(now, record.id, this.#quorum.isGone(now, one.accusations));
   }
 
+  /** A peer that was listed as dead is alive again. */
+  onReturned(now: number, id: PeerId): void {
+    lruSet(this.#returnedAt, id, now, returnedMax);
+  }
+
   clear(): void {
     this.#cases.clear();
     this.#timer.clear();
@@ -306,12 +316,14 @@ export class Suspicion {
       // Otherwise a peer that never refutes could stay forever.
       if (now - one.since < unheardFactor * suspicionMaxMs)
         one.progressAt = Math.max(one.progressAt, this.#sources.links.lastProgressWith(id));
-      let deadline = Math.max(this.#deadlineOf(now, one), one.ownCheckUntil ?? longAgo);
-      if (record !== undefined && deadline <= now && one.ownCheckUntil === undefined && this.#mayBeUnheard(one)) {
-        deadline = one.ownCheckUntil = this.#io.load.after(now, ownCheckMs);
+      let deadline = Math.max(this.#deadlineOf(now, one), one.ownCheck?.until ?? longAgo);
+      if (record !== undefined && deadline <= now && one.ownCheck === undefined && this.#mayBeUnheard(one)) {
+        deadline = this.#io.load.after(now, ownCheckMs);
+        one.ownCheck = { since: now, until: deadline };
         this.#io.emit(now, { type: "check-needed", record });
       }
-      if (record === undefined || deadline <= now) {
+      if (record !== undefined && this.#wasHeardDuringCheck(id, one)) this.onCheckPassed(now, record);
+      else if (record === undefined || deadline <= now) {
         this.#cases.delete(id);
         if (!this.#sources.members.isPresent(id)) continue;
         this.#io.emit(now, { type: "died", record: record!, accusations: one.accusations });
@@ -366,7 +378,7 @@ export class Suspicion {
       const checkAt = this.#nextCheckAt(now);
       const unagreed = { accusations: [], agreedAt: undefined, firstAgreedAt: never, goneAt: never, goneGraceMs: 0 };
       one = {
-        ownCheckUntil: undefined,
+        ownCheck: undefined,
         incarnation,
         since: now,
         maxPauseMs,
@@ -429,7 +441,7 @@ export class Suspicion {
   #deadlineOf(now: number, one: Case): number {
     const { since, agreedAt, firstAgreedAt, goneAt, progressAt, maxPauseMs, accusations } = one;
     const { delays, load } = this.#io;
-    const pauseEndsAt = this.#quorum.isAgreed(now, decisive(one)) ? since : load.after(since, maxPauseMs);
+    const pauseEndsAt = this.#isPauseRuledOut(now, one) ? since : load.after(since, maxPauseMs);
     if (agreedAt === undefined) {
       // Checks cannot succeed while this peer is overloaded or cut off, so both extend the deadline.
       const after = (start: number, timeoutMs: number): number =>
@@ -451,6 +463,16 @@ export class Suspicion {
       : Math.max(pauseEndsAt, load.afterTurns(silentSince, silentMs, silentTurns));
     const factor = this.damping.factor(now, isGone, this.#sources.members.possibleAccusers);
     return factor === 1 ? usualAt : Math.max(usualAt, load.after(agreedAt, Math.min(doubtMaxMs, graceMs * factor)));
+  }
+
+  /**
+   * Whether the evidence shows that a suspect is not just stalling. That takes a quorum, because one accuser may have a
+   * bad path to it. A peer that hears no other peer can't get a quorum, so it goes by the accusations that it has.
+   */
+  #isPauseRuledOut(now: number, one: Case): boolean {
+    const evidence = decisive(one);
+    if (this.#quorum.isAgreed(now, evidence)) return true;
+    return evidence.length === one.accusations.length && this.connectivity.arePeersSilent(now);
   }
 
   /**
@@ -499,15 +521,26 @@ export class Suspicion {
   }
 
   /**
-   * Whether a silent suspect's quorum rests on accusers that have died or left. Other peers drop their accusations, and
-   * in a large network the suspect is many hops away, so it may never hear them. That happens when a partition lets a
-   * few messages through: one side then accuses living peers of the other, just before it is declared dead itself.
+   * Whether a silent suspect's quorum rests on accusations that may not reach it in time for a refutation. A partition
+   * makes one side accuse living peers of the other, and in a large network those are many hops away. So an accuser is
+   * doubtful if this peer:
+   * - No longer lists it. Other peers drop its accusations.
+   * - Has only just listed it, because one of the two has joined or returned. Its accusation may be from a partition.
    */
-  #mayBeUnheard({ accusations, agreedAt, goneAt }: Case): boolean {
-    const { members } = this.#sources;
+  #mayBeUnheard({ accusations, agreedAt, firstAgreedAt, goneAt }: Case): boolean {
+    const { members, untested } = this.#sources;
     if (!members.isLarge || agreedAt === undefined || goneAt !== never) return false;
-    const absent = accusations.filter(({ accuser }) => !members.isPresent(accuser)).length;
-    return absent > 0 && accusations.length - absent < silentAccusersMin;
+    const newUntil = (id: PeerId): number =>
+      Math.max(untested.until(id), (this.#returnedAt.get(id) ?? longAgo) + returnMs);
+    const isDoubtful = ({ accuser }: Accusation): boolean =>
+      !members.isPresent(accuser) || firstAgreedAt < newUntil(accuser);
+    const doubtful = accusations.filter(isDoubtful).length;
+    return doubtful > 0 && accusations.length - doubtful < silentAccusersMin;
+  }
+
+  /** On a full uplink, a suspect's answer to the check can be late. Any other frame shows as well that it is not silent. */
+  #wasHeardDuringCheck(id: PeerId, { ownCheck, goneAt }: Case): boolean {
+    return ownCheck !== undefined && goneAt === never && this.#sources.links.wasHeardSince(id, ownCheck.since);
   }
 
   #nextCheckAt(now: number): number {

@@ -40,11 +40,12 @@ export class DirectoryRoutes {
   }
 
   onRecordRenewed(now: number, event: EventOf<"renewed">): void {
-    const { record, hasRestarted } = event;
+    const { record, hasRestarted, isBack } = event;
     const { watermarks, suspicion, timing, directory, joinStatus, fanout, flapDamping } = this.#components;
     const { maps, sessions, topics } = this.#components;
     watermarks.absence.heardOf(record.id, record.epoch);
     suspicion.onRecordRenewed(now, record, hasRestarted);
+    if (isBack) suspicion.onReturned(now, record.id);
     if (hasRestarted) {
       timing.delays.joined(now, record.id, directory.table.present, now - joinStatus.startedAt);
       timing.delays.started(now, record.epoch);

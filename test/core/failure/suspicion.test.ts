@@ -39,6 +39,8 @@ class Scene {
   isDirectoryKnown = true;
   isLarge = false;
   progressAt = Number.NEGATIVE_INFINITY;
+  /** When a frame of the subject last arrived. */
+  heardAt = Number.NEGATIVE_INFINITY;
   #now = 0;
 
   constructor(observers = 100, hears = true, config = peerDefaults.directory) {
@@ -77,7 +79,10 @@ class Scene {
       network: "test",
       signatures: noSignatures,
     };
-    const links = { lastProgressWith: () => this.progressAt };
+    const links = {
+      lastProgressWith: () => this.progressAt,
+      wasHeardSince: (_id: PeerId, since: number) => this.heardAt >= since,
+    };
     const { keepalive, untested } = this;
     const sources = { members, links, keepalive, untested, isDirectoryKnown: () => this.isDirectoryKnown };
     this.suspicion = new Suspicion(self, config, sources, this.#io.io);
@@ -575,8 +580,16 @@ describe("a silent suspect whose accuser has died since", () => {
     expect(diedAt(scene)).toBeUndefined();
   });
 
+  test("stays alive if any other frame of it arrives during that check", () => {
+    const scene = accused(true);
+    scene.heardAt = silentGraceMs + 10;
+    scene.run(2 * suspicionMaxMs);
+    expect(diedAt(scene)).toBeUndefined();
+  });
+
   test("dies 3 s later than usual if it does not answer", () => {
     const scene = accused(true);
+    scene.heardAt = silentGraceMs - 10;
     scene.run(suspicionMaxMs);
     expect(diedAt(scene)).toBe(silentGraceMs + 3_000);
   });
@@ -584,5 +597,55 @@ describe("a silent suspect whose accuser has died since", () => {
   test("dies as usual in a small network, or if the other accusers are a quorum", () => {
     expect(diedAt(accused(false))).toBe(silentGraceMs);
     expect(diedAt(accused(true, [1, 2, 3, 4]))).toBe(silentGraceMs);
+  });
+});
+
+describe.each<[string, (scene: Scene, id: PeerId) => void]>([
+  ["joined", ({ untested }, id) => untested.add(id, 3_600)],
+  ["returned", ({ suspicion }, id) => suspicion.onReturned(0, id)],
+])("a silent suspect in a large network, one of whose three accusers has %s,", (_how, appear) => {
+  const accusedAt = (at: number) => {
+    const scene = new Scene();
+    scene.isLarge = true;
+    appear(scene, idOf(1));
+    scene.run(at);
+    for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
+    scene.run(at + silentGraceMs);
+    return scene;
+  };
+
+  test("gets 3 s for this peer's own check if the accusation follows at once", () => {
+    const scene = accusedAt(0);
+    expect(scene.told.at(-1)).toMatchObject({ type: "check-needed", record: { id: subject } });
+    scene.run(suspicionMaxMs);
+    expect(scene.died).toEqual([[subject, silentGraceMs + 3_000]]);
+  });
+
+  test("dies as usual if the accusation comes later", () => {
+    expect(accusedAt(4_000).died).toEqual([[subject, 4_000 + silentGraceMs]]);
+  });
+});
+
+describe("a suspect with a pause of a minute and a single accuser", () => {
+  const diedAt = (evidence: Evidence, hearsPeers: boolean) => {
+    const scene = new Scene();
+    scene.subjectTags = { [reservedTags.maxPauseMs]: "60000" };
+    scene.accuse(by(99, evidence));
+    for (let now = 0; now <= 2 * suspicionMaxMs; now += 1_000) {
+      scene.run(now, hearsPeers);
+      scene.suspicion.connectivity.onSeedAnswered(now);
+    }
+    return scene.died[0]?.[1];
+  };
+
+  test.each<Evidence>(["unresponsive", "refused"])(
+    "gets no pause from a last survivor that finds it %s",
+    (evidence) => {
+      expect(diedAt(evidence, false)).toBe(suspicionMaxMs);
+    },
+  );
+
+  test("gets its pause if it is only silent, or if other peers could confirm the accusation", () => {
+    expect([diedAt("silent", false), diedAt("unresponsive", true)]).toEqual([60_000, 60_000]);
   });
 });
