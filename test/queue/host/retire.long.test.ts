@@ -284,7 +284,7 @@ describe("reinstateDirectory", () => {
 
 /** Three machines with an API and a worker each, and a client that stores nothing. */
 async function twoProcessMachines(api: "native" | "bullmq") {
-  const network = await createTestNetwork({ peers: 1, seeds: 1, latencyMs: [1, 2] });
+  const network = await createTestNetwork({ peers: 1, latencyMs: [1, 2] });
   const codes: string[] = [];
   network.peers[0].on("queue-trouble", () => {});
   const client = await network.until(openQueue(network.peers[0], "bull:mail"));

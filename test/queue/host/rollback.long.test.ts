@@ -9,7 +9,10 @@ const undo = "hearsay queue retire --undo";
 /** Everything that an operator reads after these machines have drained, and stopped the queue. */
 async function messagesAfterDrain(world, drained: string, caller: string) {
   await world.drain(drained);
-  const error = await world.add(caller).catch(({ message }) => message);
+  // A job whose `add` has timed out may still be stored, so this one stays apart from the delayed ones that tests count.
+  const error = await world.network
+    .until(world.at(caller).add("late", { waitMs: 5_000 }))
+    .catch(({ message }) => message);
   await world.network.advance(30_000);
   return {
     drain: world.warnings.find(({ code }) => code === "majority-lost")?.message,

@@ -4,7 +4,8 @@ import { openQueue, type Queue, type QueueOptions } from "../../../src/queue/ind
 
 /** Starts these machines, each with the queue "mail" open. */
 export async function machines(names: string, options: QueueOptions = {}, latencyMs: [number, number] = [1, 2]) {
-  const first = names === "" ? { peers: 0, seeds: 1 } : { dataDir: [...names] };
+  // Later machines join through a peer without a queue. With a seed, fewer than three would found no deployment.
+  const first = names === "" ? { peers: 1 } : { dataDir: [...names] };
   const network = await createTestNetwork({ ...first, latencyMs });
   const running = new Map();
   const byAddress = new Map<string, string>();
@@ -21,7 +22,7 @@ export async function machines(names: string, options: QueueOptions = {}, latenc
   const at = (name: string): Queue => running.get(name).queue;
   const status = (name: string) => network.until(at(name).status());
 
-  for (const [index, peer] of [...network.peers].entries()) await open(names[index]!, peer, options);
+  for (const [index, name] of [...names].entries()) await open(name, network.peers[index]!, options);
   await network.advance(2_000);
   return {
     network,

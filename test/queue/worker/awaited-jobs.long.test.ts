@@ -133,7 +133,7 @@ test("a drain whose own replica leads ends although a listener keeps awaiting jo
 });
 
 test.each([0, 2])("three machines that drain together finish the jobs that machine %i awaits", async (index) => {
-  const network = closedAtEnd(await createTestNetwork({ peers: 0, seeds: 1, latencyMs: [1, 2] }));
+  const network = closedAtEnd(await createTestNetwork({ peers: 1, latencyMs: [1, 2] }));
   const machines = [];
   for (const dataDir of ["a", "b", "c"]) {
     const peer = network.addPeer({ dataDir });
