@@ -4,8 +4,8 @@
  */
 import type { HeapShare } from "../model/heap-share.js";
 
-/** The heap that the promises, closures and timer of one call take, as measured on Node.js 20. */
-const callBytes = 2_560;
+/** The heap that the promises, closures and timer of one call take. Node.js 26 needs 2.9 kB, and 3.1 kB with a `catch`. */
+const callBytes = 3_200;
 /** The caller or an interceptor often holds on to the original payload until the call settles. */
 const payloadCopies = 2;
 /**

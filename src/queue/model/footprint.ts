@@ -1,6 +1,6 @@
 /**
  * How much of a queue's capacity each job takes, and whether it can be evicted. No runtime reports the heap size of an
- * object, so the sizes are estimates from measurements on Node.js 20.
+ * object, so the sizes are estimates that lie above what whole queues take per job on Node.js 26.
  */
 import { isEvictableFailure, type StoredJob } from "./job-index.js";
 import { contentBytes, type JobRecord } from "./records.js";

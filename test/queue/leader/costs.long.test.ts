@@ -108,7 +108,7 @@ test.each([0, 2_600, 100_000])("pending adds of %i bytes to several queues stay 
     return codes.filter((code) => code === "timeout").length;
   }
   const accepted = await acceptedCalls();
-  expect(accepted * (2_400 + bytes)).toBeLessThan(heapBytes / 2);
+  expect(accepted * (3_100 + bytes)).toBeLessThan(heapBytes / 2);
   expect(await acceptedCalls()).toBe(accepted);
 });
 

@@ -12,8 +12,8 @@ export const timeMax = 9_999_999_999_999;
 export const countMax: number = 2 ** 31;
 
 /**
- * BullMQ's options are stored as the application gave them, so they have no depth of their own. This is more than twice
- * what `JSON.stringify` can write on Node.js 20 to 24.
+ * BullMQ's options are stored as the application gave them, so they have no depth of their own. This is far more than
+ * any options need, and bounds the work for a malformed line.
  */
 const depthMax = 10_000;
 
