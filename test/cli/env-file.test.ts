@@ -8,18 +8,21 @@ import { parseEnvFile } from "../../src/cli/commands/doctor/env-file.js";
 const folder = mkdtempSync(join(tmpdir(), "hearsay-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-// Which of these files Node.js misreads depends on its version, so the running Node.js supplies the expected value.
 test.each([
   ["a byte order mark", "\ufeffNAME=shop\n"],
-  ["a byte order mark", "\ufeff# comment\nNAME=shop\n"],
+  ["no mistake", "\ufeff# comment\nNAME=shop\n"],
   ["UTF-16", Buffer.from("\ufeffNAME=shop\n", "utf16le")],
   ["carriage return", "A=1\rNAME=shop\r"],
-  ["line 2 contains only whitespace", "A=1\r\n \t\r\n# comment\r\nNAME=shop\r\n"],
-  ["comment on line 2 is indented", "A=1\n  # comment\nNAME=shop\n"],
-  ["line 1 is not NAME=value", "[service]\nNAME=shop\n"],
   ["line 1 has only whitespace after its =", "A= \nNAME=shop\n"],
-  ["extra whitespace", "A=1\n\tNAME=shop\n"],
-  ["extra whitespace", "NAME=shop\t\n"],
+  ["line 1 has only whitespace after its =", "A=\t\r\n \t\r\n\r\nNAME=shop\r\n"],
+  ["it has only whitespace after its =", "NAME= \nA=1\n"],
+  ["whitespace other than plain spaces", "\u00a0NAME=shop\n"],
+  ["whitespace other than plain spaces", "export\tNAME=shop\n"],
+  ["an earlier line is malformed", "A= \n'\n[service]\n  # comment\nNAME=shop\n'\n"],
+  ["no mistake", "A=1\r\n \t\r\n# comment\r\nNAME=shop\r\n"],
+  ["no mistake", "A=1\n  # comment\nNAME=shop\n"],
+  ["no mistake", "[service]\nNAME=shop\n"],
+  ["no mistake", "A=1\n\tNAME=shop\t\n"],
   ["no mistake", 'NAME=old\r\nexport NAME="shop" # ours\r\nKEY="a\r\nNAME=b"'],
 ])("an env file is read as node --env-file reads it: %s (%#)", (reason, content) => {
   const file = join(folder, "env");
@@ -29,7 +32,10 @@ test.each([
   const { variables, assignments } = parseEnvFile(Buffer.from(content));
   expect(variables.NAME).toBe(NAME);
   const { mistake } = assignments.find(({ name }) => name === "NAME")!;
-  expect(mistake?.[0]).toEqual(NAME === "shop" ? undefined : expect.stringContaining(reason));
+  expect([NAME === "shop", mistake?.[0] ?? "no mistake"]).toEqual([
+    reason === "no mistake",
+    expect.stringContaining(reason),
+  ]);
 });
 
 test("a variable that Node.js does not set has no value, even if every object has a property of its name", () => {

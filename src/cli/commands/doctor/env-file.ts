@@ -45,21 +45,14 @@ function mistakeInFile(bytes: Buffer, name: string, variables: NodeJS.Dict<strin
   return ["lines end with a carriage return (CR) alone", "save the file with LF or CRLF line endings"];
 }
 
-/**
- * Looks for the line that made Node.js misread this one. Node.js 20 prepends a preceding line without `=` to the next
- * name, and Node.js 24 takes the line after `NAME= ` as the value.
- */
+/** Looks for the text that has made Node.js misread an assignment. Lines without `=` are harmless: it skips them. */
 function mistakeNear(line: number, lines: readonly string[]): Mistake {
-  for (let number = line - 1; number >= 1; number--) {
-    const text = lines[number - 1]!;
-    if (text === "" || text.startsWith("#")) continue;
-    if (text.trim() === "") return [`line ${number} contains only whitespace`, `delete line ${number}`];
-    if (/^\s+#/.test(text)) return [`the comment on line ${number} is indented`, "remove the whitespace before the #"];
-    if (!/\S\s*=/.test(text)) return [`line ${number} is not NAME=value`, `correct or delete line ${number}`];
-    if (/^[^=]*=\s+$/.test(text)) return [`line ${number} has only whitespace after its =`, "remove that whitespace"];
-    break;
-  }
-  return /^\s|\s$|[^\S ]| {2}/.test(lines[line - 1]!)
-    ? ["the line has extra whitespace", "write NAME=value, without spaces or tabs around either"]
+  const previous = lines.findLastIndex((text, index) => index < line - 1 && text.trim() !== "");
+  // Node.js skips all whitespace after a `=` that a space or tab follows, and takes the next line as the value.
+  if (/^[^=#]*=[ \t]+$/.test(lines[previous] ?? ""))
+    return [`line ${previous + 1} has only whitespace after its =`, "remove that whitespace"];
+  if (/^[^=]*=[ \t]+$/.test(lines[line - 1]!)) return ["it has only whitespace after its =", "remove that whitespace"];
+  return /[^\S \t]|^\s*export\s*\t/.test(lines[line - 1]!)
+    ? ["the line has whitespace other than plain spaces", "write NAME=value, without whitespace around either"]
     : ["an earlier line is malformed", "write each line as NAME=value, and close all quotation marks"];
 }
