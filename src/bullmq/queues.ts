@@ -6,19 +6,16 @@ import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import type { Queue, QueueOptions } from "../queue/index.js";
 import {
-  badOption,
   DirectoryStorage,
-  DiskFile,
   type Endpoint,
-  factoryFilesAt,
-  leadsTo,
   measureHeap,
   noteWorker,
   openOnDisk,
+  refuseFolder,
   registryOf,
   replicaSettingsOf,
   type StoredQueues,
-  storeForFactory,
+  storeInMemory,
 } from "../queue/internal.js";
 import { Clock } from "./clock.js";
 import type { BackendOptions } from "./options.js";
@@ -42,7 +39,7 @@ export class Queues {
   readonly clock: Clock;
   readonly #handleOptions: QueueOptions;
   /**
-   * The factory's own replicas, if it has any. No handle owns them, because closing a `Queue` must not drop its jobs.
+   * The factory's replicas in memory, if it has any. No handle owns them, because closing a `Queue` must not drop its jobs.
    */
   readonly #stored: StoredQueues | undefined;
 
@@ -54,28 +51,22 @@ export class Queues {
     this.peer = peer;
     this.hooks = hooks;
     this.clock = new Clock(hooks.schedule);
-    checkNames(options, { store: true, copies: true, dataDir: true, maxJobs: true, maxBytes: true, adoptFrom: true });
-    const { dataDir, store, ...limits } = options;
-    if (dataDir !== undefined && (typeof dataDir !== "string" || dataDir === ""))
-      throw badOption("dataDir", "the path of a directory", dataDir);
-    const stores = replicaSettingsOf({ ...limits, store, file: dataDir }, (path) => new DiskFile(path)) !== undefined;
     const shared = hooks.dataDirectory?.path;
-    // The path of a test peer's virtual directory is only a name, and is not resolved.
-    const namesShared = dataDir === undefined || dataDir === shared || leadsTo(dataDir, shared);
-    const usesShared = shared !== undefined && store !== false && namesShared;
+    refuseFolder(options, shared);
+    checkNames(options, { store: true, copies: true, maxJobs: true, maxBytes: true, adoptFrom: true });
+    const { store, ...limits } = options;
+    const stores = replicaSettingsOf({ ...limits, store }, () => undefined!) !== undefined;
     // A process that stores nothing still needs the other processes of its directory to store its queues.
-    this.#handleOptions = usesShared || (shared !== undefined && store === false) ? limits : { store: false };
+    this.#handleOptions = shared === undefined ? { store: false } : limits;
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
     if (store === false) DirectoryStorage.optOut(peer);
-    if (usesShared || !stores || hooks.schedule.isEnded) return;
-    const files = dataDir === undefined ? undefined : factoryFilesAt(peer, dataDir);
+    if (shared !== undefined || !stores || hooks.schedule.isEnded) return;
     measureHeap(peer);
-    this.#stored = storeForFactory(peer, hooks, files, limits);
+    this.#stored = storeInMemory(peer, hooks, limits);
   }
 
   /** @throws HearsayError as a rejection: see `openQueue` */
   async open(name: string): Promise<OpenQueue> {
-    const withdraw = this.#stored?.announceOpening(name);
     const opening = openOnDisk(this.peer, name, this.#handleOptions, "bullmq");
     // Read before the `await`, because the registry drops the endpoint if the peer closes meanwhile.
     const endpoint = registryOf<Endpoint>(this.peer).byName.get(name)!;
@@ -86,8 +77,6 @@ export class Queues {
     } catch (error) {
       await handle?.close();
       throw error;
-    } finally {
-      withdraw?.();
     }
     return { handle, endpoint };
   }

@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { FlowProducer } from "bullmq";
 import { expect, test } from "vitest";
 import { createBackendFactory } from "../../src/bullmq/index.js";
+import { createPeer } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
-import { tempFolder } from "../support/cleanup.js";
-import { alone, bullPeers } from "./world.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { alone, bullOn, bullPeers } from "./world.js";
 
 const never = () => new Promise(() => {});
 
@@ -73,15 +74,23 @@ test("another process can finish a job with its token, and the process that fetc
 });
 
 test("jobs and schedulers outlive a restart, and an upsert keeps the run that became due during the restart", async () => {
-  const options = { copies: 1, dataDir: tempFolder() };
-  const [before] = await bullPeers(options);
+  const dataDir = tempFolder();
+  async function start() {
+    const peer = closedAtEnd(await createPeer({ dataDir }));
+    return { peer, ...bullOn(createBackendFactory(peer)) };
+  }
+  const before = await start();
   const run = await before.queue().upsertJobScheduler("yearly", { pattern: "0 0 1 1 *", immediately: true });
   const other = before.queue("mail", { prefix: "../{staging}" });
   await other.add("other prefix", 1);
   await other.close();
   await before.peer.drain();
-  expect(readdirSync(options.dataDir).sort()).toEqual(["%2e%2e%2f%7bstaging%7d%3amail.queue", "bull%3amail.queue"]);
-  const [after] = await bullPeers(options);
+  expect(
+    readdirSync(dataDir)
+      .filter((file) => file.endsWith(".queue"))
+      .sort(),
+  ).toEqual(["%2e%2e%2f%7bstaging%7d%3amail.queue", "bull%3amail.queue"]);
+  const after = await start();
   const queue = after.queue();
   await queue.upsertJobScheduler("yearly", { pattern: "0 0 1 1 *" });
   after.worker(async () => {});

@@ -1,7 +1,6 @@
 /** Jobs that were stored under higher limits are not deleted because a process with lower ones loads them. */
 import { expect, test } from "vitest";
-import { serviceWorld } from "./services.js";
-import { jobsOf } from "./virtual-world.js";
+import { jobsOf, virtualWorld } from "./virtual-world.js";
 
 /** The queues' share of this heap holds about 35 finished jobs with the payload `mail`. */
 const smallHeap = 2_000_000;
@@ -17,8 +16,15 @@ const runOf = (index: number) => ({
 
 /** By default, the jobs are the runs of a scheduler, because no other failed job is ever evicted. */
 async function filledWorld(optsOf: (index: number) => object = runOf) {
-  const world = await serviceWorld();
-  const first = await world.service("disk", "mail", { copies: 1 });
+  const world = await virtualWorld();
+  /** Starts a process on a data directory, whose application opens the queue. */
+  async function service(dataDir: string, options: object, heapBytes?: number) {
+    const { peer, queue } = await world.start({ dataDir, ...options }, heapBytes);
+    await world.until(queue().waitUntilReady());
+    await world.network.advance(3_000);
+    return { drain: () => world.until(peer.drain()) };
+  }
+  const first = await service("disk", { copies: 1 });
   const client = await world.start();
   const [queue, worker] = [client.queue(), client.worker()];
   await world.until(queue.addBulk(jobsOf(71, mail, optsOf)));
@@ -28,7 +34,7 @@ async function filledWorld(optsOf: (index: number) => object = runOf) {
     await world.network.advance(5_000);
     return world.until(queue.getJobCounts());
   };
-  return { ...world, first, queue, worker, counts };
+  return { ...world, service, first, queue, worker, counts };
 }
 
 const limits = [
@@ -42,7 +48,7 @@ test.each(limits)(
   async (_name, options, heap) => {
     const { service, until, first, queue, worker, counts } = await filledWorld();
     await first.drain();
-    await service("disk", "mail", { copies: 1, ...options }, heap);
+    await service("disk", { copies: 1, ...options }, heap);
     expect(await counts()).toMatchObject(stored);
     const job = await worker.next();
     await until(job.updateProgress(50));
@@ -60,7 +66,7 @@ test.each(limits)("failed runs that exceed a lower %s do not grow over many rest
   const { service, until, first, queue, worker, counts } = await filledWorld();
   for (let restart = 0, replica = first; restart < 20; restart++) {
     await replica.drain();
-    replica = await service("disk", "mail", { copies: 1, ...options }, heap);
+    replica = await service("disk", { copies: 1, ...options }, heap);
     await until(queue.add("job", mail, runOf(100 + restart)));
     await worker.run(1, "failed");
   }
@@ -70,7 +76,7 @@ test.each(limits)("failed runs that exceed a lower %s do not grow over many rest
 test.each(limits)("failed jobs that exceed a lower %s all stay, and can be retried", async (_name, options, heap) => {
   const { service, until, first, queue, worker, counts } = await filledWorld(() => ({}));
   await first.drain();
-  await service("disk", "mail", { copies: 1, ...options }, heap);
+  await service("disk", { copies: 1, ...options }, heap);
   await expect(until(queue.add("job", mail))).rejects.toMatchObject({ code: "busy" });
   expect(await counts()).toMatchObject({ failed: 60 });
   await until(queue.retryJobs());
@@ -80,7 +86,7 @@ test.each(limits)("failed jobs that exceed a lower %s all stay, and can be retri
 
 test("a replica with a small heap deletes nothing when it follows, or when it takes the lead", async () => {
   const { service, first, counts } = await filledWorld();
-  await service("other", "mail", { copies: 1 }, smallHeap);
+  await service("other", { copies: 1 }, smallHeap);
   expect(await counts()).toMatchObject(stored);
   await first.drain();
   expect(await counts()).toMatchObject(stored);
@@ -89,8 +95,8 @@ test("a replica with a small heap deletes nothing when it follows, or when it ta
 test("a leader with a small heap deletes nothing of the file that it merges", async () => {
   const { service, first, counts } = await filledWorld();
   await first.drain();
-  await service("other", "mail", { copies: 1 }, smallHeap);
-  await service("disk", "mail", { copies: 1 });
+  await service("other", { copies: 1 }, smallHeap);
+  await service("disk", { copies: 1 });
   expect(await counts()).toMatchObject(stored);
 });
 
@@ -99,7 +105,7 @@ test("setting a job scheduler again at the start deletes nothing", async () => {
   const declare = () => until(queue.upsertJobScheduler("yearly", { pattern: "0 3 1 7 *" }));
   await declare();
   await first.drain();
-  await service("disk", "mail", { copies: 1 }, smallHeap);
+  await service("disk", { copies: 1 }, smallHeap);
   await declare();
   expect(await counts()).toMatchObject(stored);
 });

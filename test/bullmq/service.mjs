@@ -5,9 +5,9 @@ import { Queue, setDefaultBackendFactory, Worker } from "bullmq";
 import { createPeer } from "hearsay";
 import { createBackendFactory } from "hearsay/bullmq";
 
-const { peerOptions, dataDir, runsFile } = JSON.parse(process.argv[2]);
+const { peerOptions, runsFile } = JSON.parse(process.argv[2]);
 const peer = await createPeer(peerOptions);
-setDefaultBackendFactory(createBackendFactory(peer, { store: true, dataDir }));
+setDefaultBackendFactory(createBackendFactory(peer, { store: true }));
 
 async function run(job) {
   appendFileSync(runsFile, `${job.id} ${process.pid}\n`);

@@ -1,5 +1,5 @@
 /** A factory's options mean the same on a test peer with a virtual data directory as on a real peer. */
-import { existsSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { Queue } from "bullmq";
 import { expect, onTestFinished, test } from "vitest";
 import { createBackendFactory } from "../../src/bullmq/index.js";
@@ -14,14 +14,6 @@ async function started(dataDir: string) {
   });
   return network;
 }
-
-test("a factory that names its peer's directory writes nothing to the real disk", async () => {
-  const dataDir = "virtual-directory-of-a-factory";
-  const network = await started(dataDir);
-  const queue = new Queue("mail", { connection: {} }, createBackendFactory(network.addPeer(), { dataDir }));
-  await network.until(queue.add("send", 1));
-  expect([await network.until(queue.getWaitingCount()), existsSync(dataDir)]).toEqual([1, false]);
-});
 
 test("a peer whose factory has store: false leaves the directory to a later peer", async () => {
   const network = await started("virtual-directory-of-a-client");

@@ -17,8 +17,11 @@ export async function virtualWorld(randomSeed = 1) {
   });
   const until = <Value>(promise: Promise<Value>) => network.until(promise, { limitMs: 600_000 });
 
-  async function start({ service, ...options }: BackendOptions & { service?: string } = {}, heapBytes?: number) {
-    const peer = network.addPeer({ service });
+  async function start(
+    { service, dataDir, ...options }: BackendOptions & { service?: string; dataDir?: string } = {},
+    heapBytes?: number,
+  ) {
+    const peer = network.addPeer({ service, dataDir });
     const heap = HeapShare.of(scheduleOf(peer));
     if (heapBytes !== undefined) heap.heapBytes = heapBytes;
     const warnings: StorageEvent[] = [];

@@ -1,14 +1,29 @@
-/** Factories with `store: true` also store the queues that only other processes use. */
+/** Factories with `store: true` also join the running queues that only other processes use. */
 import { expect, test } from "vitest";
 import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { serviceWorld } from "./services.js";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { virtualWorld } from "./virtual-world.js";
 import { bullOn } from "./world.js";
 
-const one = { copies: 1 };
+const outcomeOf = (call) =>
+  call.then(
+    () => "stored",
+    ({ code }) => code,
+  );
+
+/** Factories in memory, which may have a service name and a queue of their own. */
+async function services(copies: number) {
+  const world = await virtualWorld();
+  async function factory(service?: string, opens?: string) {
+    const started = await world.start({ store: true, copies, service });
+    if (opens !== undefined) await world.until(started.queue(opens).waitUntilReady());
+    await world.network.advance(3_000);
+    return { ...started, stores: () => localQueues(started.peer).some(({ name }) => name === "bull:mail") };
+  }
+  return { ...world, factory };
+}
 
 async function world() {
   const network = closedAtEnd(await createTestNetwork({ peers: 1, seeds: 1, latencyMs: [1, 5] }));
@@ -51,8 +66,8 @@ test("storing factories keep a queue through a deployment, although no process h
 
 test("a factory without files never replicates a file-backed queue, even while its replica restarts", async () => {
   const { network, start } = await world();
-  const replica = network.addPeer();
-  await network.until(openQueue(replica, "bull:mail", { file: "mail.queue", copies: 1 }));
+  const replica = network.addPeer({ dataDir: "disk" });
+  await network.until(openQueue(replica, "bull:mail", { copies: 1 }));
   const [volunteer, producer] = [await start({ store: true, copies: 1 }), await start({})];
   await network.until(producer.queue().add("job", {}));
   await network.until(replica.drain());
@@ -71,9 +86,10 @@ test("storing factories do not replicate native queues", async () => {
 test("a volunteer in memory keeps its jobs through a crash loop of the process that it makes way for", async () => {
   const { network, until, start } = await virtualWorld();
   const options = { store: true, copies: 1 };
-  const volunteer = await start(options);
+  const [first, volunteer] = [await start(options), await start(options)];
   const queue = (await start()).queue();
-  await until(queue.add("remind", {}, { delay: 86_400_000 }));
+  await until(first.queue().add("remind", {}, { delay: 86_400_000 }));
+  await until(first.peer.drain());
   const stored = () => localQueues(volunteer.peer)[0]?.status?.replicas.length;
   const owner = await start(options);
   owner.queue();
@@ -87,38 +103,61 @@ test("a volunteer in memory keeps its jobs through a crash loop of the process t
   expect(await until(queue.getDelayedCount())).toBe(1);
 });
 
-test.each([
-  { keeper: "an heir", opens: "main", lifeMs: 0 },
-  { keeper: "an heir", opens: "main", lifeMs: 60_000 },
-  { keeper: "the holder of a dormant copy", opens: "other", lifeMs: 0 },
-  { keeper: "the holder of a dormant copy", opens: "other", lifeMs: 60_000 },
-])("with one copy, a factory keeps the jobs when owners crash with their disks: %j", async (plan) => {
-  const { service, network, until } = await serviceWorld();
-  const old = await service("old", "main", one);
-  await old.open("mail");
-  await until(old.queue().addBulk(jobsOf(3)));
-  const keeper = await service("keeper", plan.opens, one);
-  await old.drain();
-  for (const disk of ["first", "second", "third"]) {
-    const owner = await service(disk, "mail", one);
-    await network.advance(plan.lifeMs);
-    expect([await until(owner.queue().count()), keeper.stores("mail")]).toEqual([3, false]);
-    network.crash(owner.peer);
-    await network.advance(5_000);
-  }
-  await keeper.open("mail");
-  expect(await until(keeper.queue().count())).toBe(3);
+test.each([undefined, "shop"])("a factory named %s creates no queue for a client", async (service) => {
+  const { factory, start, until } = await services(1);
+  await factory(service);
+  const queue = (await start({ service })).queue();
+  await expect(until(queue.add("job", 0))).rejects.toThrow("Start the service that stores it");
 });
 
-test("with one copy, a storage process still has the jobs when an owner crashes with its disk", async () => {
-  const { service, start, network, until } = await serviceWorld();
-  await service("store", undefined, one);
-  const queue = (await start()).queue();
-  await until(queue.addBulk(jobsOf(3)));
-  const owner = await service("script", "mail", one);
-  await until(owner.queue().add("job", 0));
-  await network.advance(1_000);
-  network.crash(owner.peer);
+test.each([1, 2, 3])("volunteers that start together stop at 2 × %i − 1 replicas", async (copies) => {
+  const { factory, network, until } = await services(copies);
+  const volunteers = [];
+  for (let index = 0; index < 2 * copies + 1; index++) volunteers.push(await factory());
+  await until((await factory(undefined, "mail")).queue().add("job", 0));
   await network.advance(10_000);
-  expect(await until(queue.count())).toBe(4);
+  expect(volunteers.filter(({ stores }) => stores())).toHaveLength(2 * copies - 2);
+});
+
+test.each([
+  [1, undefined, undefined],
+  [2, undefined, undefined],
+  [1, "shop", "shop"],
+  [2, "shop", "shop"],
+  [1, undefined, "shop"],
+  [1, "shop", undefined],
+])(
+  "with %i copies, rollouts from the name %s to %s keep a queue that no new process opens",
+  async (copies, before, after) => {
+    const { factory, start, network, until } = await services(copies);
+    const running = [];
+    for (let index = 0; index < copies; index++) running.push(await factory(before, "mail"));
+    const queue = (await start({ service: "web" })).queue();
+    for (let index = 0; index < 3 * copies; index++) {
+      await until(queue.add("job", 0));
+      running.push(await factory(after, `own${index}`));
+      await network.until(running.shift().peer.drain(), { limitMs: 2_000 });
+    }
+    expect(await until(queue.count())).toBe(3 * copies);
+  },
+);
+
+test("a queue with one copy moves to a process of its own service, and never to another's", async () => {
+  const { factory, until } = await services(1);
+  const [first, other, second] = [await factory("shop", "mail"), await factory("billing"), await factory("shop")];
+  await until(first.queue().add("job", 0));
+  await until(first.peer.drain());
+  expect([other.stores(), second.stores()]).toEqual([false, true]);
+  await until(outcomeOf(second.peer.drain()));
+  expect([other.stores(), second.warnings.map(({ code }) => code)]).toEqual([false, ["jobs-lost"]]);
+});
+
+test("another service makes up only the missing copies, and leaves when the queue has its own", async () => {
+  const { factory, network, until } = await services(2);
+  const [owner, ...others] = [await factory("shop", "mail"), await factory("billing"), await factory("billing")];
+  await until(owner.queue().add("job", 0));
+  expect(others.map(({ stores }) => stores())).toEqual([true, false]);
+  await factory("shop", "mail");
+  await network.advance(5_000);
+  expect([others.map(({ stores }) => stores()), await until(owner.queue().count())]).toEqual([[false, false], 1]);
 });

@@ -68,7 +68,7 @@ describe("--http", () => {
   test.each([
     "peer --host 127.0.0.1 --log-dir logs",
     "seed --port 0 --host 127.0.0.1 --log-dir logs",
-    "queue replica mail --host 127.0.0.1",
+    "queue replica mail --memory --host 127.0.0.1",
     "up --peers 2 --seeds 1 --messages 0 --log-dir logs",
     "up --peers 2 --seeds 1 --messages 0 --log-dir logs --dialect classic",
   ])("of %s lets in only those who have its link, which no log file has", async (command) => {

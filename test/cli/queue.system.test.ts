@@ -80,19 +80,26 @@ test("an unknown queue, missing arguments and an unusable directory each get a m
   writeFileSync(join(workshop.folder, "taken"), "");
   expect(await run(["replica", "mail", "--data-dir", "taken"])).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining("cannot create the data directory"),
+    stderr: expect.stringContaining("cannot use the data directory"),
   });
   const bare = workshop.run(["queue"]);
   expect([await bare.exit(), bare.stderr()]).toEqual([2, expect.stringContaining("error: missing command;")]);
 });
 
+test("a replica needs either a data directory or --memory", async () => {
+  const { run } = await service();
+  const refusal = (text: RegExp) => ({ code: 2, stderr: expect.stringMatching(text) });
+  expect(await run(["replica", "mail"])).toMatchObject(refusal(/HEARSAY_DATA_DIR.*--memory/));
+  expect(await run(["replica", "mail", "--memory", "--data-dir", "data"])).toMatchObject(refusal(/--memory conflicts/));
+});
+
 test("on SIGTERM a replica hands its jobs over, and the last one reports what it cannot save", async () => {
   const { peer, replica } = await service();
-  const stopFirst = await replica("mail");
+  const stopFirst = await replica("mail", "--memory");
   const queue = await openQueue(peer, "mail");
   await Promise.all(Array.from({ length: 50 }, () => queue.add("ann")));
   expect(peer.peers({ where: { isObserver: false } })).toMatchObject([{ isSelf: true }]);
-  const stopSecond = await replica("mail", "--drain-timeout", "1s");
+  const stopSecond = await replica("mail", "--memory", "--drain-timeout", "1s");
   await expect.poll(async () => (await queue.status()).replicas).toHaveLength(2);
   expect(await stopFirst("SIGTERM")).toMatchObject({ code: 0 });
   expect(await queue.counts()).toMatchObject({ waiting: 50 });
@@ -114,8 +121,15 @@ test("a replica with a data directory keeps its jobs across a kill, whatever the
 
 test("dedicated replicas serve a queue while no application is running, and one survives a kill", async () => {
   const workshop = new Workshop();
-  const first = await workshop.listening(["queue", "replica", "mail"]);
-  const second = await workshop.listening(["queue", "replica", "mail", "--peer", `127.0.0.1:${first.port}`]);
+  const first = await workshop.listening(["queue", "replica", "mail", "--memory"]);
+  const second = await workshop.listening([
+    "queue",
+    "replica",
+    "mail",
+    "--memory",
+    "--peer",
+    `127.0.0.1:${first.port}`,
+  ]);
   await until(() => second.stderr().includes("Storing the queue"), "the replica has opened its queue", second);
   const run = (...words: string[]) => workshop.run(["queue", ...words, "--peer", `127.0.0.1:${second.port}`]);
   expect(await run("add", "mail", "ann").exit()).toBe(0);

@@ -117,16 +117,6 @@ test("a subscriber lists itself again if the folder is emptied", async () => {
   await expectMessage(subscriber);
 });
 
-test.runIf(process.platform !== "win32")("a dedicated replica's new folder stays a plain folder", async () => {
-  const folder = tempFolder();
-  const subscriber = await startSubscriber(folder);
-  const replica = run(`queue replica mail --copies 1 --network ${randomUUID()}`, folder);
-  await until(() => replica.stderr().includes("Storing the queue mail"), "its start", replica);
-  subscriber.child.kill("SIGTERM");
-  await subscriber.exit();
-  expect(readdirSync(folder).filter((file) => !file.startsWith("mail.queue"))).toEqual([]);
-});
-
 test.runIf(process.geteuid?.() === 0)("root lists no placeholder in a volume that is meant for another user", () => {
   const folder = tempFolder();
   expect(isOwnFolder(folder)).toBe(true);

@@ -35,16 +35,19 @@ export async function expectReports(queue: Queue, { isPaused }: { isPaused: bool
 export async function expectOrders(peer: Peer): Promise<void> {
   const queue = new BullQueue("orders", { connection: {} }, createBackendFactory(peer));
   onTestFinished(() => queue.close());
-  const ids = ["completed", "failed", "prioritized", "delayed"];
-  expect(await Promise.all(ids.map((id) => queue.getJobState(id)))).toEqual(ids);
+  const states = ["completed", "failed", "prioritized", "delayed"];
+  // The older files name each job after its state, which BullMQ now refuses as an ID.
+  const suffix = (await queue.getJob("completed-job")) === undefined ? "" : "-job";
+  const ids = states.map((state) => state + suffix);
+  expect(await Promise.all(ids.map((id) => queue.getJobState(id)))).toEqual(states);
   expect(await Promise.all(ids.map((id) => queue.getJob(id)))).toMatchObject([
     { name: "charge", data: { cents: 250 }, progress: 50, returnvalue: { charged: 250 } },
     { name: "refund", attemptsMade: 2, failedReason: "no such card", stacktrace: ["at the bank", "at the bank"] },
     { name: "ship", data: { to: "Zoë" }, opts: { priority: 7, backoff: { type: "fixed", delay: 500 } } },
     { name: "remind", delay: longDelayMs },
   ]);
-  expect(await queue.getJobLogs("completed")).toEqual({ logs: ["für Zoë"], count: 1 });
-  expect(await queue.getDeduplicationJobId("reminder")).toBe("delayed");
+  expect(await queue.getJobLogs(ids[0]!)).toEqual({ logs: ["für Zoë"], count: 1 });
+  expect(await queue.getDeduplicationJobId("reminder")).toBe(ids[3]);
   expect(await queue.getGlobalConcurrency()).toBe(3);
   expect(await queue.getJobSchedulers()).toMatchObject([
     {

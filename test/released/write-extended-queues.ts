@@ -79,13 +79,13 @@ export async function fillOrders(checkout: string, peer: Peer, options: BackendO
     { connection: {} },
     backend,
   );
-  await queue.add("charge", { cents: 250 }, { jobId: "completed" });
-  await queue.add("refund", { cents: 100 }, { jobId: "failed", attempts: 2 });
+  await queue.add("charge", { cents: 250 }, { jobId: "completed-job" });
+  await queue.add("refund", { cents: 100 }, { jobId: "failed-job", attempts: 2 });
   while ((await queue.getFailedCount()) === 0) await sleep(10);
   await worker.close();
   await queue.setGlobalConcurrency(3);
-  await queue.add("ship", { to: "Zoë" }, { jobId: "prioritized", priority: 7, backoff: { type: "fixed", delay: 500 } });
-  await queue.add("remind", {}, { jobId: "delayed", delay: longDelayMs, deduplication: { id: "reminder" } });
+  await queue.add("ship", { to: "Zoë" }, { jobId: "prioritized-job", priority: 7, backoff: { type: "fixed", delay: 500 } });
+  await queue.add("remind", {}, { jobId: "delayed-job", delay: longDelayMs, deduplication: { id: "reminder" } });
   await queue.upsertJobScheduler(
     "nightly",
     { pattern: "0 3 * * *", tz: "Europe/Berlin" },

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { secret, values, writtenAt } from "./contents.js";
 import { writeDataDirectory } from "./write-data-directory.js";
 import { writeExtendedQueues } from "./write-extended-queues.js";
+import { writeFolders } from "./write-folders.js";
 import { writeQueue } from "./write-queue.js";
 import { writeRetired } from "./write-retired.js";
 import { writeService } from "./write-service.js";
@@ -47,6 +48,11 @@ if (existsSync(queues) && "deleteQueue" in (await import(queues)))
   await writeService(checkout, join(folder, "service"));
 if (existsSync(queues) && "retireDirectory" in (await import(queues)))
   await writeRetired(checkout, join(folder, "retired"));
+if (
+  existsSync(resolve(checkout, "src/queue/factory/dormant-copies.ts")) ||
+  existsSync(resolve(checkout, "src/queue/host/dormant-copies.ts"))
+)
+  await writeFolders(checkout, join(folder, "folders"));
 
 const scenario = sim.scenario({
   peers: 4,

@@ -22,7 +22,6 @@ const longFiles = [
   "classic/bridge.",
   "classic/overlay.",
   "released/voters.",
-  "bullmq/dormant-copies.",
   "queue/placement/handover.",
   "queue/placement/seats.",
 ];

@@ -167,15 +167,14 @@ function retireCommand(): Command {
 }
 
 function replicaCommand(): Command {
-  const dataDirText =
-    "deprecated: a plain folder, whose queues survive less than those of a data directory; set HEARSAY_DATA_DIR instead (default: none)";
-  return contactOptions(new Command("replica"), dataDirText)
+  return contactOptions(new Command("replica"))
     .summary("run a dedicated replica, which stores jobs and runs none")
     .description(
-      "Stores the jobs of these queues in the data directory HEARSAY_DATA_DIR, or else in memory, until you stop it. " +
+      "Stores the jobs of these queues in a data directory, until you stop it. " +
         "On SIGTERM or Ctrl-C, it hands them over first.",
     )
     .argument("<queues...>", "names of the queues")
+    .option("--memory", "keep the jobs in memory instead, where they end with the last replica")
     .addOption(portOption())
     .addOption(serviceOption())
     .option(
@@ -185,12 +184,12 @@ function replicaCommand(): Command {
     .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
     .option(
       "--max-jobs <count>",
-      "limit for the stored jobs of each queue, including failed ones (default: 100000, or with a data directory a share of the heap)",
+      "limit for the stored jobs of each queue, including failed ones (default: a share of the heap, or 100000 with --memory)",
       positive,
     )
     .option(
       "--max-bytes <count>",
-      "limit for their size (default: 67108864, or with a data directory a share of the heap)",
+      "limit for their size (default: a share of the heap, or 67108864 with --memory)",
       positive,
     )
     .addOption(

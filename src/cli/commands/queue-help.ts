@@ -41,7 +41,7 @@ Examples:
 
   delete: `
 The command asks for confirmation, so a script must pass --yes. For a dedicated
-replica, also remove the name from its command line, and then delete the file.`,
+replica, also remove the name from its command line and restart it.`,
 
   export: `
 The queue keeps running. Each job appears once, even across a failover, in the

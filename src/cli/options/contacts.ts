@@ -24,7 +24,7 @@ export interface Contacts {
 
 /** Where a visitor joins. */
 export interface VisitorContacts extends Contacts {
-  /** The network that the files of a replica's folder name, unless the user has named one. */
+  /** The network that the queue files in a folder name, unless the user has named one. */
   readonly network?: string | undefined;
   /** Keeps the directory's first processes waiting until the visitor has joined them. */
   readonly placeholder?: Placeholder | undefined;
@@ -40,14 +40,6 @@ const usualConfig = "config.txt";
 export async function readContacts(options: ContactOptions): Promise<Contacts> {
   const { dataDir = environment.dataDir } = options;
   return { ...(await addressesOf(options, impliedConfig(options))), ...(dataDir !== undefined && { dataDir }) };
-}
-
-/**
- * Like {@link readContacts}, but ignores `dataDir`. It is for a single replica's folder, which lists no processes, so
- * `config.txt` still applies.
- */
-export function readAddresses(options: ContactOptions): Promise<Contacts> {
-  return addressesOf(options, defaultConfig(options));
 }
 
 /** Whether there is a seed or a peer. */
@@ -73,7 +65,8 @@ export function impliedConfig(options: ContactOptions): string | undefined {
   return (options.dataDir ?? environment.dataDir) === undefined ? defaultConfig(options) : undefined;
 }
 
-function defaultConfig({ config, seed, peer }: ContactOptions): string | undefined {
+/** Like {@link impliedConfig}, whether or not there is a data directory. */
+export function defaultConfig({ config, seed, peer }: ContactOptions): string | undefined {
   const named = config ?? seed ?? peer ?? environment.seeds ?? environment.peers;
   return named === undefined && existsSync(usualConfig) ? usualConfig : undefined;
 }

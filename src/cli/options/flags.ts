@@ -33,10 +33,10 @@ export function flagOf(key: string): string {
 }
 
 /** Adds the flags for joining a network: contacts, credentials, and the command's own address. */
-export function contactOptions(command: Command, dataDirText?: string): Command {
+export function contactOptions(command: Command): Command {
   const ownCount = command.options.length;
   command
-    .addOption(dataDirOption(dataDirText))
+    .addOption(dataDirOption())
     .option("--seed <address>", "address of a seed, as ip:port; can be repeated", addressValues)
     .option("--peer <address>", "address of a peer to join through, as ip:port; can be repeated", addressValues)
     .option("--config <file>", configText)
@@ -84,9 +84,9 @@ export function secretOptions(command: Command): Command {
 }
 
 /** `--data-dir`. A command for which the directory means something else passes its own help text. */
-export function dataDirOption(
-  text = "data directory of the application, which supplies the addresses of its processes, the network's name and the secret (default: the variable HEARSAY_DATA_DIR)",
-): Option {
+export function dataDirOption(): Option {
+  const text =
+    "data directory of the application, which supplies the addresses of its processes, the network's name and the secret (default: the variable HEARSAY_DATA_DIR)";
   return new Option("--data-dir <folder>", text);
 }
 

@@ -14,16 +14,10 @@ import type { PeerOptions } from "../../runtime/peer-options.js";
 import { Placeholder } from "../../runtime/placeholder.js";
 import { isDataDirectory } from "../../storage/data-directory/layout.js";
 import { exitAlone, exitInterrupted } from "../exit-codes.js";
-import { Failure, usageFailure } from "../failure.js";
+import { Failure } from "../failure.js";
 import { type Output, withProgress } from "../terminal/output.js";
 import type { ShutdownSignal } from "../terminal/shutdown-signal.js";
-import {
-  type ContactOptions,
-  hasAddresses,
-  readAddresses,
-  readSomeContacts,
-  type VisitorContacts,
-} from "./contacts.js";
+import { type ContactOptions, hasAddresses, readSomeContacts, type VisitorContacts } from "./contacts.js";
 import { type NativeOptions, peerOptionsOf } from "./native-start.js";
 
 const pollIntervalMs = 100;
@@ -46,28 +40,14 @@ export async function readVisitorContacts(options: VisitorOptions, visit: Visit)
   const contacts = await readSomeContacts(options);
   const { dataDir, ...addresses } = contacts;
   if (dataDir === undefined || isDataDirectory(dataDir)) return contacts;
-  const folder = new DiskFolder(dataDir, { report() {} });
-  if (folder.queues().length > 0) return replicaContacts(dataDir, folder, options);
-  if (hasAddresses(addresses)) return addresses;
-  if (visit.creates) return contacts;
+  const network = await networkFor(new DiskFolder(dataDir, { report() {} }), options);
+  if (hasAddresses(addresses)) return { ...addresses, network };
+  if (visit.creates) return { ...contacts, network };
   const waiting = firstUse(dataDir, peerOptionsOf(contacts, options), visit);
   return {
     ...contacts,
     placeholder: await withProgress(visit.output, `waiting for a process to use ${dataDir}`, waiting),
   };
-}
-
-/** The contacts through which the replica of a folder has probably joined. @throws Failure if there are none */
-export async function replicaContacts(
-  path: string,
-  folder: DiskFolder,
-  options: VisitorOptions,
-): Promise<VisitorContacts> {
-  const addresses = await readAddresses(options);
-  if (hasAddresses(addresses)) return { ...addresses, network: await networkFor(folder, options) };
-  throw usageFailure(
-    `${path} has the files of one replica, which do not say where it runs: add --peer with its address, or the --seed or --config that it has, and its --secret-file if it has one`,
-  );
 }
 
 /**

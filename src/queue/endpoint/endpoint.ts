@@ -10,8 +10,7 @@ import { Listeners } from "../client/listeners.js";
 import { OpenAdds } from "../client/open-adds.js";
 import { keepSender, takeSender } from "../client/sender.js";
 import { Group, type GroupListener } from "../group/group.js";
-import { isSelfSufficient } from "../group/standing.js";
-import { isBullmqName, Requests } from "../group/storage-requests.js";
+import { Requests } from "../group/storage-requests.js";
 import { TroubleWatch } from "../health/trouble-watch.js";
 import { noteWorker, registryOf } from "../local-queues.js";
 import { idOf } from "../model/records.js";
@@ -115,7 +114,6 @@ export class Endpoint implements GroupListener {
         // A name that was announced is not reused, because the leader ties its sessions to member names.
         if (!this.group.hasAnnounced) keepSender(peer, queue, sender);
       },
-      () => Requests.of(peer, hooks).set(queue, this, undefined),
       peer.onDrain(() => this.#drain()),
       hooks.explainDrain(() => {
         const work = describeOpenWork(this);
@@ -193,18 +191,7 @@ export class Endpoint implements GroupListener {
     this.#replica?.membersChanged(hasNewLeader);
     if (hasNewLeader) this.waits.fetch();
     this.#troubles.changed();
-    this.#reportSelfSufficiency();
     if (this.group.members.some(({ name, worker }) => worker && name === this.group.self)) noteWorker(this.#peer);
-  }
-
-  /**
-   * Announces that a BullMQ queue has had enough replicas of its own. A factory that starts while those are down would
-   * mistake the queue for a new one, and only the queue's clients know better.
-   */
-  #reportSelfSufficiency(): void {
-    const { queue, replicas, hooks } = this.group;
-    if (this.#replica === undefined && !this.#isObserver && isBullmqName(queue) && isSelfSufficient(replicas))
-      Requests.of(this.#peer, hooks).set(queue, this, { wasSelfSufficient: true });
   }
 
   statusChanged(): void {

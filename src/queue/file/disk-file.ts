@@ -21,10 +21,10 @@ import { type DeletedFileKind, makePlaceFor } from "./deleted-files.js";
 import { DiskBytes } from "./disk-bytes.js";
 import { asFileBytes, type FileBytes, wholeOf } from "./file-bytes.js";
 import { type Found, KnownFile } from "./known-file.js";
-import { FileLock, hasOwnerEnded, type LockKind, LockWatch, lockKindOf } from "./lock.js";
+import { FileLock, type LockKind, LockWatch, lockKindOf } from "./lock.js";
 import { type FileListener, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { explainOpenElsewhere } from "./open-elsewhere.js";
-import { inUseMessage, type StoredFile } from "./queue-folder.js";
+import type { StoredFile } from "./queue-folder.js";
 
 /**
  * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal
@@ -40,7 +40,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   readonly #watch: LockWatch;
   readonly #isHolder: (() => boolean) | undefined;
   #lock: FileLock | undefined;
-  #kind: LockKind | undefined;
+  readonly #kind: LockKind | undefined;
   #deletesOnClose = false;
   #file: FileHandle | undefined;
   /** A second descriptor of the file, without {@link syncFlag}. The first {@link write} opens it. */
@@ -64,7 +64,6 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   async peek(): Promise<FileBytes | undefined> {
     const target = this.target;
-    if (this.#isSpareInUse) return undefined;
     // The last holder of the directory has ended or been replaced, so checking the file before taking its lock would
     // only delay the takeover.
     if (this.#isHolder !== undefined && lockKindOf(target) === "shared") return undefined;
@@ -82,11 +81,8 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   isFree(): boolean {
-    // A process that has taken a spare file has worked on its jobs, so the copy in this process is outdated, and the
-    // lock is never taken back.
-    if (this.#kind === "spare" || this.#isHolder?.() === false) return false;
-    const kind = lockKindOf(this.target);
-    return kind === "spare" || (kind === "shared" && this.#kind === "shared") || this.#watch.isFree();
+    if (this.#isHolder?.() === false) return false;
+    return (lockKindOf(this.target) === "shared" && this.#kind === "shared") || this.#watch.isFree();
   }
 
   /**
@@ -95,8 +91,7 @@ export class DiskFile implements LockedStorage, StoredFile {
    */
   isGone(): boolean {
     try {
-      // Any process may take a spare file, and then replaces it.
-      if (this.#file === undefined || (this.#kind === "spare" && !this.isHeld())) return false;
+      if (this.#file === undefined) return false;
       const found = this.#find();
       if (found !== "none") return found === "other";
       return this.#isHolder !== undefined || fstatSync(this.#file.fd).nlink > 0;
@@ -123,16 +118,6 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.#deletesOnClose = true;
   }
 
-  setSpare(isSpare: boolean): void {
-    if (this.#kind === "shared" || isSpare === (this.#kind === "spare")) return;
-    this.#kind = isSpare ? "spare" : undefined;
-    this.#lock?.setKind(this.#kind);
-  }
-
-  get #isSpareInUse(): boolean {
-    return this.#kind === "spare" && !this.#watch.isFree() && !hasOwnerEnded(this.target);
-  }
-
   async open(): Promise<Uint8Array> {
     return await wholeOf(await this.openInPieces());
   }
@@ -145,7 +130,6 @@ export class DiskFile implements LockedStorage, StoredFile {
     await createFolder(dirname(target));
     this.wasEmpty = false;
     if (this.#isHolder?.() === false) throw new Error(lockLostMessage);
-    if (this.#isSpareInUse) throw new Error(inUseMessage);
     try {
       this.#lock = new FileLock(target, this.#kind);
     } catch (error) {

@@ -21,12 +21,10 @@ import { readHead } from "./read-head.js";
 
 const copiesFile = "hearsay.copies";
 
-/** Says whether a folder is a data directory, how it names its files, and where it reports conflicts. */
+/** Says whether a folder is a data directory, and where it reports conflicts. */
 export interface FolderOptions {
   /** Set for the data directory of a peer: whether this process holds it. */
   readonly isHolder?: () => boolean;
-  /** If a queue has a file under both names, the one with the name of release 0.6 is used. */
-  readonly prefersOlderNames?: boolean;
   report(path: string, message: string): void;
 }
 
@@ -90,7 +88,7 @@ export class DiskFolder implements QueueFolder {
     // be mistaken for the file of the queue `mail`.
     const files = names.length === 1 ? [] : this.#files();
     const found = names.filter((name) => files.includes(name)).map((name) => join(this.#path, name));
-    const [path = join(this.#path, names[0]!), unused] = this.#options.prefersOlderNames ? found.reverse() : found;
+    const [path = join(this.#path, names[0]!), unused] = found;
     if (unused !== undefined) {
       this.#options.report(
         unused,

@@ -43,13 +43,8 @@ function isHeldByThread(path: string, descriptor: unknown): boolean {
     : Date.now() - Number(mtimeMs) <= abandonedMs;
 }
 
-/**
- * Which lock a process has taken, if not an ordinary one:
- *
- * - `shared`: the process holds the file's data directory, so the next holder need not wait for it.
- * - `spare`: nothing in that process has asked for the file, so any other process may take the lock.
- */
-export type LockKind = "shared" | "spare";
+/** `shared`: the process holds the file's data directory, so the next holder need not wait for it. */
+export type LockKind = "shared";
 
 function contentOf(file: string): { readonly kind?: LockKind; readonly host?: string } | undefined {
   try {
@@ -70,11 +65,6 @@ export function lockKindOf(file: string): LockKind | undefined {
  */
 function isOfThisHost(file: string): boolean {
   return hostName() !== "" && contentOf(file)?.host === hostName();
-}
-
-/** Whether the owner of a file's lock was on this host, and no longer runs. */
-export function hasOwnerEnded(file: string): boolean {
-  return isOfThisHost(file) && runningOwnerOf(`${file}.lock`) === undefined;
 }
 
 /** Whether a process has the file open. For one in another container, only a recent renewal shows that. */
@@ -139,43 +129,27 @@ export class FileLock {
   readonly #descriptor: number;
   readonly #inode: bigint;
 
-  /** Takes a lock only if it is free or abandoned. @returns undefined otherwise. @throws the errors of Node.js */
-  static exclusive(file: string): FileLock | undefined {
-    const renewedAt = statSync(`${file}.lock`, { throwIfNoEntry: false })?.mtimeMs;
-    if (renewedAt !== undefined && Date.now() - renewedAt > renewalMs && !isLocked(file)) removeFile(`${file}.lock`);
-    try {
-      return new FileLock(file, undefined, false);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "EEXIST") return undefined;
-      throw error;
-    }
-  }
-
   /** @throws Error if a running process has the file; the errors of Node.js */
-  constructor(file: string, kind?: LockKind, takesOver = true) {
+  constructor(file: string, kind?: LockKind) {
     this.#path = `${file}.lock`;
-    const before = lockKindOf(file);
-    const owner =
-      before === "spare" || (before === "shared" && kind === "shared") ? undefined : runningOwnerOf(this.#path);
-    if (takesOver && owner !== undefined)
+    const owner = kind === "shared" && lockKindOf(file) === kind ? undefined : runningOwnerOf(this.#path);
+    if (owner !== undefined)
       throw new Error(
         `process ${owner} already uses it, according to ${this.#path}; give each replica of each queue its own file`,
       );
-    if (takesOver) removeFile(this.#path);
+    removeFile(this.#path);
     this.#descriptor = openSync(this.#path, "wx", 0o600);
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
-    this.setKind(kind);
+    this.#writeOwner(kind);
     FileLock.#held.add(this);
     FileLock.#renewLater();
   }
 
-  setKind(kind: LockKind | undefined): void {
+  #writeOwner(kind: LockKind | undefined): void {
     const owner = { pid: process.pid, host: hostName(), start: startOf(process.pid), descriptor: this.#descriptor };
     const content = JSON.stringify({ ...owner, lockedAt: Date.now(), isRenewed: true, kind });
     try {
-      // Other processes must never read an empty lock, so the file is not truncated. Spaces overwrite the end of a
-      // longer content.
-      writeSync(this.#descriptor, content.padEnd(fstatSync(this.#descriptor).size), 0);
+      writeSync(this.#descriptor, content);
     } catch {
       // The disk may be full. Even an empty lock file lets the former owner detect the takeover.
     }

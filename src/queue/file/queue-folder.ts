@@ -1,18 +1,10 @@
 /** The folder that holds the files of automatically started replicas. The simulator has a virtual implementation. */
 import type { QueueStorage } from "../types.js";
 
-/** Why a spare file is not opened while another process has its lock. */
-export const inUseMessage = "another process has it open";
-
 /** A queue's file in a {@link QueueFolder}. */
 export interface StoredFile extends QueueStorage {
   /** Makes `close` delete the file, if this process still has its lock. */
   deleteOnClose(): void;
-  /**
-   * A *spare* file is open only so that its jobs are not stranded. Opening it never takes the lock away from another
-   * process, while any other process may take its lock.
-   */
-  setSpare?(isSpare: boolean): void;
 }
 
 /** A directory with one file for each queue. */
@@ -33,17 +25,4 @@ export interface QueueFolder {
 export interface NameList {
   read(): readonly string[];
   write(names: readonly string[]): void;
-}
-
-/** The names of the queues that a factory knows to belong to other services. They outlast its process. */
-export interface ForeignMarks {
-  has(queue: string): boolean;
-  add(queue: string): void;
-  delete(queue: string): void;
-}
-
-/** What a factory with a folder keeps on disk. */
-export interface FactoryFiles {
-  readonly folder: QueueFolder;
-  readonly marks: ForeignMarks;
 }

@@ -15,7 +15,6 @@ import { repeatDelayMs } from "./condition.js";
 
 const listName = "\u0001hearsay/storage";
 const processKey = "process";
-const factoryKeyPrefix = "factory/";
 const tombstonesKeyPrefix = "endings/";
 const queueKeyPrefix = "queue/";
 /** The symbol is global, because a process may load several copies of this module. */
@@ -45,16 +44,6 @@ export interface QueueRequest extends ReplicaOptions {
   readonly stored?: "serving" | "erased" | undefined;
   /** Whether the process, or an earlier one on its folder, has deleted its copy of the obliterated queue. */
   readonly isDeleted?: boolean | undefined;
-  /** Whether a factory stores the queue only because other processes use it. */
-  readonly isVolunteer?: boolean | undefined;
-  /** Whether a volunteer continues the queue for a process of its own application, which has drained. */
-  readonly isHeir?: boolean | undefined;
-  /** Whether the process's factory is about to store the queue for its application. */
-  readonly isOpening?: boolean | undefined;
-  /** Whether the process has seen the queue with enough files of its own: see `isSelfSufficient`. */
-  readonly wasSelfSufficient?: boolean | undefined;
-  /** The number of the process's factory that has a dormant copy of the queue. */
-  readonly dormantIn?: number | undefined;
   /** Why the process can't store the queue. */
   readonly error?: string | undefined;
 }
@@ -76,26 +65,12 @@ export interface ProcessTraits {
   readonly replaced?: string | undefined;
 }
 
-/** What a factory that stores jobs publishes about itself. */
-export interface FactoryTraits {
-  /** The services that it belongs to. */
-  readonly services?: readonly string[] | undefined;
-  /** The factory's number. The factories of one peer are numbered from 1. */
-  readonly number: number;
-  readonly hasFiles: boolean;
-  /** Whether its peer drains. */
-  readonly isLeaving: boolean;
-}
-
 /** What a folder says about its list of tombstones, unless that is empty. */
 export interface PublishedTombstones {
   /** The folder's number, which distinguishes the folders of one peer. */
   readonly number: number;
   readonly digest: number;
 }
-
-/** A factory of any process. */
-export type PublishedFactory = Published<FactoryTraits>;
 
 /** A value with its publisher: the ID of the peer, and the name of its process in a data directory. */
 export type Published<Value> = Value & { readonly id: string; readonly process: string };
@@ -122,9 +97,6 @@ export class Requests {
   /** Whether the requests from before this peer's start are known. */
   readonly isReady: boolean = false;
   readonly processes: readonly Published<ProcessTraits>[] = [];
-  /** The factories of all peers, including this one, by process and presence key. */
-  readonly #factories = new Map<string, PublishedFactory>();
-  readonly #ownFactories = new Map<string, FactoryTraits>();
   /** The tombstone digests of all peers, including this one, by process and presence key. */
   readonly #tombstones = new Map<string, Published<PublishedTombstones>>();
   readonly #ownTombstones = new Map<string, PublishedTombstones>();
@@ -191,21 +163,6 @@ export class Requests {
     this.#refreshSoon();
   }
 
-  get factories(): PublishedFactory[] {
-    return [...this.#factories.values()];
-  }
-
-  /** The number for this peer's next factory. */
-  get nextFactory(): number {
-    return this.#ownFactories.size + 1;
-  }
-
-  setFactory(traits: FactoryTraits): void {
-    this.#ownFactories.set(factoryKeyPrefix + traits.number, traits);
-    this.#unpublished.add(factoryKeyPrefix + traits.number);
-    this.#refreshSoon();
-  }
-
   get tombstones(): Published<PublishedTombstones>[] {
     return [...this.#tombstones.values()];
   }
@@ -239,23 +196,15 @@ export class Requests {
       isBullmq: first("isBullmq"),
       stored: first("stored"),
       isDeleted: first("stored") ? undefined : first("isDeleted"),
-      isVolunteer: first("isVolunteer"),
-      isHeir: first("isHeir"),
-      isOpening: first("isOpening"),
-      wasSelfSufficient: first("wasSelfSufficient"),
-      dormantIn: first("dormantIn"),
       error: first("error"),
     };
   }
 
-  /**
-   * Whether a process will store a queue once it has read its file: a factory that says so, or a process with a data
-   * directory that has the queue open.
-   */
+  /** Whether a process with a data directory has a queue open, and so will store it once it has read its file. */
   isOpening(queue: string): boolean {
     const hasDirectory = (name: string): boolean => this.processes.some(({ process }) => process === name);
     const requests = this.#byQueue.get(queue) ?? [];
-    return requests.some(({ isOpening, use, process }) => isOpening || (use === "wanted" && hasDirectory(process)));
+    return requests.some(({ use, process }) => use === "wanted" && hasDirectory(process));
   }
 
   /** Whether this peer has any queue open. */
@@ -291,13 +240,11 @@ export class Requests {
       ...(value === undefined ? [] : [{ ...value, ...publisher } as Published<Value>]),
     ];
     if (key === processKey) this.#writable.processes = replace(this.processes);
-    const put = <Value>(all: Map<string, Published<Value>>): void => {
+    if (key.startsWith(tombstonesKeyPrefix)) {
       const name = `${publisher.process} ${key}`;
-      if (value === undefined) all.delete(name);
-      else all.set(name, { ...value, ...publisher } as Published<Value>);
-    };
-    if (key.startsWith(factoryKeyPrefix)) put(this.#factories);
-    if (key.startsWith(tombstonesKeyPrefix)) put(this.#tombstones);
+      if (value === undefined) this.#tombstones.delete(name);
+      else this.#tombstones.set(name, { ...(value as PublishedTombstones), ...publisher });
+    }
     if (!key.startsWith(queueKeyPrefix)) return;
     const queue = key.slice(queueKeyPrefix.length);
     const requests = replace(this.#byQueue.get(queue) ?? []);
@@ -329,7 +276,6 @@ export class Requests {
 
   #ownValue(key: string): object | undefined {
     if (key === processKey) return this.#traits;
-    if (key.startsWith(factoryKeyPrefix)) return this.#ownFactories.get(key);
     if (key.startsWith(tombstonesKeyPrefix)) return this.#ownTombstones.get(key);
     const queue = key.slice(queueKeyPrefix.length);
     return this.#own.has(queue) && (this.#hasDirectories || isBullmqName(queue)) ? this.own(queue) : undefined;

@@ -33,22 +33,13 @@ export function handOver({ replica }: StoredQueue, { hooks }: StorageContext, is
 /**
  * Passes on the seat and the jobs of a running replica whose folder stops storing the queue.
  *
- * @param returns - whether the file is opened again later
  * @param isRunning - whether the folder still stores any queue
  */
-export async function passOn(
-  queue: StoredQueue,
-  context: StorageContext,
-  returns: boolean,
-  isRunning: () => boolean,
-): Promise<void> {
-  const { settings, store } = queue.replica!;
+export async function passOn(queue: StoredQueue, context: StorageContext, isRunning: () => boolean): Promise<void> {
+  const { store } = queue.replica!;
   // A voter that vanished without a handover would be reported as missing, even if the queue has never had a job.
   const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
-  // A forced handover empties the file. With `copies: 1`, the jobs would then be only on the successor's disk, which may
-  // not last, so a file that will be opened again keeps them.
-  const isForGood = !returns || settings.copies > 1;
-  if (!store.isBlank || isSeated || isBinding(store.voters)) await handOver(queue, context, isForGood);
+  if (!store.isBlank || isSeated || isBinding(store.voters)) await handOver(queue, context, true);
   // If the other replicas have gone meanwhile, jobs that are only in memory would end with this one. So it waits for a
   // new replica, and hands over again.
   while (isRunning() && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {

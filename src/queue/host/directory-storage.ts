@@ -6,7 +6,7 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { QueueFolder } from "../file/queue-folder.js";
-import { memberOf, queuePrefix, type Standing } from "../group/members.js";
+import { memberOf, queuePrefix } from "../group/members.js";
 import {
   mergedOptions,
   type ProcessTraits,
@@ -296,10 +296,6 @@ export class DirectoryStorage implements StoragePolicy {
       maxBytes: limit("maxBytes"),
       adoptFrom: local.adoptFrom ?? all.adoptFrom ?? before.adoptFrom,
     };
-  }
-
-  standingOfFile(): Standing {
-    return "found";
   }
 
   isOpenedBySibling(requests: QueueFacts["requests"]): boolean {

@@ -3,13 +3,11 @@
 import { lruSet } from "../../core/collections/lru.js";
 import type { Standing } from "../group/members.js";
 import type { ReplicaOptions } from "../group/storage-requests.js";
-import type { Deletion } from "../model/deletion.js";
 import type { HostedReplica } from "../replica/replica-slot.js";
 import { handOver, passOn, settle, settleMs } from "./departure.js";
 import { FileDeletions } from "./file-deletions.js";
 import type { Interest, QueueFacts, StoragePolicy } from "./storage-policy.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
-import type { Tombstones } from "./tombstones.js";
 
 const formerlyOpenedMax = 1_000;
 
@@ -25,8 +23,6 @@ export class StoredQueues {
   readonly #kept = new Set<string>();
   /** The queues that are about to be dropped. */
   readonly #leaving = new Set<string>();
-  /** The queues that the application is about to open. Their files must not become dormant again meanwhile. */
-  readonly #preparing = new Set<string>();
   /** By queue. Default: `volunteer`. */
   readonly #standings = new Map<string, Standing>();
   /** The obliterated queues that a factory's application had opened. It is still their owner if a client returns. */
@@ -58,23 +54,8 @@ export class StoredQueues {
     return [...this.#queues.values()].flatMap(({ replica }) => replica ?? []);
   }
 
-  get tombstones(): Tombstones {
-    return this.#deletions.obliterations.tombstones;
-  }
-
-  /** See `KnownDeletions.beforeFileOf`. */
-  deletionsBeforeFileOf(name: string): readonly Deletion[] {
-    return this.#deletions.beforeFileOf(name) ?? [];
-  }
-
   get(name: string): StoredQueue | undefined {
     return this.#queues.get(name);
-  }
-
-  /** Notes that the policy has created or deleted the closed file of a queue. */
-  fileChanged(name: string, exists: boolean): void {
-    if (exists) this.#kept.add(name);
-    else this.#kept.delete(name);
   }
 
   /** Whether a file lacks what its replica has in memory. */
@@ -82,16 +63,15 @@ export class StoredQueues {
     return [...this.#queues.values()].some(({ replica }) => replica?.copy.isOnDisk === false);
   }
 
-  /** Opens all files, and the queues that are asked for. */
+  /** Opens the queues that are asked for, and all files unless they are only inspected. */
   start(): void {
     this.#isRunning = true;
     this.#deletions.start();
     for (const name of this.#context.folder?.queues() ?? []) {
       this.#deletions.found(name);
-      const standing = this.#policy.standingOfFile(name);
-      if (standing === undefined) continue;
+      if (this.#context.isInspected) continue;
       this.#kept.add(name);
-      if (!this.#standings.has(name)) this.#standings.set(name, standing);
+      if (!this.#standings.has(name)) this.#standings.set(name, "found");
     }
     this.#context.hooks.schedule.soon(() => this.changed(this.#names()));
   }
@@ -108,35 +88,13 @@ export class StoredQueues {
     this.#review(names);
   }
 
-  /**
-   * Announces that {@link store} is about to follow. Reading a file takes a while, and a volunteer would otherwise
-   * create the queue meanwhile.
-   *
-   * @returns a function that withdraws the announcement
-   */
-  announceOpening(name: string): () => void {
-    const { requests } = this.#context;
-    const owner = {};
-    if (this.#queues.get(name)?.replica === undefined) requests.set(name, owner, { isOpening: true });
-    return () => requests.set(name, owner, undefined);
-  }
-
   /** Stores a queue for the application. @throws HearsayError as a rejection: see `openQueue` */
   async store(name: string): Promise<void> {
-    const known = this.#queues.get(name);
-    const isClosed = this.#isRunning && known?.replica === undefined && !known?.isBusy;
-    const preparing = isClosed ? this.#policy.closedFiles?.prepare(name) : undefined;
-    if (preparing !== undefined) {
-      this.#preparing.add(name);
-      await preparing;
-      this.#preparing.delete(name);
-    }
     if (!this.#isRunning) return;
     const { requests, peer } = this.#context;
     const queue = this.#queueOf(name);
     const others = (requests.byQueue.get(name) ?? []).filter(({ id }) => id !== peer.id);
     const own = { ...requests.own(name), id: peer.id, process: this.#context.hooks.dataDirectory?.self ?? "" };
-    if (this.#standings.get(name) !== "opened") this.#policy.opened?.(name);
     this.#standings.set(name, "opened");
     await this.#start(queue, this.#policy.optionsOf({ ...this.#factsOf(name), requests: [own, ...others] }), true);
     if (queue.replica !== undefined) this.#kept.add(name);
@@ -169,16 +127,12 @@ export class StoredQueues {
 
   #gotTombstones(queues: ReadonlySet<string>): void {
     if (!this.#isRunning) return;
-    for (const name of queues) {
-      this.#policy.closedFiles?.gotTombstone(name);
-      if (!this.#leaving.has(name)) this.#queues.get(name)?.replica?.votingChanged();
-    }
+    for (const name of queues) if (!this.#leaving.has(name)) this.#queues.get(name)?.replica?.votingChanged();
   }
 
   async #start(queue: StoredQueue, options: ReplicaOptions, isAsked = false): Promise<void> {
     queue.standing = this.#factsOf(queue.name).standing;
     await queue.start(options, isAsked);
-    this.#policy.closedFiles?.started(queue);
   }
 
   #factsOf(name: string): QueueFacts {
@@ -217,19 +171,12 @@ export class StoredQueues {
       const facts = this.#factsOf(name);
       const interest = this.#policy.interestIn(facts);
       this.#deletions.review(facts, known, this.#kept.has(name) || interest === "wanted");
-      if (
-        known?.replica === undefined &&
-        interest === "suspended" &&
-        this.#kept.has(name) &&
-        !this.#preparing.has(name)
-      )
-        this.#policy.closedFiles?.suspended(name);
       if (known?.replica !== undefined) this.#reviewRunning(known, facts, interest);
-      else if (interest === "wanted" || (this.#kept.has(name) && interest !== "suspended")) {
+      else if (interest === "wanted" || this.#kept.has(name)) {
         const queue = this.#queueOf(name);
         const options = this.#policy.optionsOf(facts);
         const isDue = (queue.retryAt ?? 0) <= hooks.schedule.now || !areEqual(options, queue.options);
-        if (!isDue || this.#policy.closedFiles?.mayOpen(name) === false) this.#reviewLater();
+        if (!isDue) this.#reviewLater();
         else void this.#start(queue, options).then(() => queue.retryAt !== undefined && this.#reviewLater());
       } else if (known?.retryAt !== undefined) void known.stop();
       else this.#forget(facts);
@@ -250,11 +197,9 @@ export class StoredQueues {
     this.#kept.add(queue.name);
     queue.publish();
     queue.hasMetOthers ||= asked.some(({ id, stored }) => stored !== undefined && id !== this.#context.peer.id);
-    if (queue.hasYielded) void this.#drop(queue, () => false);
-    else if (queue.isErased && !queue.isOpen) void this.#dropErased(queue, asked);
+    if (queue.isErased && !queue.isOpen) void this.#dropErased(queue, asked);
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
       this.#makeWay(queue);
-    else if (interest === "suspended") void this.#leave(queue, true);
     else if (!areEqual(options, queue.options) || facts.standing !== queue.standing) void this.#start(queue, options);
   }
 
@@ -267,7 +212,6 @@ export class StoredQueues {
     const isUnused = (): boolean => queue.isErased && !queue.isOpen;
     if (this.#isRunning && isUnused()) {
       this.#deletions.record(queue, others > 0);
-      this.#policy.closedFiles?.obliterated(queue.name, queue.replica?.store.history ?? []);
       await this.#drop(queue, isUnused);
     }
     this.#leaving.delete(queue.name);
@@ -283,15 +227,13 @@ export class StoredQueues {
     else void this.#leave(queue);
   }
 
-  /** @param returns - whether a file that still has jobs is opened again once the policy allows it */
-  async #leave(queue: StoredQueue, returns = false): Promise<void> {
+  async #leave(queue: StoredQueue): Promise<void> {
     const { store } = queue.replica!;
     this.#leaving.add(queue.name);
-    await passOn(queue, this.#context, returns, () => this.#isRunning);
+    await passOn(queue, this.#context, () => this.#isRunning);
     // A file that still has jobs stays. It is merged at the next start, like that of any replica that returns.
     const hasOthers = queue.otherReplicas > 0;
-    if (this.#isRunning) await this.#drop(queue, () => store.isBlank && (hasOthers || returns));
-    if (returns && !store.isBlank && this.#context.folder !== undefined) this.#kept.add(queue.name);
+    if (this.#isRunning) await this.#drop(queue, () => store.isBlank && hasOthers);
     this.#leaving.delete(queue.name);
   }
 

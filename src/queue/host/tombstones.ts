@@ -1,29 +1,21 @@
 /**
- * A *tombstone* records that a queue had no jobs left at a position of its log. A replica that stopped before then still
- * has those jobs in its file, and may return after all newer files are gone. There are two kinds:
- *
- * - `deleted`: an obliterated queue's file was deleted here. See `model/deletion.ts`.
- * - `finished`: no job is left of those that a term had up to this position. See `dormant-copies.ts`.
+ * A *tombstone* records that the file of an obliterated queue was deleted at a position of its log: see
+ * `model/deletion.ts`. A replica that stopped before then still has the jobs in its file, and may return after all newer
+ * files are gone.
  *
  * A tombstone is true for every folder, so folders merge their lists: see `tombstone-exchange.ts`.
  */
 import { crc32 } from "node:zlib";
 import type { Deletion } from "../model/deletion.js";
-import { containsAll, type History } from "../model/history.js";
 
-const kinds = ["deleted", "finished"] as const;
-/** The limit for each kind. */
 const tombstonesMax = 1_000;
 
-/**
- * `at` only orders the list. `log` is the lineage of a deletion, and the leader of a finished term. `erasedAt` is the
- * {@link Deletion.at} of a deletion.
- */
+/** `at` only orders the list. `erasedAt` is the {@link Deletion.at} of the deletion. */
 export type Tombstone = readonly [
   at: number,
-  kind: (typeof kinds)[number],
+  kind: "deleted",
   queue: string,
-  log: string,
+  lineage: string,
   term: number,
   position: number,
   erasedAt?: number,
@@ -32,7 +24,7 @@ export type Tombstone = readonly [
 const fieldTypes = ["number", "string", "string", "string", "number", "number"];
 
 function isTombstone(value: unknown): value is Tombstone {
-  return Array.isArray(value) && fieldTypes.every((type, at) => typeof value[at] === type) && kinds.includes(value[1]);
+  return Array.isArray(value) && fieldTypes.every((type, at) => typeof value[at] === type) && value[1] === "deleted";
 }
 
 const keyOf = (tombstone: Tombstone): string => JSON.stringify(tombstone.slice(1));
@@ -68,43 +60,20 @@ export class Tombstones {
 
   addDeleted(now: number, queue: string, { lineage, term, position, at }: Deletion): void {
     const tombstone = [this.#after(now), "deleted", queue, lineage, term, position] as const;
-    this.#add([at === undefined ? tombstone : [...tombstone, at]]);
-  }
-
-  addFinished(now: number, queue: string, spans: History): void {
-    const at = this.#after(now);
-    this.#add(spans.map(({ leader, term, position }) => [at, "finished", queue, leader, term, position]));
+    const entry: Tombstone = at === undefined ? tombstone : [...tombstone, at];
+    if (!this.#all.has(keyOf(entry))) this.merge([entry]);
   }
 
   /** The deletions of a queue, oldest first. */
   deletionsOf(queue: string): Deletion[] {
-    return this.#of(queue, "deleted").map(([, , , lineage, term, position, erasedAt]) => {
+    return (this.#byQueue.get(queue) ?? []).map(([, , , lineage, term, position, erasedAt]) => {
       return { lineage, term, position, at: Number.isFinite(erasedAt) ? erasedAt : undefined };
     });
-  }
-
-  hasFinished(queue: string): boolean {
-    return this.#of(queue, "finished").length > 0;
-  }
-
-  /** Whether no job is left of those that a copy with this history has. */
-  isFinished(queue: string, history: History): boolean {
-    return this.#of(queue, "finished").some(([, , , leader, term, position]) =>
-      containsAll([{ term, leader, position, confirmed: 0 }], history),
-    );
-  }
-
-  #of(queue: string, kind: Tombstone[1]): Tombstone[] {
-    return this.#byQueue.get(queue)?.filter((tombstone) => tombstone[1] === kind) ?? [];
   }
 
   /** A new tombstone must be the last to be forgotten, even if this machine's clock is behind. */
   #after(now: number): number {
     return Math.max(Math.floor(now), (this.all.at(-1)?.[0] ?? 0) + 1);
-  }
-
-  #add(tombstones: readonly Tombstone[]): void {
-    this.merge(tombstones.filter((tombstone) => !this.#all.has(keyOf(tombstone))));
   }
 
   /** @returns the queues whose tombstones are new, or have a later time */
@@ -116,10 +85,7 @@ export class Tombstones {
     const sorted = [...this.#all].sort(
       ([key, [at]], [otherKey, [otherAt]]) => at - otherAt || (key < otherKey ? -1 : 1),
     );
-    this.#all = new Map(sorted);
-    for (const kind of kinds)
-      for (const [key] of sorted.filter(([, tombstone]) => tombstone[1] === kind).slice(0, -tombstonesMax))
-        this.#all.delete(key);
+    this.#all = new Map(sorted.slice(-tombstonesMax));
     this.#byQueue = new Map();
     for (const tombstone of this.#all.values())
       this.#byQueue.set(tombstone[2], [...(this.#byQueue.get(tombstone[2]) ?? []), tombstone]);

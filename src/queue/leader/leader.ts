@@ -6,7 +6,6 @@
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import type { CopyLog } from "../model/deletion.js";
-import { containsAll, type History } from "../model/history.js";
 import { type MissingJobs, missingJobsOf } from "../model/missing-jobs.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
@@ -193,17 +192,6 @@ export class Leader implements Term {
     for (const { hasCopy, allowance } of this.#replication.links)
       if (hasCopy) least = Math.min(least, allowance?.share ?? least);
     return least;
-  }
-
-  /**
-   * Whether a draining replica has voted for this leader with a copy that contains this history. A replica that is not
-   * draining does not count, because it may just have opened an equal copy.
-   */
-  inheritsAll(history: History): boolean {
-    return this.#replication.links.some(
-      ({ member, vote }) =>
-        member.replica?.isDraining === true && vote !== undefined && containsAll(vote.history, history),
-    );
   }
 
   /** The lists and histories of the leader's copy, and of those that have voted. */

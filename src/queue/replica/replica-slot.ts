@@ -2,7 +2,6 @@
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
 import { placeOf } from "../file/locked-storage.js";
-import type { StoredFile } from "../file/queue-folder.js";
 import type { Group } from "../group/group.js";
 import type { ReplicaSettings } from "../options.js";
 import type { Totals } from "../replication/term.js";
@@ -68,7 +67,6 @@ export class ReplicaSlot {
     const { storage } = settings;
     if (before !== undefined && (storage === undefined || placeOf(storage) === placeOf(before.settings.storage))) {
       giveWay!();
-      (before.settings.storage as StoredFile | undefined)?.setSpare?.(false);
       before.configure(settings);
       return this.#holdOf(before);
     }

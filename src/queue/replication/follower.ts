@@ -87,7 +87,6 @@ export class Follower {
   readonly #leases = new GrantedLeases();
   /** The last leader that was reported as unable to take over. */
   #reportedLeader: string | undefined;
-  #hasSentJobs = false;
 
   constructor(group: Group, copy: LocalCopy, replica: FollowerOwner) {
     this.#replica = replica;
@@ -102,11 +101,6 @@ export class Follower {
   /** Whether the leader has sent all earlier jobs, so that any further one is new. */
   get hasSnapshot(): boolean {
     return this.#session?.hasSnapshot === true;
-  }
-
-  /** Whether any leader has lacked jobs of this copy. */
-  get hasSentJobs(): boolean {
-    return this.#hasSentJobs;
   }
 
   /** The leases that this replica has granted, and that still last. */
@@ -207,7 +201,6 @@ export class Follower {
     if (op === "fetch") {
       const jobs = records.flatMap((key) => (key.type === "key" && store.getEvenRemoved(key)) || []);
       session.listing = sourceOf(jobs.flatMap(recordsOf));
-      this.#hasSentJobs ||= jobs.length > 0;
     }
     const page = takeBulkPage(session.listing, this.#group.pageBytes).filter((record) => isSentTo(record, leader));
     const oversized = page.find((record) => !fits(record, leader));

@@ -26,8 +26,9 @@ test.each([
         .map((line) => line.split(" "));
     const children = new Map();
     async function start() {
-      const peerOptions = { peers: [client.peer.address], maxPauseMs: 60_000 };
-      const setup = JSON.stringify({ peerOptions, runsFile, dataDir: hasFiles ? tempFolder() : undefined });
+      const dataDir = hasFiles ? tempFolder() : undefined;
+      const peerOptions = { peers: [client.peer.address], maxPauseMs: 60_000, dataDir };
+      const setup = JSON.stringify({ peerOptions, runsFile });
       const child = killedAtEnd(spawn(process.execPath, [program, setup], { stdio: ["ignore", "pipe", "inherit"] }));
       children.set(String(await once(child.stdout, "data")).trim(), child);
     }

@@ -8,8 +8,7 @@ import { createTestNetwork } from "../../../src/index.js";
 import { localQueues, openQueue } from "../../../src/queue/index.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { play } from "../../../tools/checker/stories/play.js";
-import { serviceWorld } from "../../bullmq/services.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { virtualWorld } from "../../bullmq/virtual-world.js";
 
 /** The only replica restarts while one of two workers is frozen within its `maxPauseMs`, and then gets two jobs. */
 const restartBesideFrozenWorker = {
@@ -40,11 +39,10 @@ test("a new leader starts no job for 10 s while a worker is frozen", async () =>
 
 // With `copies: 1`, each replica is a quorum. To rule that out, every new queue would have to wait for all peers.
 test("two factories with copies: 1 that create a queue at the same moment read only their own jobs at first", async () => {
-  const { service, until, network } = await serviceWorld();
-  const [one, other] = [await service("one", "own", { copies: 1 }), await service("other", "own", { copies: 1 })];
-  await one.open("new");
+  const { start, until, network } = await virtualWorld();
+  const [one, other] = [await start({ store: true, copies: 1 }), await start({ store: true, copies: 1 })];
+  await network.advance(3_000);
   await until(one.queue("new").add("job", 0));
-  await other.open("new");
   const queue = other.queue("new");
   expect(await until(queue.count())).toBe(0);
   await network.advance(100);
@@ -64,7 +62,7 @@ async function faultAtEnd(services, actions, process: string) {
     { title: "the check", actions: [check(process)] },
   ];
   const library = { createTestNetwork, openQueue, localQueues, createBackendFactory };
-  const { fault } = await play({ randomSeed: 1, isOneMachine: false, services, chapters }, library, tempFolder());
+  const { fault } = await play({ randomSeed: 1, isOneMachine: false, services, chapters }, library);
   expect(fault).toMatchObject({ chapter: 1, kind: "rejection" });
   return fault!.message;
 }

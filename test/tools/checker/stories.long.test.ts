@@ -8,7 +8,6 @@ import { judge } from "../../../tools/checker/stories/comparison.js";
 import { drawStory } from "../../../tools/checker/stories/draw-story.js";
 import { play } from "../../../tools/checker/stories/play.js";
 import type { Action, Fault, Service, Story } from "../../../tools/checker/stories/story.js";
-import { tempFolder } from "../../support/cleanup.js";
 
 const shop: Service = {
   name: "shop",
@@ -60,8 +59,7 @@ describe("drawn stories", () => {
   });
 
   test.each<Partial<Service>>([
-    { storage: "folder", copies: 1, isLazy: true },
-    { storage: "folder", copies: 2 },
+    { storage: "memory", isLazy: true },
     { storage: "memory", copies: 1 },
     { storage: "memory", copies: 2 },
     { storage: "file" },
@@ -83,13 +81,13 @@ describe("a played story", () => {
   const eviction = storyOf([first, [stop("a"), start("c"), wait(20_000), check("c")]]);
 
   test("has no fault if the queue keeps its jobs", async () => {
-    expect((await play(eviction, library, tempFolder())).fault).toBeUndefined();
+    expect((await play(eviction, library)).fault).toBeUndefined();
   });
 
   test("ends at a check that misses jobs", async () => {
     const loss = storyOf([first, [kill("a", "b"), wait(60_000), start("c"), start("d"), wait(20_000), check("c")]]);
     const message = "the queue mail has 3 of 6 jobs";
-    const { fault } = await play(loss, library, tempFolder());
+    const { fault } = await play(loss, library);
     expect(fault).toEqual({ chapter: 1, action: 5, kind: "missing jobs", message });
   });
 
@@ -99,7 +97,7 @@ describe("a played story", () => {
     ["never ends", "hang", () => new Promise(() => {})],
   ])("ends at a drain that %s", async (_, kind, drain) => {
     const open: typeof openQueue = (peer, ...rest) => openQueue(Object.assign(peer, { drain }), ...rest);
-    const { fault } = await play(eviction, { ...library, openQueue: open }, tempFolder());
+    const { fault } = await play(eviction, { ...library, openQueue: open });
     expect(fault).toMatchObject({ chapter: 1, action: 0, kind });
   });
 });

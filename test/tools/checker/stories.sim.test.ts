@@ -21,7 +21,7 @@ test("a drain that empties its file is worse than the last release, and the prin
 });
 
 test.each([
-  [7, "folders"],
+  [7, "factories in memory"],
   [10, "BullMQ's workers"],
 ])("story %i, with %s, runs the same each time", async (randomSeed) => {
   const sides = ["--release", lastRelease.version, "--threads", "1", "--verbose"];

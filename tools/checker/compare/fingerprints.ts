@@ -14,7 +14,7 @@ import { type Needs, openPair, type Pair, type Side } from "./pair.js";
 import { type Run, simulatorExports } from "./record.js";
 
 /** A scenario is recorded without a turn of the event loop, and a large one takes minutes on a busy machine. */
-export const recording: Needs = { exports: simulatorExports, edits: [], hangMs: 3_600_000 };
+export const recording: Needs = { exports: simulatorExports, hangMs: 3_600_000 };
 
 /** Part of the cache key: a change to what is recorded invalidates all fingerprints. */
 const recorderSource = readFileSync(new URL("record.ts", import.meta.url));

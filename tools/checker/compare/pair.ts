@@ -13,7 +13,6 @@ import type { Outcome } from "../report.js";
 import type { Sides } from "../sides.js";
 import { SimulatorPool } from "../simulator-pool.js";
 import type { StoryLibrary } from "../stories/app.js";
-import { folderEdit } from "../stories/factory-folders.js";
 import { resolveCommit } from "./commits.js";
 import { bundleCommit, bundleWorkingTree, type Export } from "./sources.js";
 import type { Comparable } from "./thread.js";
@@ -21,7 +20,6 @@ import type { Comparable } from "./thread.js";
 /** What a comparison needs of each side. */
 export interface Needs {
   readonly exports: readonly Export[];
-  readonly edits: readonly Edit[];
   /** How long a run may block its thread. The default is the simulator's. */
   readonly hangMs?: number;
 }
@@ -39,7 +37,6 @@ export const publicApi: Needs = {
     { name: "reinstateDirectory", file: "retire-directory.ts" },
     { name: "openShards", file: "open-shards.ts" },
   ] satisfies (Export & (Name | { name: Name }))[],
-  edits: [folderEdit],
 };
 
 /** The bundle of one side. */
@@ -72,15 +69,13 @@ export interface Pair {
 export async function openPair(
   options: Pick<Options, "compare" | "release" | "plant" | "threads">,
   folder: string,
-  { exports, edits, hangMs }: Needs,
+  { exports, hangMs }: Needs,
   changes: readonly Edit[] = plantedBugs[options.plant ?? ""]?.edits ?? [],
 ): Promise<Pair> {
   const { compare = lastRelease.version, release } = options;
   const build = async (side: Side, name: string | undefined): Promise<Build> => {
     const commit = name === undefined ? undefined : recentCommit(name);
-    const code = await (commit === undefined
-      ? bundleWorkingTree(exports, [...edits, ...changes])
-      : bundleCommit(commit, exports, edits));
+    const code = await (commit === undefined ? bundleWorkingTree(exports, changes) : bundleCommit(commit, exports));
     const file = join(folder, `${side}.mjs`);
     writeFileSync(file, code);
     return { url: pathToFileURL(file).href, digest: createHash("sha256").update(code).digest("hex"), commit };

@@ -1,7 +1,5 @@
 /** The worker thread that runs one side of a comparison for `../simulator.ts`. */
 import { createHash } from "node:crypto";
-import { dirname } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parentPort, workerData } from "node:worker_threads";
 import { type Batch, play as playPrograms } from "../programs/play.js";
 import type { Outcome } from "../report.js";
@@ -19,8 +17,7 @@ process.removeAllListeners("warning");
 
 async function run(input: Comparable, url: string): Promise<Partial<Outcome>> {
   const library = await import(url);
-  // The folder of the bundle is removed at the exit, even if a story has ended this thread.
-  if ("chapters" in input) return { ending: await playStory(input, library, dirname(fileURLToPath(url))) };
+  if ("chapters" in input) return { ending: await playStory(input, library) };
   if ("programs" in input) return { facts: await playPrograms(input, library) };
   const [hash, records] = [createHash("sha256"), [] as string[]];
   await record(library, input.recorded, (line) => (input.isHashed ? hash.update(`${line}\n`) : records.push(line)));

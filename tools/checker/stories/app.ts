@@ -6,7 +6,6 @@ import type { createBackendFactory } from "../../../src/bullmq/index.js";
 import type { localQueues, openQueue, reinstateDirectory, retireDirectory } from "../../../src/queue/index.js";
 import type { createTestNetwork, TestNetwork } from "../../../src/sim/test-network.js";
 import { loadBullmq, type VirtualBullmq } from "../bullmq/virtual-bullmq.js";
-import type { FactoryFolders } from "./factory-folders.js";
 import type { Program, Service } from "./story.js";
 
 /** What a story takes from a build. */
@@ -23,7 +22,6 @@ export interface StoryLibrary {
 export interface World {
   readonly library: StoryLibrary;
   readonly network: TestNetwork;
-  readonly folders: FactoryFolders;
 }
 
 /** An open queue of either API. Its jobs are not due before the story ends. */
@@ -44,7 +42,6 @@ export class StoryApp {
   readonly #bullmq: (VirtualBullmq & { readonly factory: BackendFactory }) | undefined;
   readonly #queues = new Map<string, Promise<StoryQueue>>();
   readonly #workers: Pick<Worker, "close">[] = [];
-  #isRunning = true;
 
   constructor(world: World, service: Service, machine: string, program?: Program) {
     this.#program = program ?? { works: service.shutdown === "exit", shutdown: service.shutdown };
@@ -81,7 +78,6 @@ export class StoryApp {
   }
 
   kill(): void {
-    this.#isRunning = false;
     this.#world.network.crash(this.peer);
     // A worker outlives its peer, and would keep polling in real time.
     for (const worker of this.#workers) worker.close(true).catch(() => {});
@@ -109,12 +105,10 @@ export class StoryApp {
   }
 
   #createFactory(): BackendFactory {
-    const { library, folders } = this.#world;
     const { storage, copies } = this.#service;
-    return library.createBackendFactory(this.peer, {
+    return this.#world.library.createBackendFactory(this.peer, {
       ...(copies !== undefined && { copies }),
       ...(storage === "memory" && { store: true }),
-      ...(storage === "folder" && { dataDir: folders.mount(this.peer, this.#machine, () => this.#isRunning) }),
     });
   }
 

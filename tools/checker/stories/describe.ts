@@ -4,7 +4,6 @@ import type { Action, Fault, Service, Story } from "./story.js";
 const places: Readonly<Record<Service["storage"], string>> = {
   directory: "data directories",
   file: "dedicated replicas with files",
-  folder: "factories with folders",
   memory: "factories in memory",
   none: "no storage",
 };

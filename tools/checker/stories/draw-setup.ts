@@ -37,23 +37,23 @@ const lazy = { queues: ["ann", "bob", "eve"], isLazy: true };
 /** The kinds of deployment take turns, so that any twenty seeds in a row have them all. */
 const kinds: readonly ((dice: Dice) => Setup)[] = [
   (dice) => alone(dice, directories(dice, eager)),
-  (dice) => alone(dice, factories(dice, "folder", 1, lazy)),
+  (dice) => alone(dice, factories(dice, 1, lazy)),
   (dice) => withNeighbor(dice, directories(dice), "unnamed"),
-  (dice) => alone(dice, factories(dice, "memory", 1)),
+  (dice) => alone(dice, factories(dice, 1)),
   (dice) => dedicatedReplicas(dice, "directory"),
-  (dice) => withNeighbor(dice, factories(dice, "folder", dice.pick([1, 2])), "unnamed"),
+  (dice) => withNeighbor(dice, directories(dice, { api: "bullmq" }), "unnamed"),
   (dice) => alone(dice, directories(dice, lazy)),
-  (dice) => alone(dice, factories(dice, "folder", 2)),
+  (dice) => alone(dice, factories(dice, 2, lazy)),
   (dice) => withNeighbor(dice, directories(dice), "named"),
   oneMachine,
   (dice) => alone(dice, directories(dice, { api: "bullmq", shutdown: "exit" })),
-  (dice) => alone(dice, factories(dice, "folder", 1)),
+  (dice) => alone(dice, directories(dice, { api: "bullmq", ...lazy })),
   (dice) => withNeighbor(dice, directories(dice), "unnamed"),
-  (dice) => alone(dice, factories(dice, "memory", 2)),
+  (dice) => alone(dice, factories(dice, 2)),
   (dice) => dedicatedReplicas(dice, dice.pick(["directory", "none"])),
-  (dice) => withNeighbor(dice, factories(dice, "folder", dice.pick([1, 2])), "named"),
+  (dice) => withNeighbor(dice, factories(dice, dice.pick([1, 2])), "named"),
   (dice) => alone(dice, directories(dice, { processesPerMachine: 2 })),
-  (dice) => withNeighbor(dice, factories(dice, "memory", dice.pick([1, 2])), dice.pick(["named", "unnamed"])),
+  (dice) => withNeighbor(dice, factories(dice, dice.pick([1, 2])), dice.pick(["named", "unnamed"])),
   (dice) => withNeighbor(dice, directories(dice), "named"),
   (dice) => alone(dice, directories(dice)),
 ];
@@ -75,9 +75,8 @@ function directories(dice: Dice, given: Partial<Service> = {}): Role {
   return { service, machines: dice.pick([2, 3, 3]), isKeeper: true };
 }
 
-function factories(dice: Dice, storage: "folder" | "memory", copies: 1 | 2, opening = dice.pick([eager, lazy])): Role {
-  const hasLastingDisks = storage === "folder" && !dice.oneIn(4);
-  const service: Service = { ...plain, ...opening, api: "bullmq", storage, copies, hasLastingDisks };
+function factories(dice: Dice, copies: 1 | 2, opening = dice.pick([eager, lazy])): Role {
+  const service: Service = { ...plain, ...opening, api: "bullmq", storage: "memory", copies, hasLastingDisks: false };
   return { service, machines: copies + dice.between(0, 1), isKeeper: true };
 }
 
@@ -99,9 +98,7 @@ function withNeighbor(dice: Dice, first: Role, naming: "named" | "unnamed"): Set
   const isRelated = dice.oneIn(3);
   // A factory that opens a queue may be left with its only copy, so it needs the same care as the first service.
   const mayInherit = isRelated && first.service.storage !== "directory";
-  const hasLastingDisks = mayInherit
-    ? first.service.hasLastingDisks
-    : first.service.storage !== "memory" && dice.oneIn(3);
+  const hasLastingDisks = first.service.storage !== "memory" && dice.oneIn(3);
   const service: Service = {
     ...first.service,
     ...(!isRelated && { queues: ["thumbnails"], isLazy: false }),

@@ -2,7 +2,6 @@
 import { setImmediate } from "node:timers/promises";
 import { StoryApp, type StoryLibrary, type World } from "./app.js";
 import { describeAction } from "./describe.js";
-import { FactoryFolders } from "./factory-folders.js";
 import type { Action, Ending, Fault, Program, Story } from "./story.js";
 
 /** Far longer than every default timeout, so that a call which takes this long hangs. */
@@ -18,12 +17,12 @@ class WrongCount extends Error {
   }
 }
 
-/** @param folder - for temporary files */
-export async function play(story: Story, library: StoryLibrary, folder: string): Promise<Ending> {
+/** Plays the story in a test network of its own. */
+export async function play(story: Story, library: StoryLibrary): Promise<Ending> {
   const { randomSeed, isOneMachine } = story;
   const seeds = isOneMachine ? 0 : 1;
   const network = await library.createTestNetwork({ peers: 0, seeds, randomSeed, latencyMs: [1, 5] });
-  const player = new Player(story, { library, network, folders: new FactoryFolders(folder) });
+  const player = new Player(story, { library, network });
   const ending = { fault: await player.play(), log: [...player.log] };
   await player.close();
   return ending;
@@ -68,7 +67,6 @@ class Player {
   async close(): Promise<void> {
     for (const app of this.#apps.values()) app.kill();
     await this.#world.network.close();
-    this.#world.folders.remove();
   }
 
   async #perform(action: Action): Promise<void> {

@@ -6,10 +6,10 @@ export interface Service {
   /** Whether its peers get the name as their option `service`. */
   readonly isNamed: boolean;
   /**
-   * Where it keeps jobs: in the peer's `dataDir`, in the `file` of a dedicated replica, in the folder or the memory of a
+   * Where it keeps jobs: in the peer's `dataDir`, in the `file` of a dedicated replica, in the memory of a
    * factory of BullMQ, or nowhere.
    */
-  readonly storage: "directory" | "file" | "folder" | "memory" | "none";
+  readonly storage: "directory" | "file" | "memory" | "none";
   readonly api: "native" | "bullmq";
   readonly copies?: 1 | 2;
   /** Whether a machine can return with its disk. Otherwise each start has an empty one. */

@@ -23,7 +23,7 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
   if (path === undefined) return options;
   try {
     const { seeds, peers } = await readContacts(options);
-    // A single replica's folder has no process list, so `directoryContacts` will report an error. Check its files
+    // A folder of copied files has no process list, so `directoryContacts` will report an error. Check its files
     // first.
     const isShared = isDataDirectory(path);
     checkVolume(path, findings);

@@ -1,17 +1,17 @@
-/** Decides how a command reaches queues: through a data directory, through the network, or in a stopped replica's files. */
+/** Decides how a command reaches queues: through a data directory, through the network, or in copied files. */
 
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { DiskFolder, isLocked, storeDirectory } from "../../../queue/internal.js";
 import { knownQueues } from "../../../queue-admin/survey.js";
 import { directoryError, isDataDirectory, mustOwn } from "../../../storage/data-directory/layout.js";
+import { usageFailure } from "../../failure.js";
 import { type ObserverOptions, observe } from "../../observer.js";
 import { hasAddresses, readSomeContacts } from "../../options/contacts.js";
-import { networkFor, replicaContacts } from "../../options/visitor-contacts.js";
-import { type Output, withProgress } from "../../terminal/output.js";
+import { networkFor } from "../../options/visitor-contacts.js";
+import type { Output } from "../../terminal/output.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { isTurnTaken, takeTurn } from "./folder-turn.js";
-import { readOnly, storeFolder } from "./stopped-replica.js";
+import { readFolder } from "./copied-files.js";
 
 /** What a command does to queues. */
 export interface QueueUse {
@@ -37,22 +37,25 @@ export async function withQueueObserver(
   if (dataDir === undefined) return observe(contacts, run, work);
   const folder = new DiskFolder(dataDir, { report() {} });
   const stored = folder.queues();
-  if (isDataDirectory(dataDir) || (access === "create" && stored.length === 0)) {
-    return observe(contacts, alone, (peer, output) => {
-      storeDirectory(peer);
-      return work(peer, output);
-    });
+  const asHolder = (peer: Peer, output: Output): Promise<number> => {
+    storeDirectory(peer);
+    return work(peer, output);
+  };
+  if (isDataDirectory(dataDir)) return observe(contacts, alone, asHolder);
+  if (stored.some((queue) => isLocked(folder.pathOf(queue)))) {
+    throw usageFailure(
+      `${dataDir} is not a data directory, and a running process has its files open: stop that process, or replace --data-dir with its --peer or --seed`,
+    );
   }
-  const isInUse = (): boolean => stored.some((queue) => isLocked(folder.pathOf(queue)));
-  // Locked files mean a running replica, unless another command holds them. That command may release both of its locks
-  // between the first two checks, so the files are checked again.
-  const isRunning = isInUse() && !isTurnTaken(dataDir) && isInUse();
-  if (isRunning) return observe(await replicaContacts(dataDir, folder, options), run, work);
-
   const network = await networkFor(folder, options);
-  const names = name === undefined ? stored : access === "create" || stored.includes(name) ? [name] : [];
+  const names = name === undefined ? stored : stored.includes(name) ? [name] : [];
+  // Only a change makes the folder a data directory. It may be a backup, or may await an application of another network.
+  if (access === "create" || (access === "change" && names.length > 0)) {
+    mustOwnFiles(dataDir, folder);
+    return observe({ ...contacts, network }, alone, asHolder);
+  }
   if (hasAddresses(addresses)) {
-    // Running replicas have newer jobs than the files of a stopped one.
+    // Running replicas have newer jobs than a copied file.
     const exitCode = await observe({ ...addresses, network }, alone, async (peer, output) => {
       const known = await knownQueues(peer, options.timeout);
       const hasReplica = known.some((queue) => queue.replicas > 0 && names.includes(queue.name));
@@ -60,13 +63,8 @@ export async function withQueueObserver(
     });
     if (exitCode !== undefined) return exitCode;
   }
-  if (access !== "read") mustOwnFiles(dataDir, folder);
-  const turn =
-    access === "read" || names.length === 0
-      ? undefined
-      : await withProgress(run.output, "waiting for another command", takeTurn(dataDir, run));
   return observe({ seeds: [], peers: [], network }, alone, async (peer, output) => {
-    const queues = storeFolder(peer, access === "read" ? readOnly(folder) : folder);
+    const queues = readFolder(peer, folder);
     for (const queue of names) {
       try {
         await queues.store(queue);
@@ -77,7 +75,7 @@ export async function withQueueObserver(
       }
     }
     return work(peer, output);
-  }).finally(() => turn?.release());
+  });
 }
 
 function mustOwnFiles(path: string, folder: DiskFolder): void {

@@ -1,15 +1,13 @@
 /** `hearsay queue replica`: stores the jobs of some queues until it is stopped, and then hands them over. */
-import { basename, join } from "node:path";
 import { journalOf } from "../../../observe/peer-journal.js";
 import { openQueue } from "../../../queue/index.js";
-import { checkName, folderAt } from "../../../queue/internal.js";
+import { checkName, DiskFolder } from "../../../queue/internal.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
 import { isDataDirectory } from "../../../storage/data-directory/layout.js";
-import { createFolder } from "../../../storage/whole-file.js";
-import { exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import { type ContactOptions, contactsText, readAddresses, readContacts } from "../../options/contacts.js";
+import { exitFine } from "../../exit-codes.js";
+import { usageFailure } from "../../failure.js";
+import { type ContactOptions, contactsText, defaultConfig, readContacts } from "../../options/contacts.js";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
 import { eventFields, type NativeOptions, startNative } from "../../options/native-start.js";
 import { printSecurity } from "../../options/security.js";
@@ -19,6 +17,7 @@ import { takeTerminal } from "../../terminal/shutdown-signal.js";
 
 /** The flags of `hearsay queue replica`. The limits apply to each of its queues. */
 export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
+  readonly memory?: boolean;
   readonly adoptFrom?: string;
   readonly copies?: number;
   readonly maxJobs?: number;
@@ -36,13 +35,10 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   for (const name of names) checkName(name);
   const { output, shutdown } = takeTerminal(options, "server");
   const place = await endpointSettings(options);
-  const { dataDir = environment.dataDir } = options;
-  // In release 0.6, `--data-dir` named a plain folder for this replica's files, without a secret or other defaults. The
-  // flag keeps that meaning unless the folder already is a data directory.
-  const isShared = dataDir !== undefined && (options.dataDir === undefined || isDataDirectory(dataDir));
-  const ownDir = isShared ? undefined : dataDir;
-  const contacts = await (isShared ? readContacts(options) : readAddresses(options));
-  if (ownDir !== undefined) await createDirectory(ownDir);
+  const contacts = await readContacts(options);
+  const { dataDir } = contacts;
+  checkStorage(dataDir, options);
+  const folder = dataDir === undefined ? undefined : folderAt(dataDir);
   const listen = listenPlace(options);
   // A replica runs no application code, so `peer.owner()` must never elect it.
   const traits = { observer: true, history: "none" } as const;
@@ -56,7 +52,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   const journal = journalOf(peer, printedLog(output, eventFields, "stderr"));
   output.note(`Replica is listening on port ${watch.port}, others reach it at ${peer.address}`);
   output.event("listening", { port: watch.port, address: peer.address, id: peer.id, network: peer.network });
-  printSecurity(output, { ...options, dataDir: contacts.dataDir }, watch.secrets);
+  printSecurity(output, { ...options, dataDir }, watch.secrets);
 
   let isOpen = false;
   const endpoint = await openEndpoint(place, output, async () => {
@@ -69,14 +65,13 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
     await Promise.race([joining, shutdown.requested]);
     for (const name of new Set(names)) {
       if (shutdown.isRequested) break;
-      const file = ownDir && join(ownDir, basename(folderAt(peer, ownDir).pathOf(name)));
       await withProgress(
         output,
         `opening ${name}`,
-        openQueue(peer, name, { store: true, file, adoptFrom, copies, maxJobs, maxBytes }),
+        openQueue(peer, name, { store: true, adoptFrom, copies, maxJobs, maxBytes }),
       );
-      output.note(`Storing the queue ${name} in ${file ?? dataDir ?? "memory"}`);
-      output.event("storing", { queue: name, file: file ?? null });
+      output.note(`Storing the queue ${name} in ${dataDir ?? "memory"}`);
+      output.event("storing", { queue: name, file: folder?.pathOf(name) ?? null });
     }
     isOpen = true;
     await shutdown.requested;
@@ -91,10 +86,23 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   return exitFine;
 }
 
-async function createDirectory(path: string): Promise<void> {
-  try {
-    await createFolder(path, 0o700);
-  } catch (error) {
-    throw new Failure(`cannot create the data directory: ${(error as Error).message}`, exitFailed, error);
+const folderAt = (path: string): DiskFolder => new DiskFolder(path, { report() {} });
+
+function checkStorage(dataDir: string | undefined, options: ReplicaCommandOptions): void {
+  if (dataDir === undefined) {
+    if (options.memory) return;
+    throw usageFailure(
+      "a replica needs a data directory: set HEARSAY_DATA_DIR, or pass --data-dir. To keep the jobs only until the last replica ends, pass --memory",
+    );
+  }
+  if (options.memory)
+    throw usageFailure(`--memory conflicts with the data directory ${dataDir}: remove one of the two`);
+  // Release 1.2 read that file for a folder that was no data directory. Without it, each replica would continue alone.
+  const config = defaultConfig(options);
+  if (config === undefined || isDataDirectory(dataDir)) return;
+  if (folderAt(dataDir).queues().length > 0) {
+    throw usageFailure(
+      `${dataDir} becomes a data directory, to which ${config} applies only if you name it: add --config ${config}`,
+    );
   }
 }

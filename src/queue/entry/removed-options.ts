@@ -1,0 +1,23 @@
+/**
+ * Refuses the options with which release 1.2 kept jobs outside a data directory. The error for an unknown option would
+ * suggest deleting it, and the queue would then start empty. So these errors say how to take the files along.
+ */
+import { HearsayError } from "../../api/errors.js";
+import { realPathOf } from "../../storage/real-path.js";
+
+/**
+ * @param options - those of `createBackendFactory`
+ * @param directory - the peer's data directory
+ * @throws HearsayError `bad-option` if they name a folder
+ */
+export function refuseFolder(options: unknown, directory: string | undefined): void {
+  const folder: unknown = Reflect.get(Object(options), "dataDir");
+  if (typeof folder !== "string" || folder === "") return;
+  const step =
+    directory === undefined
+      ? `pass dataDir: ${JSON.stringify(folder)} to createPeer instead, or set HEARSAY_DATA_DIR to it. The folder keeps its jobs`
+      : folder === directory || realPathOf(folder) === directory
+        ? "remove it. The peer already has that directory, which keeps its jobs"
+        : `stop the queues' replicas, move the .queue files from ${folder} into the peer's data directory ${directory}, remove the option, and start them all`;
+  throw new HearsayError("bad-option", `createBackendFactory no longer has the option dataDir: ${step}`);
+}
