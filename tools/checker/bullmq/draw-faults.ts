@@ -16,13 +16,14 @@ type Pattern = (dice: Dice, targets: Targets) => Step[];
 
 const except = (all: readonly number[], slot: number): number[] => all.filter((other) => other !== slot);
 
-const kill: Pattern = (dice, { all, isDurable }) =>
+const kill: Pattern = (dice, { all, replicas, isDurable }) =>
   (isDurable && dice.oneIn(3) ? all : [dice.pick(all)]).map((slot) => ({
     atMs: dice.between(0, 100),
     slot,
     do: dice.pick(["crash", "crash", "close"]),
     downMs: dice.pick([100, 1_000, 6_000]),
-    ...(dice.oneIn(2) && { disk: "power-loss" }),
+    // Zeros cost a replica its vote, and this workload has no operator who could recover a lost majority.
+    ...(dice.oneIn(2) && { disk: replicas.length === 1 && dice.oneIn(4) ? "zero-filled" : "power-loss" }),
   }));
 
 const rollout: Pattern = (dice, { all, isDurable }) => {

@@ -108,9 +108,10 @@ export type Ending = "crash" | "drain" | "close";
 
 /**
  * What happens to a data directory between two processes. After `power-loss`, only a part of the unsynced writes
- * remains. `stale` restores the last `backup`, and is `wiped` without one. The last two strike each queue file.
+ * remains, and after `zero-filled`, zeros stand for the rest. `stale` restores the last `backup`, and is `wiped` without
+ * one. The last two strike each queue file.
  */
-export type DiskFault = "power-loss" | "stale" | "wiped" | "bit-flip" | "truncated";
+export type DiskFault = "power-loss" | "zero-filled" | "stale" | "wiped" | "bit-flip" | "truncated";
 
 /**
  * A temporary fault of a slot's machine. `freeze` stops the process, and `suspend` its kernel too. `partition` separates

@@ -37,10 +37,9 @@ export function diskFaultsOf<Backup>(diskOf: (volume: number) => Disk<Backup>): 
 function contentAfter(fault: DiskFault, disk: Disk<unknown>, file: string, dice: Dice): Uint8Array {
   const [content, syncedBytes] = [disk.read(file), disk.syncedBytes(file)];
   if (content.length === 0) return content;
-  if (fault === "power-loss") {
+  if (fault === "power-loss" || fault === "zero-filled") {
     const keptBytes = dice.oneIn(2) ? syncedBytes : dice.between(syncedBytes, content.length);
-    // Some file systems store the new length before the data.
-    return dice.oneIn(4) ? content.fill(0, keptBytes) : content.subarray(0, keptBytes);
+    return fault === "zero-filled" ? content.fill(0, keptBytes) : content.subarray(0, keptBytes);
   }
   const at = dice.between(0, content.length - 1);
   return fault === "truncated" ? content.subarray(0, at) : content.with(at, content[at]! ^ (1 << dice.between(0, 7)));

@@ -82,7 +82,8 @@ const powerLoss: Pattern = (dice, { killable }) => {
       slot,
       do: "crash",
       downMs: dice.between(100, 3_000),
-      disk: "power-loss",
+      // Some file systems store a file's new length before its data.
+      disk: dice.oneIn(4) ? "zero-filled" : "power-loss",
     }));
   return dice.repeat(1, 3, round).flat();
 };

@@ -30,8 +30,12 @@ function toleratedOf(history: History): number {
  */
 export function firstFatalLossOf(history: History): LineOf<"ending"> | undefined {
   if (votingSlotsOf(history).length === 0) return undefined;
+  // Zeros at the end of a file may also stand for confirmed calls, so its replica must give up its vote.
   const isGone = (process: ProcessRecord): boolean =>
-    process.slot.store === "memory" || isDamaged(process) || isDeletedWith(history, process);
+    process.slot.store === "memory" ||
+    process.ending!.disk === "zero-filled" ||
+    isDamaged(process) ||
+    isDeletedWith(history, process);
   const isFatal = ({ ending, exited }: ProcessRecord): boolean => {
     const [fromMs, toMs] = [ending!.at - repairMs, (exited ?? history.last).at + repairMs];
     return absentSlots(history, fromMs, toMs).length > toleratedOf(history) || hadOutage(history, fromMs, toMs);

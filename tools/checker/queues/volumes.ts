@@ -21,7 +21,7 @@ export function sharersOf({ processes }: History, process: ProcessRecord): Proce
 
 /** Whether the directory was damaged or replaced after the end of this process. A power loss spares what was synced. */
 export function isDamaged({ ending }: ProcessRecord): boolean {
-  return ending?.disk !== undefined && ending.disk !== "power-loss";
+  return ending?.disk !== undefined && ending.disk !== "power-loss" && ending.disk !== "zero-filled";
 }
 
 /** Whether no process has used the directory after this one, although the run went on. */
