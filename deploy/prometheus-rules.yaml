@@ -107,10 +107,15 @@ groups:
         annotations:
           summary: "The queue {{ $labels.queue }} has too few replicas to accept jobs"
       - alert: HearsayQueueVoterMissing
-        # A voter that has left for good may be dropped from the list, and is then no longer counted as missing.
+        # A voter that has left for good may be dropped from the list, and is then no longer counted as missing. So the
+        # alert also fires for a queue that could survive a failure within the last week, and no longer can.
         expr: >-
           max by (job, queue) (
-            (hearsay_queue_missing_voters > 0 or hearsay_queue_failures_tolerated == 0)
+            (
+              hearsay_queue_missing_voters > 0
+              or hearsay_queue_failures_tolerated == 0
+                and on (job, queue) max_over_time(hearsay_queue_failures_tolerated[7d]) > 0
+            )
             and hearsay_queue_needs_majority == 1
           )
         for: 10m

@@ -56,22 +56,12 @@ export function lostMajorityText(status: QueueStatus, peer: Peer): string | unde
 export function missingVoterOf({ voting }: QueueStatus): Trouble<"missing-voter"> | undefined {
   if (!voting?.needsMajority || !voting.hasMajority) return undefined;
   const missing = missingVoters(voting);
-  if (missing.length === 0) return shrunkListOf(voting);
+  if (missing.length === 0) return undefined;
   return {
     cause: "missing-voter",
     text: `runs without ${missing.length} of its ${voting.voters.length} voters (last seen at ${addressesOf(missing)}), and survives ${toleranceText(voting)}`,
     remedy: missing.some(({ isPresent }) => isPresent)
       ? "look for full disks in the voters' logs, and start any machine that is down"
       : "start each missing machine again, or start a new one with an empty data directory, which takes its place",
-  };
-}
-
-/** A voter that has left for good is dropped from the list, and so no longer shows as missing. */
-function shrunkListOf({ voters }: VotingStatus): Trouble<"missing-voter"> | undefined {
-  if (voters.length >= 3) return undefined;
-  return {
-    cause: "missing-voter",
-    text: `has only ${counted(voters.length, "voter")} left (at ${addressesOf(voters)}), and survives no further failure`,
-    remedy: "start more machines with data directories, until there are three",
   };
 }

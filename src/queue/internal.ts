@@ -19,7 +19,7 @@ export {
   sweep,
 } from "./client/paging.js";
 export { Transfer } from "./client/transfer.js";
-export { bindsForGood, type VoterList } from "./consensus/voter-list.js";
+export { isBinding, type VoterList } from "./consensus/voter-list.js";
 export type { Endpoint } from "./endpoint/endpoint.js";
 export { checkDeletable } from "./entry/delete-queue.js";
 export { measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.js";

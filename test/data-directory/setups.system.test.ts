@@ -38,16 +38,16 @@ test("doctor warns of a zone that has two of three voters, and exits with 0", as
   expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues zone-majority"], text });
 });
 
-test("doctor points two machines to the section on other setups, and exits with 0", async () => {
+test("doctor warns two machines that one crash stops their queue, and exits with 0", async () => {
   const { doctor } = await deployment("shop", "shop");
-  const text = expect.stringMatching(/the queue "shop" is stored.*queues.md#other-setups/);
-  expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues other-setup"], text });
+  const text = expect.stringMatching(/the queue "shop" has fewer than three voters.*run three data directories/);
+  expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues few-voters"], text });
 });
 
 test("doctor names the queue of a small service, and does not advise another service to recover it", async () => {
   const { machines, doctor } = await deployment("shop", "shop", "shop", "billing");
-  const text = expect.stringContaining('the queue "billing" is stored');
-  expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues other-setup"], text });
+  const text = expect.stringContaining('the queue "billing" has fewer than three voters');
+  expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues few-voters"], text });
   await machines[3]!.peer.drain();
   const stopped = await doctor();
   expect(stopped.text).toContain('it belongs to another service ("billing")');

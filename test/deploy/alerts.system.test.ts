@@ -181,11 +181,17 @@ const cases: readonly (readonly [
     "the list of voters has shrunk",
     {
       [queue("missing_voters")]: always(0),
-      [queue("failures_tolerated")]: always(0),
+      [queue("failures_tolerated")]: "1 0+0x30",
       [queue("needs_majority")]: always(1),
     },
     "HearsayQueueVoterMissing",
-    [10, 20],
+    [11, 20],
+  ],
+  [
+    "two machines are the whole deployment",
+    { [queue("voters")]: always(2), [queue("failures_tolerated")]: always(0), [queue("needs_majority")]: always(1) },
+    undefined,
+    [20],
   ],
   [
     "one machine is the whole deployment",

@@ -49,7 +49,7 @@ export const consensusBugs = {
 /** Makes the leader propose each change at once. That is safe as long as the consensus refuses the early ones. */
 const eagerPlacement = [
   edit("placement/voters", "isSettled ? nextMembership(", "true ? nextMembership("),
-  edit("placement/voters", "answered.length >= majorityOf(to)", "true"),
+  edit("placement/voters", "hasMajority(to) && hasMajority(this.#replication.consensus.list)", "true"),
 ];
 
 function machineBug(
@@ -178,7 +178,7 @@ const seatBugs = {
   "later-founding-wins": machineBug(
     47,
     does("refound"),
-    [edit("consensus/voter-list", "(isAttested || !bindsForGood(rival.list))", "!bindsForGood(rival.list)")],
+    [edit("consensus/voter-list", "(isAttested || !isBinding(rival.list))", "!isBinding(rival.list)")],
     "a minority waits",
   ),
 };

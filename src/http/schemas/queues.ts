@@ -31,7 +31,9 @@ const voterSchema = z.object({
 
 const votingSchema = z.object({
   voters: z.array(voterSchema).readonly(),
-  needsMajority: z.boolean().describe("three data directories have stored the queue, so it waits without a majority"),
+  needsMajority: z
+    .boolean()
+    .describe("data directories keep several copies of the queue, so it waits without a majority"),
   hasMajority: z.boolean(),
   failuresTolerated: count.describe("how many more replicas can fail at once without stopping the queue"),
   services: z

@@ -22,7 +22,16 @@ import { leaseMs, type OpenLease } from "./leases.js";
 import type { Effect, Input } from "./messages.js";
 import { newProgress, nextState, type Progress } from "./progress.js";
 import { majorityQuorum, openQuorum, type Quorum } from "./quorum.js";
-import { isBinding, type KnownList, type Membership, overruled, supersedes, type VoterList } from "./voter-list.js";
+import {
+  isBinding,
+  type KnownList,
+  loneVoterOf,
+  type Membership,
+  markFor,
+  overruled,
+  supersedes,
+  type VoterList,
+} from "./voter-list.js";
 
 /**
  * - `voting`: votes or copies are missing.
@@ -83,6 +92,7 @@ export class Consensus {
   #changedAt = notYet;
   #awaitsLeases = false;
   #awaitsOwnVote = false;
+  #firstList: InputOf<"count">["firstList"];
 
   constructor({ name, copyId, term, known, copies }: Candidate) {
     if (term <= known.list.term) broken("a term is above that of its candidate's list");
@@ -106,6 +116,11 @@ export class Consensus {
   /** Whether the leader is a quorum by itself. */
   get isSolo(): boolean {
     return this.copies === 1 && !this.needsMajority;
+  }
+
+  /** Whether the term begins with a binding list, and so waits until the candidate's own vote is on disk. */
+  get needsOwnVote(): boolean {
+    return this.needsMajority || this.#plannedList !== undefined;
   }
 
   progressOf(name: string): Progress {
@@ -138,7 +153,7 @@ export class Consensus {
   /** Takes one input. @returns what the caller must do, in order @throws Error if an invariant is broken */
   step(input: Input): readonly Effect[] {
     if (this.phase === "resigned") return none;
-    const effects = this.#take(input);
+    const effects = this.#withLoneListBound(this.#take(input));
     if (this.phase === "elected") this.#confirm();
     const all = this.#mayBegin ? [...effects, ...this.#begin()] : effects;
     this.#checkPositions();
@@ -215,6 +230,26 @@ export class Consensus {
     return [store, { type: "resign" }];
   }
 
+  /**
+   * Marks the list of a lone directory as soon as it meets a replica that is to keep a second copy. That must happen
+   * before the other replica stores the list, or it could continue the queue with a further empty one. The change needs
+   * no confirmation, because it keeps the only voter, which is in every quorum from now on.
+   */
+  #withLoneListBound(effects: readonly Effect[]): readonly Effect[] {
+    const voter = this.copies > 1 ? loneVoterOf(this.list) : undefined;
+    if (voter === undefined) return effects;
+    const copyIds = [this.self, ...this.#others.values()].flatMap(({ copyId }) => copyId ?? []);
+    if (copyIds.length === 1 || !copyIds.includes(voter.id)) return effects;
+    const { services, since } = this.list;
+    const list = this.#change({
+      voters: [{ ...voter, isExcused: undefined }],
+      copies: 2,
+      services,
+      mark: markFor(since),
+    });
+    return [{ type: "store", list }, ...effects.filter(({ type }) => type !== "store")];
+  }
+
   #moveLink({ replica: name, state }: InputOf<"link">): readonly Effect[] {
     const replica = this.#other(name);
     replica.state = nextState(replica.state, state);
@@ -228,13 +263,14 @@ export class Consensus {
    * The candidate votes for itself only once it has a quorum. A replica that has been alone for a moment would otherwise
    * depose a healthy leader.
    */
-  #count({ leases, hasLeft }: InputOf<"count">): readonly Effect[] {
+  #count({ leases, hasLeft, firstList }: InputOf<"count">): readonly Effect[] {
     if (this.phase !== "voting" || !this.isQuorum(isMerged)) return none;
     const voted = [this.self, ...this.#others.values()].filter(isMerged).map(({ name }) => name);
     const open = this.isSolo ? [] : [...leases, ...voted.flatMap((name) => this.#leases.get(name) ?? [])];
     const lasting = open.filter(({ holder }) => holder === "" || !(voted.includes(holder) || hasLeft(holder)));
     const forMs = Math.max(0, ...lasting.map(({ leftMs }) => leftMs));
     this.#leases.clear();
+    this.#firstList = firstList;
     this.#writable.phase = "waiting";
     this.#awaitsLeases = forMs > 0;
     this.#awaitsOwnVote = true;
@@ -247,12 +283,19 @@ export class Consensus {
    */
   get #mayBegin(): boolean {
     if (this.phase !== "waiting" || this.#awaitsLeases) return false;
-    return !this.needsMajority || (!this.#awaitsOwnVote && this.isQuorum(isMerged));
+    return !this.needsOwnVote || (!this.#awaitsOwnVote && this.isQuorum(isMerged));
   }
 
+  /** A queue's first list binds at once. Under an open one, a call could be confirmed that its later voters lack. */
   #begin(): readonly Effect[] {
+    const first = this.#plannedList;
     this.#writable.phase = "elected";
+    if (first !== undefined) this.#setList(overruled(this.list, this.term, first));
     return [{ type: "begin", list: this.#change(this.list) }];
+  }
+
+  get #plannedList(): Membership | undefined {
+    return this.list.voters.length === 0 ? this.#firstList?.() : undefined;
   }
 
   /**

@@ -25,9 +25,14 @@ export type Input =
   | { readonly type: "link"; readonly replica: string; readonly state: LinkState }
   /**
    * The candidate has stopped waiting for votes, so they can be counted. `leases` are those that its own replica has
-   * granted.
+   * granted. If the queue has no voters yet, `firstList` is asked for a binding list when the term begins.
    */
-  | { readonly type: "count"; readonly leases: readonly OpenLease[]; hasLeft(holder: string): boolean }
+  | {
+      readonly type: "count";
+      readonly leases: readonly OpenLease[];
+      hasLeft(holder: string): boolean;
+      readonly firstList?: (() => Membership | undefined) | undefined;
+    }
   /** The answer to the effect `wait`. */
   | { readonly type: "waited" }
   /** The answer to the effect `vote`. The vote is on disk, unless `written` has reported a failure. */

@@ -4,8 +4,9 @@
  * If the members were simply the reachable replicas, two groups that can't see each other would both continue. So the
  * log stores the voters, and a list applies as soon as a replica has it.
  *
- * Waiting for a voter makes sense only if its copy comes back. So a list becomes *binding* only once three data
- * directories store the queue. Under any other list, any `copies` replicas may continue, which is an automatic recovery.
+ * Waiting for a voter makes sense only if its copy comes back. So the list of a queue in data directories is *binding*:
+ * nothing continues without its majority. Under an *open* list, any `copies` replicas may. That is for replicas in
+ * memory, and for `copies: 1`, where the leader is the only voter.
  */
 
 /** Where a copy is kept. A `temporary` one is in memory, or in a file that is going out of use. */
@@ -18,13 +19,13 @@ export interface Voter {
    * gets a new ID.
    */
   readonly id: string;
-  /** `lent` for a directory of another service, which does not count toward three directories. */
+  /** `lent` for a directory of another service, which is about to lose its seat. */
   readonly kind: CopyKind | "lent";
   /** Where the copy was last seen. */
   readonly address: string;
   /**
-   * Set if the voter's absence needs no warning, because it has drained, or its absence has been reported. Never set in
-   * a list for which {@link bindsForGood} is true.
+   * Set if the voter's absence needs no warning, because it has drained, or its absence has been reported. It has no
+   * meaning in a binding list.
    */
   readonly isExcused?: boolean | undefined;
   /** When a leader first found the voter absent, by the queue's clock. Only in a binding list. */
@@ -35,18 +36,16 @@ export interface Voter {
   readonly services?: readonly string[] | undefined;
 }
 
-/** Keeps a list binding while fewer than three of its voters are data directories. */
+/** Makes a list binding although fewer than three of its voters are data directories. */
 export interface BindingMark {
   /**
    * The `since` of the marked list. Files of release 0.8 can have this mark in open lists too. Those have a later
    * `since`, as has the list from a recovery, so the mark does not apply to them.
    */
   readonly since?: number | undefined;
-  /** Replaces `since` in a provisional list (see `small-services.ts`). */
+  /** What release 1.2 has stored instead of `since` for a named service with one or two machines. */
   readonly provisionalSince?: number | undefined;
-  /** In a provisional list: the ID of the voter of the queue's own service that has most recently lost its seat. */
-  readonly unseated?: string | undefined;
-  /** In a list of fewer than three voters: since when a third is missing, by the queue's clock. */
+  /** In a list of fewer than three voters: since when a third is missing, by the queue's clock. 0 if none is expected. */
   readonly shortSince?: number | undefined;
   /** The voter that the last change has removed to make way for a replacement. */
   readonly replaced?: Voter | undefined;
@@ -100,14 +99,20 @@ export function isBinding(list: Pick<VoterList, "voters" | "mark" | "since">): b
   return hasThreeDirectories(list.voters) || markOf(list) !== undefined;
 }
 
-/** Whether a binding list ends by itself once its service has replaced its directories: see `small-services.ts`. */
-export function isProvisional(list: Pick<VoterList, "mark" | "since">): boolean {
-  return list.mark?.provisionalSince === list.since;
+/** The mark for a list with this `since`, whose deployment has no voters apart from those that the list names. */
+export function markFor(since: number): BindingMark {
+  return { since, shortSince: 0 };
 }
 
-/** Whether a list is binding, and only an operator can overrule it. */
-export function bindsForGood(list: Pick<VoterList, "voters" | "mark" | "since">): boolean {
-  return isBinding(list) && !isProvisional(list);
+/**
+ * The only voter of a list that a data directory has written for a single copy. It is a majority by itself, so its list
+ * needs no mark, and must have none: release 1.2 would take that for a sign of other machines, and wait for them.
+ */
+export function loneVoterOf(list: VoterList): Voter | undefined {
+  const [voter, other] = list.voters;
+  return list.copies === 1 && voter?.kind === "directory" && other === undefined && !isBinding(list)
+    ? voter
+    : undefined;
 }
 
 /** The size of a majority of the voters. */
@@ -159,14 +164,18 @@ export function supersedes(one: KnownList, other: KnownList): boolean {
   const isLater = (a.since - b.since || a.term - b.term || a.index - b.index) > 0;
   const [earlier, later] = isLater ? [other, one] : [one, other];
   if (a.lineage === b.lineage) return isLater;
-  const original = bindsForGood(later.list) && !bindsForGood(earlier.list) ? later : earlier;
+  const original = isBinding(later.list) && !isBinding(earlier.list) ? later : earlier;
   const rival = original === one ? other : one;
   const isAttested = original.isFromVoter === true || original.hasSeen(rival.list.term);
-  const isProtected = bindsForGood(original.list) && (isAttested || !bindsForGood(rival.list));
+  const isProtected = isBinding(original.list) && (isAttested || !isBinding(rival.list));
   return isProtected && !rival.hasSeen(original.list.term) ? original === one : isLater;
 }
 
-/** The list that replaces `list` without the consent of a majority, as in a recovery. */
+/**
+ * The list that replaces `list` without the consent of a majority: a queue's first list, or that of a recovery. A `mark`
+ * in the change applies to the new list, whatever its `since`.
+ */
 export function overruled(list: VoterList, term: number, change: Partial<Membership>): VoterList {
-  return { ...list, ...change, since: Math.max(term, list.since + 1), term, index: list.index + 1 };
+  const since = Math.max(term, list.since + 1);
+  return { ...list, ...change, mark: change.mark && { ...change.mark, since }, since, term, index: list.index + 1 };
 }

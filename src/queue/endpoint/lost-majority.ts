@@ -1,5 +1,4 @@
 /** Reports a drain that stops a queue for the processes that keep running. They would only see their calls time out. */
-import { isProvisional } from "../consensus/voter-list.js";
 import type { Group } from "../group/group.js";
 import type { Requests } from "../group/storage-requests.js";
 import { runningReplicasOf, undoAdvice } from "../group/voter-shortage.js";
@@ -12,9 +11,8 @@ export function reportLostMajority(replica: HostedReplica, group: Group, request
   const { storage, needsHandover } = replica.settings;
   const { voters } = replica.store;
   const undo = undoAdvice(runningReplicasOf(group.replicas), voters.services);
-  // A provisional list belongs to a service with one or two machines. Its queue is expected to stop with them, and a
-  // new machine continues it without a recovery. So it is reported only if a retired directory could have done that.
-  if (isProvisional(voters) && undo === "") return;
+  // A queue with one voter is expected to stop with it, unless a retired directory could have taken the seat.
+  if (voters.voters.length === 1 && undo === "") return;
   // If the replica needs no handover, another process of the directory continues as this voter.
   if (!replica.isEndingMajority || needsHandover?.() === false) return;
   const isLeaving = (id: string): boolean =>

@@ -4,7 +4,7 @@
  */
 import type { ExtensionHooks } from "../../api/extension.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
-import { bindsForGood, type VoterList } from "../consensus/voter-list.js";
+import { isBinding, type VoterList } from "../consensus/voter-list.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { recoverAloneRemedy } from "../group/voter-shortage.js";
 import type { ReplicaDirectory } from "../options.js";
@@ -39,10 +39,10 @@ export class DirectoryCopies implements ReplicaDirectory {
   }
 
   votersChanged(queue: string, list: VoterList): void {
-    const hasNoBinding = (): boolean => !this.#view.lists().some(bindsForGood);
+    const hasNoBinding = (): boolean => !this.#view.lists().some(isBinding);
     // A file of release 0.7 has no voters, and its queue may have shrunk to one machine without a recovery.
     const isFromOlder = list.voters.length === 0 && list.since > 0 && !this.#hooks.hasContacts;
-    if (bindsForGood(list)) {
+    if (isBinding(list)) {
       this.#remember(2);
       this.#warnIfCutOff(queue, list);
     } else if (list.chosenBy === "operator" && list.copies === 1) {

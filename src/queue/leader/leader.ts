@@ -72,7 +72,11 @@ export class Leader implements Term {
     this.settings = settings;
     this.totals = totals;
     this.changes = new Condition(group.schedule);
-    this.#replication = new Replication(this, () => this.#placement.reserve.safeFollower);
+    this.#replication = new Replication(
+      this,
+      () => this.#placement.reserve.safeFollower,
+      () => this.#placement.voters.firstList,
+    );
     const isBusy = (member: string): boolean => (this.#scheduler.links.get(member)?.attempts.size ?? 0) > 0;
     this.#placement = new Placement(this, this.#replication, isBusy);
     const writer = new JobWriter(this, this.#events, {

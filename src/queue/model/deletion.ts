@@ -5,7 +5,7 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Deleting a queue".
  */
-import { bindsForGood, noVoters, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
+import { isBinding, noVoters, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
 import { erasedLabel } from "./entries.js";
 import type { History } from "./history.js";
 import { type QueueRecord, scheduleOf } from "./records.js";
@@ -116,7 +116,7 @@ export function mayHaveContinued(
 }
 
 function canContinueAlone(voters: VoterList, copyId: string | undefined): boolean {
-  return !bindsForGood(voters) && !wasHandedOver(voters, copyId);
+  return !isBinding(voters) && !wasHandedOver(voters, copyId);
 }
 
 /**

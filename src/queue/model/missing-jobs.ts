@@ -9,7 +9,7 @@ import type { Store } from "./store.js";
  *
  * - `handed-over`: the copy was emptied because other replicas had the jobs, and none of those has returned.
  * - `outdated`: enough replicas are absent that they could have continued the queue by themselves. That
- *   includes the last of three data directories to shut down, which can't tell whether the others have run again since.
+ *   includes the last of several data directories to shut down, which can't tell whether the others have run again since.
  */
 export interface MissingJobs {
   readonly cause: "handed-over" | "outdated";

@@ -2,7 +2,7 @@
  * Decides a queue's `copies`. If each start took it from the environment, a missing variable or a short-lived script
  * would turn off replication. So it is stored with the voters.
  */
-import { bindsForGood, type Membership, type VoterList } from "../consensus/voter-list.js";
+import { isBinding, type Membership, type VoterList } from "../consensus/voter-list.js";
 import type { ReplicaTraits } from "../group/members.js";
 
 /** The `copies` that one reachable replica asks for. */
@@ -22,16 +22,14 @@ export function chooserOf(stored: Membership, copies: number, wishes: readonly W
 
 /** The highest `copies` that the voters' processes have passed, if each of them has passed one. */
 export function agreedCopies({ voters }: Membership, wishes: readonly Wish[]): number | undefined {
-  const asked = voters
-    .filter(({ kind }) => kind !== "lent")
-    .map(({ id }) => wishes.find(({ copyId }) => copyId === id));
+  const asked = voters.map(({ id }) => wishes.find(({ copyId }) => copyId === id));
   if (!asked.every((wish) => wish?.asksForCopies)) return undefined;
   return Math.max(0, ...asked.map((wish) => wish!.wantedCopies));
 }
 
 /**
- * The `copies` in force. Any directory can raise it, and only all voters together can lower it. Under a list that does
- * not bind for good, a leader that has too few replicas for that number continues with the value from its own options.
+ * The `copies` in force. Any directory can raise it, and only all voters together can lower it. Under an open list,
+ * a leader that has too few replicas for that number continues with the value from its own options.
  *
  * @param wishes - one for each replica, beginning with the leader
  */
@@ -43,6 +41,6 @@ export function copiesInForce(stored: VoterList, wishes: readonly Wish[]): numbe
   const own = wantedBy(wishes[0]!);
   const ofDirectories = wishes.filter(({ kind }) => kind === "directory").map(wantedBy);
   const copies = Math.max(agreedCopies(stored, wishes) ?? stored.copies, own, ...ofDirectories);
-  if (bindsForGood(stored) || wishes.length >= copies) return copies;
+  if (isBinding(stored) || wishes.length >= copies) return copies;
   return stored.chosenBy === "operator" ? stored.copies : own;
 }

@@ -37,6 +37,8 @@ export class RecoveryRequests {
     const { missing } = this.#last;
     const isWritten = copy.flush();
     await changes.until(() => isWritten() && (consensus.isSettled || replication.lacksReplicas));
+    // The reply should name the voters that the queue settles on, unless filling them takes long.
+    await changes.until(() => this.#voters.isAtRest, holdMs);
     if (changes.isEnded || copy.journal?.error !== undefined) return this.#unready;
     const voters = this.#voters.status?.voters ?? [];
     const missingReplicas = Math.max(0, consensus.copies - replication.reachable.length);

@@ -6,11 +6,12 @@ import {
   hasThreeDirectories,
   type Membership,
   majorityOf,
+  markFor,
   markOf,
   type Voter,
   type VoterList,
 } from "../consensus/voter-list.js";
-import { has, isDirectory, needsProvisionalList, nomineeOf, type Seating, seatedIn, stays } from "./nominees.js";
+import { has, isDirectory, nomineeOf, type Seating, seatedIn, stays } from "./nominees.js";
 
 /**
  * How long a voter must be missing before the next one that leaves passes its seat to those that stay.
@@ -32,9 +33,9 @@ function shortSinceOf(list: VoterList, now: number): number {
   return Math.min(markOf(list)?.shortSince ?? now, ...seatedIn(list).map(({ absentSince = now }) => absentSince));
 }
 
-/** Whether a list has lacked a voter for so long that the deployment is taken to have shrunk. */
+/** Whether a list is that of a deployment of one or two, or has lacked a voter for so long that it is taken for one. */
 export function hasShrunk(list: VoterList, now: number): boolean {
-  return now - shortSinceOf(list, now) >= shrunkAfterMs;
+  return seatedIn(list).length < 3 || now - shortSinceOf(list, now) >= shrunkAfterMs;
 }
 
 /** The wanted voters. If the list has shrunk, and those that leave would end its majority, only those that stay. */
@@ -58,14 +59,14 @@ export function nextMembership(seating: Seating, wanted: readonly Voter[], now: 
     if (nominee?.isPresent !== false) return nominee?.voter ?? voter;
     return { ...voter, absentSince: voter.absentSince ?? now };
   });
-  // A directory that no longer stores the queue, and has no successor, leaves it to replicas that need no majority.
-  const isGivenUp = wanted.length < current.length && current.some(({ kind }) => kind === "temporary");
-  if (isGivenUp && !hasThreeDirectories(current)) return { voters: current, copies, services };
+  // When the last directory stops storing the queue, it leaves the queue to replicas in memory, which need no majority.
+  if (wanted.length === 0 && current.some(({ kind }) => kind === "temporary"))
+    return { voters: current, copies, services };
   const step = nextStep(seating, current, wanted);
   if (step === undefined) return undefined;
   const { voters, replaced } = step;
   if (copies <= 1 || (hasThreeDirectories(voters) && replaced === undefined)) return { voters, copies, services };
-  if (needsProvisionalList(seating) && !suffice(seating, voters)) return provisional(seating, voters, replaced);
+  if (replaced === undefined && voters.length < 3) return { voters, copies, services, mark: markFor(since) };
   const shortSince = voters.length < 3 ? shortSinceOf(list, now) : undefined;
   return { voters, copies, services, mark: { since, shortSince, replaced } };
 }
@@ -96,52 +97,22 @@ function nextStep(seating: Seating, current: readonly Voter[], wanted: readonly 
 }
 
 /**
- * The membership that makes an open list binding, if three directories store the queue. It is provisional if that
- * number is reached only with those of other services.
+ * The membership that makes an open list binding. Undefined for a single copy, and for a queue that its application keeps
+ * in memory: directories of other applications keep copies of that too, and it must not come to depend on them.
  *
  * @param voters - the wanted voters among the replicas that are filled
  */
 export function firstBinding(seating: Seating, voters: readonly Voter[]): Membership | undefined {
-  const { list, copies, nominees, lenders } = seating;
-  const membership = {
-    voters: voters.map((one) => ({ ...one, isExcused: undefined })),
-    copies,
-    services: list.services,
-  };
-  if (hasThreeDirectories(voters)) return membership;
-  if (suffice(seating, voters)) return { ...membership, mark: { since: list.since } };
-  const directories = nominees.filter((one) => one.isAvailable && isDirectory(one));
-  const lent = lenders.filter(({ isAvailable }) => isAvailable);
-  const lasting = membership.voters.filter((voter) => isLasting(seating, voter));
-  const isShared = lent.length > 0 && directories.length > 0 && directories.length + lent.length >= 3;
-  const areOwn = lasting.length > 0 && directories.every(({ isOwn }) => isOwn);
-  return isShared && areOwn ? provisional(seating, lasting, undefined) : undefined;
+  const { list, copies, nominees } = seating;
+  const lasting = voters.filter((voter) => isLasting(seating, voter)).map((one) => ({ ...one, isExcused: undefined }));
+  const membership = { voters: lasting, copies, services: list.services };
+  if (hasThreeDirectories(lasting)) return membership;
+  const hasOwnDirectory = nominees.some((one) => one.isAvailable && one.isOwn && isDirectory(one));
+  const isInMemory = !hasOwnDirectory && nominees.some((one) => one.isPresent && !isDirectory(one));
+  return copies <= 1 || lasting.length === 0 || isInMemory ? undefined : { ...membership, mark: markFor(list.since) };
 }
 
 function isLasting(seating: Seating, voter: Voter): boolean {
   const { isAvailable, isFilled, isDedicated } = nomineeOf(seating, voter)!;
   return isAvailable && isFilled && voter.kind !== "lent" && (isDedicated || voter.kind === "directory");
-}
-
-/**
- * Whether these voters make a list bind for good. Dedicated replicas may have the seats of three directories, and must
- * not cost the queue its guarantee.
- */
-function suffice(seating: Seating, voters: readonly Voter[]): boolean {
-  if (hasThreeDirectories(voters)) return true;
-  const directories = seating.nominees.filter((one) => one.isAvailable && isDirectory(one));
-  if (directories.length < 3 || !directories.some(({ isOwn }) => isOwn)) return false;
-  return voters.length >= 3 && voters.every((voter) => isLasting(seating, voter));
-}
-
-/** A provisional list. It marks the voters that leave as excused, so that continuing without them causes no warning. */
-function provisional(seating: Seating, voters: readonly Voter[], replaced: Voter | undefined): Membership {
-  const { list, copies } = seating;
-  const removed = list.voters.find((voter) => !has(voters, voter) && nomineeOf(seating, voter)?.voter.kind !== "lent");
-  return {
-    voters: voters.map((voter) => (nomineeOf(seating, voter)?.isLeaving ? { ...voter, isExcused: true } : voter)),
-    copies,
-    services: list.services,
-    mark: { provisionalSince: list.since, unseated: removed?.id ?? markOf(list)?.unseated, replaced },
-  };
 }

@@ -1,11 +1,10 @@
 /** The leader's upkeep of the voters and of `copies`, so that users configure neither. */
-import { isProvisional, type Membership, majorityOf, type Voter, type VoterList } from "../consensus/voter-list.js";
+import { type Membership, majorityOf, markFor, type Voter, type VoterList } from "../consensus/voter-list.js";
 import type { ReachableReplica, Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
 import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
-import { has, needsProvisionalList, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
-import { mayRecover, provisionalVoters } from "./small-services.js";
+import { has, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
 import { firstBinding, nextMembership, withLastVotesPassed } from "./voter-changes.js";
 import { wantedVoters } from "./voter-plan.js";
 
@@ -76,10 +75,22 @@ export class Voters {
       : voters.filter(({ isPresent }) => isPresent).length >= majorityOf(list);
     // With fewer voters than wanted, `add` needs more replicas than a majority does.
     const failuresTolerated = Math.max(0, Math.min(-missingFollowers, reachable.length - consensus.copies));
-    // Alerts take a binding list of fewer than three voters for a fault, whereas a provisional one is as it should be.
-    const isAsPlanned = isProvisional(list) && hasMajority;
     const owners = needsMajority && !hasMajority && { services: servicesOf(list, reachable) ?? [] };
-    return { voters, needsMajority: needsMajority && !isAsPlanned, hasMajority, failuresTolerated, ...owners };
+    return { voters, needsMajority, hasMajority, failuresTolerated, ...owners };
+  }
+
+  /**
+   * The binding list with which a queue without voters begins. All replicas have the whole of a queue that has never had
+   * a job. Of any other, such as one from release 0.7, only the leader is known to.
+   */
+  get firstList(): Membership | undefined {
+    const seating = this.#seating([], this.#copiesToStore);
+    const { isBlank } = this.#term.copy.store;
+    const nominees = seating.nominees.filter(({ isLeader }) => isBlank || isLeader);
+    const filled = nominees.map((one) => ({ ...one, isFilled: true }));
+    const others = seating.nominees.filter((one) => !nominees.includes(one));
+    const voters = wantedVoters({ ...seating, nominees: filled });
+    return firstBinding({ ...seating, nominees: [...filled, ...others] }, voters);
   }
 
   /** Decides `copies`, and makes the next change that is due. Call it after the replicas or their sessions have changed. */
@@ -88,7 +99,6 @@ export class Voters {
     this.#isAsWanted = false;
     this.#proposal = undefined;
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
-    if (consensus.needsMajority && this.#replication.lacksReplicas) this.#recoverIfReplaced();
     if (consensus.needsMajority) this.#reviewBinding();
     else this.#reviewOpen();
   }
@@ -97,31 +107,37 @@ export class Voters {
    * Makes the proposed change once a majority of its voters has answered. Voters that fail together are declared dead
    * one by one. Replacing the first of them without this check would leave a list that can't be confirmed, and whose
    * majority needs one more machine.
+   *
+   * A majority of the present list must answer too. Otherwise a leader that has lost half of its voters could go on with
+   * a new machine, and whether the queue waits would depend on which of them happened to lead.
    */
   advance(): void {
     if (this.#proposal === undefined) return;
     const { to, round } = this.#proposal;
-    const answered = to.voters.filter(({ id }) => {
+    const hasAnswered = ({ id }: Voter): boolean => {
       const progress = this.#replicaWith(id)?.progress;
       return progress?.isDurable === true && progress.grant.round >= round;
-    });
-    if (answered.length >= majorityOf(to)) this.#change(to);
+    };
+    const hasMajority = (list: Membership): boolean => list.voters.filter(hasAnswered).length >= majorityOf(list);
+    if (hasMajority(to) && hasMajority(this.#replication.consensus.list)) this.#change(to);
   }
 
   /**
-   * Makes the leader the only voter, or another replica if the leader belongs to another service. The other reachable
-   * replicas are then added as usual.
+   * Makes the leader the only voter, because only it has all that the reachable replicas have. The seats then move as
+   * usual. The list of a directory binds at once, or two new machines could continue the queue without it.
    */
   recover(asked: number | undefined): void {
     const replication = this.#replication;
     // A lone directory without seeds or peers could never get a second copy.
     const copies = asked ?? (replication.links.length === 0 && this.#term.settings.copies === 1 ? 1 : undefined);
-    const { list } = replication.consensus;
-    const first = this.#seating([], list.copies).nominees.find(({ isLeader, isAvailable }) => isLeader || isAvailable);
-    const voters = [first?.voter ?? voterOf(replication.reachable[0]!, list)];
+    const { list, needsMajority } = replication.consensus;
+    const voter = voterOf(replication.reachable[0]!, list);
+    const stored = copies ?? (list.copies || Math.min(replication.consensus.copies, defaultCopies));
+    const isInMemory = !needsMajority && list.voters.some(({ kind }) => kind === "temporary");
+    const mark = voter.kind === "directory" && stored > 1 && !isInMemory ? markFor(list.since) : undefined;
     replication.step({
       type: "recover",
-      to: { voters, mark: undefined, ...(copies && { copies, chosenBy: "operator" }) },
+      to: { voters: [voter], copies: stored, mark, ...(copies && { chosenBy: "operator" }) },
     });
     this.#term.write({ type: "replicaCount", count: replication.reachable.length });
     this.#setCopies(copiesInForce(this.#stored, this.#wishes));
@@ -151,17 +167,9 @@ export class Voters {
     return seatingOf(distinct, reachable, list, copies);
   }
 
-  /** Makes a provisional list open. Its own voters stay in it, so that the missing ones are reported. */
-  #recoverIfReplaced(): void {
-    const { voters, copies } = this.#replication.consensus.list;
-    if (!mayRecover(this.#seating(voters, copies))) return;
-    const to = { voters: voters.filter(({ kind }) => kind !== "lent"), mark: undefined };
-    this.#replication.step({ type: "recover", to });
-  }
-
-  #want(voters: readonly Voter[], { nominees, lenders }: Seating): void {
+  #want(voters: readonly Voter[], { nominees }: Seating): void {
     const lasting = nominees.filter(({ voter, isDedicated }) => isDedicated || voter.kind === "directory");
-    this.#wanted = [...lasting, ...lenders].map(({ voter }) => voter).filter((voter) => has(voters, voter));
+    this.#wanted = lasting.map(({ voter }) => voter).filter((voter) => has(voters, voter));
   }
 
   /**
@@ -186,9 +194,7 @@ export class Voters {
     if (phase !== "elected") return;
     const { now } = this.#term.copy;
     const seating = this.#seating(list.voters, this.#copiesToStore);
-    const wanted = needsProvisionalList(seating)
-      ? provisionalVoters(seating)
-      : withLastVotesPassed(seating, wantedVoters(seating), now);
+    const wanted = withLastVotesPassed(seating, wantedVoters(seating), now);
     this.#want(wanted, seating);
     const to = isSettled ? nextMembership(seating, wanted, now) : undefined;
     if (to === undefined) return;

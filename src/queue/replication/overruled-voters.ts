@@ -1,5 +1,5 @@
 /** Reports a merge after which the queue continues without voters that it used to wait for. */
-import { bindsForGood, type VoterList } from "../consensus/voter-list.js";
+import { isBinding, type VoterList } from "../consensus/voter-list.js";
 import type { Term } from "./term.js";
 
 /**
@@ -15,7 +15,7 @@ export function reportOverruledVoters(
   present: readonly (string | undefined)[],
 ): void {
   const isOverruled = (list: VoterList): boolean =>
-    bindsForGood(list) && list.lineage !== current.lineage && list.since < current.since;
+    isBinding(list) && list.lineage !== current.lineage && list.since < current.since;
   const absent = merged.find(isOverruled)?.voters.filter(({ id }) => !present.includes(id)) ?? [];
   if (absent.length === 0 || settings.isInspected) return;
   const where = absent.map(({ address }) => address).join(", ");

@@ -4,6 +4,7 @@ import type { Writable } from "../../core/writable.js";
 import { Consensus } from "../consensus/consensus.js";
 import type { Effect, Input } from "../consensus/messages.js";
 import type { Progress } from "../consensus/progress.js";
+import type { Membership } from "../consensus/voter-list.js";
 import { byPreference, type ReplicaMember } from "../group/members.js";
 import { compareHistories, knownListOf } from "../model/history.js";
 import type { StreamPosition } from "../protocol/messages.js";
@@ -45,6 +46,7 @@ export class Replication implements Followers, LinkOwner {
   readonly adoptions: number = 0;
   readonly #term: Term;
   readonly #safeFollower: () => ReplicaLink | undefined;
+  readonly #firstList: () => Membership | undefined;
   readonly #twins = new Twins();
   /** The log position of the last call that may affect whether or how a job starts. Jobs wait until it is confirmed. */
   #calledAt = 0;
@@ -58,12 +60,16 @@ export class Replication implements Followers, LinkOwner {
   /** The replicas that were left out as stalled when the members last changed. */
   #stalled: readonly ReplicaMember[] = [];
 
-  /** @param safeFollower - the follower that every commit must include, if there is one */
-  constructor(term: Term, safeFollower: () => ReplicaLink | undefined) {
+  /**
+   * @param safeFollower - the follower that every commit must include, if there is one
+   * @param firstList - the binding list for a queue that has no voters yet, if it is to have one
+   */
+  constructor(term: Term, safeFollower: () => ReplicaLink | undefined, firstList: () => Membership | undefined) {
     const { copy, group, number, settings } = term;
     const { store } = copy;
     this.#term = term;
     this.#safeFollower = safeFollower;
+    this.#firstList = firstList;
     this.consensus = new Consensus({
       name: group.self,
       copyId: copy.ensureId(),
@@ -230,7 +236,12 @@ export class Replication implements Followers, LinkOwner {
     const { group, replica } = this.#term;
     this.#reportFile();
     if (consensus.phase === "voting" && this.isReconciled && !this.#awaitsSuccessors)
-      this.step({ type: "count", leases: replica.follower.leases(), hasLeft: (holder) => group.hasLeft(holder) });
+      this.step({
+        type: "count",
+        leases: replica.follower.leases(),
+        hasLeft: (holder) => group.hasLeft(holder),
+        firstList: this.#firstList,
+      });
     if (this.#isVoteWritten?.()) {
       this.#isVoteWritten = undefined;
       this.step({ type: "voted" });
@@ -379,7 +390,7 @@ export class Replication implements Followers, LinkOwner {
       case "vote":
         copy.apply({ ...copy.store.vote, term: number, leader: group.self });
         // Under an open quorum nothing waits for the vote, so it shares the term's first write.
-        this.#isVoteWritten = this.consensus.needsMajority ? copy.flush() : copy.barrier();
+        this.#isVoteWritten = this.consensus.needsOwnVote ? copy.flush() : copy.barrier();
         break;
       case "wait":
         this.#cancelWait = group.schedule.after(effect.forMs, () => this.step({ type: "waited" }));

@@ -242,9 +242,8 @@ describe("with named services", () => {
     expect(await voters("a")).toBe("abx");
     await drain("a");
     await start("a", {}, "mail");
-    expect(await voters("a")).toBe("abx");
-    await drain("xyz");
     expect(await voters("a")).toBe("ab");
+    await drain("xyz");
     await add("a");
     expect(await count("a")).toBe(2);
   });
@@ -263,22 +262,18 @@ describe("with named services", () => {
     }
   });
 
-  test("a recovery gives no seat to a leader of another service", async () => {
-    const { network, start, startOthers, crash, peersOf, at } = await machines("");
+  test("a recovery ends with the queue's own directory as the voter, although another service's leads it", async () => {
+    const { network, start, startOthers, crash, peersOf, at, add, count } = await machines("");
     await start("abc", {}, "mail");
     await startOthers("x", "web");
+    await add("a");
     await crash("abc");
     await start("a", {}, "mail");
-    const [{ address }] = peersOf("a");
-    const seen = new Set();
-    let isRecovered = false;
-    void recoverQueue(at("a")).then(() => (isRecovered = true));
-    await network.until(() => {
-      const { needsMajority, voters } = localQueues(peersOf("x")[0])[0]!.status!.voting!;
-      if (!needsMajority) for (const voter of voters) seen.add(voter.address);
-      return isRecovered;
-    });
-    expect([...seen]).toEqual([address]);
+    expect(localQueues(peersOf("x")[0])[0]!.role).toBe("leader");
+    const recovery = await network.until(recoverQueue(at("a")));
+    expect(recovery!.voters.map(({ address }) => address)).toEqual([peersOf("a")[0].address]);
+    await crash("x");
+    expect(await count("a")).toBe(1);
   });
 
   test("a directory that starts without the name still belongs to its service", async () => {

@@ -36,17 +36,16 @@ async function beside(own: string, { isNamed = true, other = "web" as string | n
 
 describe("in a partition, only one side confirms calls", () => {
   test.each([
-    ["axy", "bz", "a"],
-    ["ayz", "bx", "b"],
+    ["axy", "bz", ""],
     ["aby", "xz", "ab"],
   ])("with two machines: %s against %s", async (one, other, wanted) => {
     const { network, split, accepting, voters, count } = await beside("ab");
-    expect(await voters("a")).toBe("abx");
+    expect(await voters("a")).toBe("ab");
     await split(one, other);
     expect(await accepting("ab")).toBe(wanted);
     network.heal();
     await network.advance(60_000);
-    expect([await voters("b"), await count("b")]).toEqual(["abx", 1 + wanted.length]);
+    expect([await voters("b"), await count("b")]).toEqual(["ab", 1 + wanted.length]);
   });
 
   test.each(["web", null])("with one machine and a client, beside the service %s", async (other) => {
@@ -54,6 +53,17 @@ describe("in a partition, only one side confirms calls", () => {
     await startClient("c", "mail");
     await split("az", "cxy");
     expect(await accepting("ac")).toBe("a");
+  });
+
+  test("if the only machine is cut off and gets a replacement, which finds a lent copy", async () => {
+    const { network, split, startOwn, accepting, count } = await beside("a");
+    await split("az");
+    await startOwn("b");
+    expect(await accepting("ab")).toBe("a");
+    await expect(count("b")).rejects.toThrow("its only voter");
+    network.heal();
+    await network.advance(60_000);
+    expect(await count("b")).toBe(2);
   });
 
   test("if a machine that has passed on its seat restarts on the other side", async () => {
@@ -73,26 +83,25 @@ describe.each([
   ["a", "d"],
   ["ab", "de"],
 ])("the machines %s", (own, fresh) => {
-  test.each([true, false])(
-    "are replaced after they have stopped, without a warning (named at once: %s)",
-    async (isNamed) => {
-      const { drain, startOwn, add, count, warnings } = await beside(own, { isNamed });
-      for (const name of isNamed ? "" : own) {
-        await drain(name);
-        await startOwn(name);
-      }
-      await drain(own);
-      await startOwn(fresh);
-      await add("d");
-      expect([await count("d"), warnings]).toEqual([2, []]);
-    },
-  );
-
-  test("are replaced after a crash, which is reported", async () => {
-    const { crash, startOwn, count, warnings } = await beside(own);
-    await crash(own);
+  test.each([true, false])("are replaced by starting the new ones first (named at once: %s)", async (isNamed) => {
+    const { drain, startOwn, add, count, warnings } = await beside(own, { isNamed });
+    for (const name of isNamed ? "" : own) {
+      await drain(name);
+      await startOwn(name);
+    }
     await startOwn(fresh);
-    expect([await count("d"), warnings.at(-1)]).toMatchObject([1, { code: "queue-recovered" }]);
+    await drain(own);
+    await add("d");
+    expect([await count("d"), warnings]).toEqual([2, []]);
+  });
+
+  test.each(["drain", "crash"] as const)("need a recovery if they are replaced after a %s", async (how) => {
+    const world = await beside(own);
+    await world[how](own);
+    await world.startOwn(fresh);
+    await expect(world.count("d")).rejects.toThrow("run: hearsay queue recover mail");
+    await world.network.until(recoverQueue(world.at("d")));
+    expect([await world.voters("d"), await world.count("d")]).toEqual([fresh, 1]);
   });
 
   test.each(["first", "last"])(
@@ -107,24 +116,30 @@ describe.each([
     },
   );
 
-  test("show no missing voter, and no need of a majority", async () => {
-    const { status } = await beside(own);
-    expect((await status("a")).voting).toMatchObject({ needsMajority: false, hasMajority: true });
+  test("are the only voters, and need their majority", async () => {
+    const { status, voters } = await beside(own);
+    expect(await voters("a")).toBe(own);
+    expect((await status("a")).voting).toMatchObject({ needsMajority: true, hasMajority: true });
   });
 });
 
-test.each(["drain", "crash"] as const)(
-  "one of two machines outlasts the other's %s, and then the other service",
-  async (how) => {
-    const world = await beside("ab");
-    await world[how]("a");
-    await world.add("b");
-    await world.crash("xyz");
-    await world.startWeb("uvw");
-    await world.add("b");
-    expect(await world.count("b")).toBe(3);
-  },
-);
+test("one of two machines outlasts the other's drain, and then the other service", async () => {
+  const { drain, crash, startWeb, add, count } = await beside("ab");
+  await drain("a");
+  await add("b");
+  await crash("xyz");
+  await startWeb("uvw");
+  await add("b");
+  expect(await count("b")).toBe(3);
+});
+
+test("one of two machines waits after the other's crash, until that is back", async () => {
+  const { crash, startOwn, count } = await beside("ab");
+  await crash("a");
+  await expect(count("b")).rejects.toThrow("majority of its 2 voters");
+  await startOwn("a");
+  expect(await count("b")).toBe(1);
+});
 
 test("a service that has grown to three machines waits for their majority, like any other", async () => {
   const { startOwn, crash, voters, count } = await beside("a");
@@ -147,17 +162,13 @@ test("a machine that has passed on its seat names the one that it waits for, and
   expect(await count("a")).toBe(1);
 });
 
-describe.each([
-  ["starts after the old one has drained", false],
-  ["overlaps with the old one", true],
-])("a service of one machine, whose new machine %s,", (_title, overlaps) => {
+describe("a service of one machine, whose new machine overlaps with the old one,", () => {
   /** Moves the service from a to b, where it replaces the first job with two others. */
   async function moved() {
     const world = await beside("a");
     async function move(from: string, to: string) {
-      if (overlaps) await world.startOwn(to);
+      await world.startOwn(to);
       await world.drain(from);
-      if (!overlaps) await world.startOwn(to);
     }
     await move("a", "b");
     const [first] = await world.network.until(listed(world.at("b"), "delayed"));
@@ -166,10 +177,9 @@ describe.each([
     return { ...world, move };
   }
 
-  test("returns to its previous disk after a drain, and back again, with exactly its jobs", async () => {
-    const { drain, startOwn, move, add, count, voters, warnings } = await moved();
-    await drain("b");
-    await startOwn("a");
+  test("returns to its previous disk, and back again, with exactly its jobs", async () => {
+    const { move, add, count, voters, warnings } = await moved();
+    await move("b", "a");
     await add("a");
     expect([await voters("a"), await count("a")]).toEqual(["a", 3]);
     await move("a", "b");

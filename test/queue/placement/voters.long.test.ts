@@ -160,17 +160,6 @@ test("a recovery to one copy lasts through a restart, covers new queues, and end
   expect([await count("d"), await status("d")]).toMatchObject([2, { copies: 2, voting: { needsMajority: true } }]);
 });
 
-test("one of two machines continues with an empty one, and warns", async () => {
-  const { start, crash, voters, add, count, warnings } = await machines("ab");
-  await add("a");
-  await crash("a");
-  expect(await count("b")).toBe(1);
-  await start("c");
-  await add("c");
-  expect(await voters("c")).toBe("bc");
-  expect(warnings.flatMap(({ code }) => code ?? [])).toEqual(["queue-recovered"]);
-});
-
 test.each([
   [{}, false],
   [{ copies: 1 }, true],

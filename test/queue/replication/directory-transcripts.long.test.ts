@@ -14,9 +14,9 @@ async function scene(names: string) {
   return { ...world, ...transcript };
 }
 
-test("three machines found a queue, and its list becomes binding", async () => {
+test("three machines found a queue, whose first list is binding", async () => {
   const { network, start, voters, status, note, matches } = await scene("A");
-  note("B starts. Two copies elect A, and its list is open");
+  note("B starts. Two copies elect A, and are its first voters");
   await start("B");
   note("C starts, is filled, and gets the third seat");
   await start("C");

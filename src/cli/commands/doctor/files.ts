@@ -1,11 +1,11 @@
 /** Checks the queues' files in a data directory. It only reads them, one at a time, and takes no lock. */
 
 import {
-  bindsForGood,
   DiskBytes,
   DiskFolder,
   damageAt,
   type FileBytes,
+  isBinding,
   type MissingJobs,
   missingJobsOf,
   readHead,
@@ -52,7 +52,7 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
       const { isDamaged, gap, list } = await examine(file, queue, !use.isRunning).finally(() => file.close());
       if (isDamaged) report(`has a damaged file (${path})`, remedy);
       hasNames ||= list?.services !== undefined;
-      if (list !== undefined && bindsForGood(list))
+      if (list !== undefined && isBinding(list))
         voterTexts.add(`${list.voters.length} voters (last seen at ${addressesOf(list.voters)})`);
       else if (gap !== undefined && use.isAlone) reportGap(queue, gap, findings);
     } catch (error) {

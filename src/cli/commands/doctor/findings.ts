@@ -46,7 +46,7 @@ export type Cause =
   | "handed-over"
   | "outdated"
   | "missing-voter"
-  | "other-setup"
+  | "few-voters"
   | "zone-majority"
   | "damaged-file"
   | "no-worker"

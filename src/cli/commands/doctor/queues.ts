@@ -6,9 +6,9 @@ import { counted } from "../../../observe/format.js";
 import type { QueueListing, VotingStatus } from "../../../queue/index.js";
 import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../../../queue-admin/survey.js";
 import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../queue-admin/voters.js";
+import { reportFewVoters } from "./few-voters.js";
 import type { Findings } from "./findings.js";
 import { gapAtLeader, reportGap } from "./gaps.js";
-import { reportOtherSetups } from "./setups.js";
 import { reportZoneMajorities } from "./zones.js";
 
 /**
@@ -62,7 +62,7 @@ export async function checkQueues(
       statuses.flatMap(({ voting }) => voting ?? []),
       findings,
     );
-    reportOtherSetups(peer, statuses, findings);
+    reportFewVoters(statuses, findings);
     reportZoneMajorities(peer, statuses, findings);
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
