@@ -18,7 +18,7 @@ async function lose(deployment: Deployment, machine: Machine, how: "power-loss" 
 /** Two machines that once had a third are stopped before their replacements start. That must need no command. */
 export async function evict(deployment: Deployment, operation: OperationOf<"evict">): Promise<void> {
   const { role, gapMs, third, rounds, keepsDisk, aim, offers } = operation;
-  if (deployment.machines.length > 3 || !deployment.isBinding) return;
+  if (deployment.machines.length > 3) return;
   if (deployment.machines.length === 3) {
     await lose(deployment, deployment.find(deployment.dice.pick(["leader", "follower"])), third);
     await expectHealth(deployment);

@@ -59,7 +59,7 @@ export class MachineCluster extends VirtualCluster {
   end({ host, directory }: MachineProcess, how: "crash" | "drain"): void {
     this.record(host.number, { event: "ending", how });
     if (how === "drain") this.sendCommand(host.number, { do: how });
-    else for (const part of [host, directory]) part?.kill();
+    else for (const part of [host, directory]) part.kill();
   }
 
   /** Begins an outage. @returns a function that ends it, and puts its actual length in the history */
@@ -92,46 +92,47 @@ export class MachineCluster extends VirtualCluster {
       },
     };
     const name = processName({ id: contact.id, epoch: self.epoch });
-    const directory = machine.file ? undefined : new library.VirtualDirectory(machine.volume, name, entry, user);
+    const directory = new library.VirtualDirectory(machine.volume, name, entry, user);
     const others = peers.map((peer) => peer.address).filter((other) => other !== address);
     const host: VirtualHost = new VirtualHost(this.network, {
       ...options,
       dataDirectory: directory,
       hasContacts: peers.length > 0,
-      self: { ...self, contact, tags: library.ownTags({}, false, defaultMaxPauseMs) },
-      beginning: { seeds: [], peers: others, contacts: directory?.enter() ?? [] },
+      self: { ...self, contact, tags: library.ownTags({}, machine.kind === "dedicated", defaultMaxPauseMs) },
+      beginning: { seeds: [], peers: others, contacts: directory.enter() },
       startApp(peer, own) {
         options.onActivity();
-        if (directory) library.DirectoryStorage.start(peer, hooksOf(peer), directory.folder);
+        library.DirectoryStorage.start(peer, hooksOf(peer), directory.folder);
         return options.startApp(peer, own);
       },
     });
-    hooksOf(host.virtual.peer).schedule.whenEnded(() => directory?.close());
-    void directory?.watch();
+    hooksOf(host.virtual.peer).schedule.whenEnded(() => directory.close());
+    void directory.watch();
     this.#processes.push({ record: this.history.processes.at(-1)!, host, directory, library });
     return host;
   }
 
   #startApp(peer: Peer, host: VirtualHost): QueueApp {
     const { library, isScript } = this.#launches[host.number - 1]!;
-    const { kind, file } = this.machines[host.slot]!;
+    const { kind } = this.machines[host.slot]!;
     peer.on("queue-trouble", ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
     peer.on("attempt-failed", () => {});
     const open = async (_peer: Peer, name: string) => {
-      const queue = await library.openQueue(peer, name, isScript ? { copies: 1 } : { file: file?.storageFor(host) });
+      const options = isScript ? { copies: 1 } : kind === "dedicated" ? { store: true } : {};
+      const queue = await library.openQueue(peer, name, options);
       this.#processes[host.number - 1]!.queue = queue;
       // This times out on a machine that has no majority.
       queue.schedule(weekly.name, "", { everyMs: weekly.everyMs, waitMs: 10_000 }).catch(() => {});
       return queue;
     };
-    const slot = { concurrency: isScript ? 0 : 2, isBystander: kind === "neighbor" };
+    const slot = { concurrency: isScript || kind === "dedicated" ? 0 : 2, isBystander: kind === "neighbor" };
     return new QueueApp(peer, host, slot, {}, { ...library, openQueue: open });
   }
 
   #applyOutages(): void {
     const outages = [...this.#outages];
-    for (const { slot, volume, file } of this.machines)
-      (file ?? volume).isFull = outages.some((one) => one.do === "full-disk" && one.slot === slot);
+    for (const { slot, volume } of this.machines)
+      volume.isFull = outages.some((one) => one.do === "full-disk" && one.slot === slot);
     this.setOutages(outages);
   }
 }

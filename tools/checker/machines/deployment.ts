@@ -41,8 +41,8 @@ export class Deployment {
   hasShrunk = false;
   /** The code of the next start. */
   library: MachineLibrary;
-  /** How many voters the queue had to have when it was last healthy, whether they were binding, and when that was. */
-  healthy = { voters: 0, isBinding: false, atMs: 0 };
+  /** How many voters the queue had to have when it was last healthy, and when that was. */
+  healthy = { voters: 0, atMs: 0 };
   hasLoad = true;
   readonly #syncMaxMs: number;
   #nextCallMs = 0;
@@ -56,14 +56,6 @@ export class Deployment {
     this.leaders = new Leaders(this.cluster);
     this.library = library;
     this.#syncMaxMs = plan.syncMaxMs;
-  }
-
-  /**
-   * Whether the guarantee for three machines applies. In a growing deployment, that is once three machines have stored
-   * the voter list. It still applies when only two are left.
-   */
-  get isBinding(): boolean {
-    return this.healthy.isBinding || this.machines.filter(({ hasBindingList }) => hasBindingList).length >= 3;
   }
 
   /** Whether any neighbors have names. */
@@ -141,8 +133,6 @@ export class Deployment {
   signal(machine: Machine, how: "power-loss" | "drain"): void {
     if (machine.isDown || (how === "drain" && !machine.isUp)) return;
     this.note(`machine ${machine.slot} ${how === "drain" ? "drains" : "loses power"}`);
-    const isOneOfTwo = this.healthy.voters === 2 && !this.isBinding && this.neighbors.length === 0;
-    if (isOneOfTwo) this.excuse("reads", "one of two machines is missing");
     this.cluster.end(machine.process!, how === "drain" ? how : "crash");
     if (how === "drain") return;
     this.excuse("repeats", "of a power loss");

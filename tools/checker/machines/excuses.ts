@@ -5,13 +5,9 @@
  * - A recovery excuses the order of calls, and the loss of the jobs that were added during that operation. After
  *   `comeback`, those are only the jobs since the last returning voter began to stop. After `refound`, they don't
  *   include the jobs that the new machines have accepted.
- * - The order is excused if voters return after a recovery. So it is if a fault strikes while fewer than three machines
- *   grow to three or more, before three of them have the list with the third voter on disk.
+ * - The order is excused if voters return after a recovery.
  * - The order is excused if two new machines can found the queue again, because they are cut off before they know its
  *   leader, or start while no other runs.
- * - Reads are excused while one of only two voters is missing under a list that is not binding.
- *
- * A binding list of one or two voters excuses nothing, until a rollback makes it open.
  */
 import type { Period } from "../queues/model/periods.js";
 
@@ -19,8 +15,6 @@ import type { Period } from "../queues/model/periods.js";
 export type Excused =
   /** Copies may diverge, so calls need not follow the model. */
   | "order"
-  /** One of only two machines answers reads alone. */
-  | "reads"
   /** A recovery may lose the jobs that were added. */
   | "loss"
   /** A job's success may not have been stored. */
@@ -54,7 +48,7 @@ export class Excuses {
     return [0, ...gaps.map(({ toMs }) => toMs)].map((fromMs, index) => ({
       fromMs,
       toMs: gaps[index]?.fromMs ?? Number.POSITIVE_INFINITY,
-      excusesRead: (called, settled) => this.covers("reads", called.at, settled.at),
+      excusesRead: () => false,
     }));
   }
 }

@@ -53,11 +53,9 @@ function intercept({ cluster, leaders }: Deployment, side: readonly Machine[]): 
 
 /** Begins a fault. @returns a function that ends it */
 export function strike(deployment: Deployment, how: Fault["do"], struck: readonly Machine[]): () => Promise<void> {
-  const { cluster, machines, isBinding } = deployment;
+  const { cluster, machines } = deployment;
   deployment.note(`fault: ${how} of the machines [${struck.map(({ slot }) => slot)}]`);
   if (how !== "drain") deployment.excuse("repeats", "of a fault");
-  if (!isBinding && machines.length > 1) deployment.excuse("reads", "one of two machines is missing");
-  if (!isBinding && machines.length > 2) deployment.excuse("order", "two voters recover automatically");
   if (machines.filter(({ isNew }) => isNew).length > 1) deployment.excuse("order", "new machines may found the queue");
   if (how === "power-loss" || how === "drain") {
     for (const machine of struck) deployment.signal(machine, how);

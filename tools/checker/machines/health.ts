@@ -4,15 +4,16 @@ import { isSuccess } from "../queues/jobs.js";
 import { type Deployment, stallMs } from "./deployment.js";
 import type { Machine } from "./machine.js";
 
-/** Each of these machines must get a job confirmed, and that job must run. */
+/** Each of these machines must get a job confirmed. That job must run, unless all are dedicated replicas. */
 export async function expectService(deployment: Deployment, machines: readonly Machine[]): Promise<void> {
   const probes = machines.map((machine) => ({ machine, plan: { ...deployment.load.job(0), callTimeoutMs: stallMs } }));
+  const hasWorker = machines.some(({ kind }) => kind === "application");
   for (const { machine, plan } of probes) deployment.send(machine, [plan]);
   await deployment.expect("a majority is enough", () => {
     for (const { machine, plan } of probes) {
       const call = machine.process!.record.calls.findLast((one) => one.plan === plan);
       if (call?.settled?.code !== "resolved") return `machine ${machine.slot} cannot add ${plan.key}`;
-      if (!call.runs.some(isSuccess)) return `${plan.key} of machine ${machine.slot} does not run`;
+      if (hasWorker && !call.runs.some(isSuccess)) return `${plan.key} of machine ${machine.slot} does not run`;
     }
     return undefined;
   });
@@ -54,9 +55,8 @@ export async function expectHealth(deployment: Deployment): Promise<void> {
   await deployment.expect("voters are maintained", () => problemOf(deployment, voters));
   for (const machine of machines) machine.isNew = false;
   excuses.endAll(cluster.now);
-  const isBinding = voters >= 3 || (healthy.isBinding && voters === 2);
   checkNeighbors(deployment);
-  deployment.healthy = { voters, isBinding, atMs: cluster.now };
+  deployment.healthy = { voters, atMs: cluster.now };
   deployment.hasShrunk &&= machines.length === 2;
   deployment.leaders.forgetEarlier();
   deployment.note("healthy");
@@ -81,8 +81,8 @@ function problemOf(deployment: Deployment, wanted: number): string | undefined {
   const dedicated = machines.filter(({ kind }) => kind === "dedicated");
   const eligible = !followsSeatRules ? [...machines, ...neighbors] : dedicated.length >= 3 ? dedicated : machines;
   const present = eligible.filter(({ address }) => voters.some((one) => one.isPresent && one.address === address));
-  // Two machines beside a neighbor have three voters: the neighbor, or a machine that they have had.
-  const sizes = machines.length !== 2 || neighbors.length === 0 ? [wanted] : followsSeatRules ? [3] : [wanted, 3];
+  // Two machines beside a neighbor may have three voters: a machine that they have had, or an unnamed neighbor.
+  const sizes = machines.length !== 2 || neighbors.length === 0 ? [wanted] : [wanted, 3];
   const hasSize =
     sizes.includes(voters.length) || (hasShrunk && voters.length === machines.length && machines.length === 2);
   const isFull = present.length >= Math.min(wanted, machines.length);

@@ -13,12 +13,11 @@ const ballast = { jobs: 16, bytes: 100_000 };
 
 /** All machines lose power while new ones are being filled. Those boot first, and must answer nothing. */
 export async function halfFill(deployment: Deployment, operation: OperationOf<"half-fill">): Promise<void> {
-  const { machines: old, neighbors, load, isBinding } = deployment;
+  const { machines: old, neighbors, load } = deployment;
   const jobs = Array.from({ length: ballast.jobs }, () => ({ ...load.job(monthMs), bytes: ballast.bytes }));
   deployment.send(old[0]!, jobs);
   await deployment.wait(2_000);
-  // Under an open list, any two replicas may continue.
-  const added = deployment.add(isBinding ? operation.added : 1);
+  const added = deployment.add(operation.added);
   for (const machine of added) deployment.start(machine);
   const fullBytes = ballast.jobs * ballast.bytes;
   await deployment.wait(10_000, () =>
@@ -31,7 +30,7 @@ export async function halfFill(deployment: Deployment, operation: OperationOf<"h
   const mayFound = added.length > 1 && mostBytes < ballast.bytes;
   if (mayFound) deployment.excuse("order", "the new machines have lost all that they had got");
   await deployment.boot(added);
-  if (mayFound || (!isBinding && mostBytes >= fullBytes)) await deployment.wait(aloneMs);
+  if (mayFound) await deployment.wait(aloneMs);
   else await expectSilence(deployment);
   await deployment.boot([...old, ...neighbors], operation.gapMs);
 }

@@ -15,7 +15,7 @@ export class Leaders {
   lists: (Machine | undefined)[][] = [];
   /** The sizes of the binding lists that leaders have had. */
   readonly bindingSizes: Set<number> = new Set();
-  /** A directory of another service that has had one of three seats that bind for good, since {@link forgetEarlier}. */
+  /** A directory of another service that has had a seat, since {@link forgetEarlier}. */
   seatedNeighbor: Machine | undefined;
   readonly #cluster: MachineCluster;
   readonly #seen = new Map<Machine, string>();
@@ -30,7 +30,6 @@ export class Leaders {
   /** Records a line for each change. */
   observe(): void {
     for (const machine of this.#cluster.machines) {
-      machine.observeList();
       const { leader, status } = machine.local ?? {};
       if (leader !== undefined && status === undefined) machine.isNew = false;
       if (status === undefined) {
@@ -51,10 +50,7 @@ export class Leaders {
         if (status.voting?.needsMajority) this.bindingSizes.add(list.length);
       }
       this.lists.push(list);
-      // A neighbor may break the tie of two machines, until the list has a third.
-      const own = list.filter((one) => one?.kind !== "neighbor");
-      if (leads && status.voting?.needsMajority && own.length < 3)
-        this.seatedNeighbor ??= list.find((one) => one?.kind === "neighbor");
+      if (leads) this.seatedNeighbor ??= voters && list.find((one) => one?.kind === "neighbor");
       const names = list.map(
         (one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id.slice(0, 8)}` : ""}`,
       );

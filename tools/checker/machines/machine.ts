@@ -1,9 +1,5 @@
 /** A machine with a data directory, and what can happen to its disk. */
 import type { Address } from "../../../src/core/model/address.js";
-import { isBinding } from "../../../src/queue/consensus/voter-list.js";
-import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
-import { registryOf } from "../../../src/queue/local-queues.js";
-import type { LocalCopy } from "../../../src/queue/replication/local-copy.js";
 import type { LocalQueue, Queue } from "../../../src/queue/types.js";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.js";
 import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
@@ -11,12 +7,11 @@ import type { Dice } from "../common/dice.js";
 import type { ProcessRecord } from "../common/history.js";
 import { addressOf } from "../common/virtual-cluster.js";
 import type { VirtualHost } from "../common/virtual-host.js";
-import { VirtualDisk } from "../queues/virtual-disk.js";
 import type { MachineLibrary } from "./library.js";
 
 /**
- * What a machine runs. A `dedicated` replica is the application with a `file` instead of a directory. A `neighbor` has a
- * directory, and belongs to a service that never opens the queue.
+ * What a machine runs. A `dedicated` replica opens the queue as `hearsay queue replica` does. A `neighbor`
+ * belongs to a service that never opens the queue.
  */
 export type MachineKind = "application" | "dedicated" | "neighbor";
 
@@ -24,7 +19,7 @@ export type MachineKind = "application" | "dedicated" | "neighbor";
 export interface MachineProcess {
   readonly record: ProcessRecord;
   readonly host: VirtualHost;
-  readonly directory: VirtualDirectory | undefined;
+  readonly directory: VirtualDirectory;
   readonly library: MachineLibrary;
   /** Set once it is open. */
   queue?: Queue;
@@ -36,23 +31,16 @@ export class Machine {
   readonly address: Address;
   readonly kind: MachineKind;
   volume: VirtualVolume;
-  /** The file of a dedicated replica. */
-  file: VirtualDisk | undefined;
   /** The application's latest process. */
   process: MachineProcess | undefined;
   /** Whether no process on this disk has yet known a leader of the queue. */
   isNew = true;
-  /** Whether its file has a binding list. */
-  hasBindingList = false;
-  /** Set while such a list is on its way to the file. */
-  #isListWritten: (() => boolean) | undefined;
   /** How many chunks of a file have been synced. */
   readonly #synced = new WeakMap<Inode, number>();
 
   constructor(slot: number, syncMs: number, kind: MachineKind) {
     this.slot = slot;
     this.kind = kind;
-    this.file = kind === "dedicated" ? new VirtualDisk(syncMs) : undefined;
     this.address = addressOf(slot);
     this.volume = new VirtualVolume("/data", syncMs);
   }
@@ -77,23 +65,6 @@ export class Machine {
     return [...this.volume.files.values()].flatMap(({ chunks }) => chunks).reduce((sum, { length }) => sum + length, 0);
   }
 
-  /** Updates {@link hasBindingList}. It reads the replica, because no status shows what a follower has stored. */
-  observeList(): void {
-    const copy = this.#copy;
-    if (!copy?.isOnDisk) this.#isListWritten = undefined;
-    else {
-      this.#isListWritten = isBinding(copy.store.voters) ? (this.#isListWritten ?? copy.barrier()) : undefined;
-      this.hasBindingList = this.#isListWritten !== undefined && (this.hasBindingList || this.#isListWritten());
-    }
-  }
-
-  get #copy(): LocalCopy | undefined {
-    if (this.isDown) return undefined;
-    const endpoint = registryOf<Endpoint>(this.process!.host.virtual.peer).byName.get("jobs");
-    const replica = endpoint?.slot.replica;
-    return replica?.state === "opening" ? undefined : replica?.copy;
-  }
-
   /** Notes that a queue's file has been synced. */
   noteSync(queue: string): void {
     const file = this.volume.files.get(queue);
@@ -102,10 +73,6 @@ export class Machine {
 
   /** Drops all unsynced data, or only its tail. */
   losePower(dice: Dice): void {
-    if (this.file !== undefined) {
-      const { content, syncedBytes } = this.file;
-      this.file.overwrite(content.subarray(0, dice.oneIn(2) ? syncedBytes : dice.between(syncedBytes, content.length)));
-    }
     for (const [queue, file] of this.volume.files) {
       const unsynced = Buffer.concat(file.chunks.splice(this.#synced.get(file) ?? file.chunks.length));
       if (dice.oneIn(2)) file.chunks.push(unsynced.subarray(0, dice.between(0, unsynced.length)));
@@ -115,7 +82,6 @@ export class Machine {
 
   loseDisk(): void {
     this.volume = new VirtualVolume(this.volume.path, this.volume.syncMs);
-    this.file &&= new VirtualDisk(this.volume.syncMs);
     this.isNew = true;
   }
 

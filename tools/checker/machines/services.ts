@@ -1,9 +1,9 @@
 /** The plans in which a named service of one to three machines shares its network with another, and their operations. */
 import type { Dice } from "../common/dice.js";
-import { inTurn, readyMs, restart } from "./changes.js";
+import { inTurn, readyMs, recover, restart } from "./changes.js";
 import type { Deployment } from "./deployment.js";
 import { drawCommon } from "./draw-faults.js";
-import { aloneMs } from "./health.js";
+import { aloneMs, expectWait } from "./health.js";
 import type { Machine } from "./machine.js";
 import type { MachinePlan, Operation, OperationOf } from "./plan.js";
 
@@ -49,7 +49,7 @@ export async function nameServices(deployment: Deployment, operation: Operation)
   deployment.leaders.forgetEarlier();
 }
 
-/** Plays `split-services`. Unlike other faults among fewer than three machines, it excuses neither reads nor the order. */
+/** Plays `split-services`. */
 export async function splitServices(deployment: Deployment, operation: OperationOf<"split-services">): Promise<void> {
   const { cluster, dice, machines, neighbors } = deployment;
   deployment.excuse("repeats", "of a fault");
@@ -116,6 +116,7 @@ export async function replaceService(deployment: Deployment, operation: Operatio
     await deployment.stop([old], "drain");
     deployment.remove([old]);
     if (operation.stopsFirst) await deployment.boot(deployment.add(1));
+    if (operation.stopsFirst && deployment.machines.length === 1) await recoverFromLentCopies(deployment);
     if (operation.returns) await returnTo(deployment, old);
   }
 }
@@ -125,4 +126,12 @@ async function returnTo(deployment: Deployment, previous: Machine): Promise<void
   await deployment.stop(deployment.machines, "drain");
   deployment.machines = [previous];
   await deployment.boot([previous]);
+  await recoverFromLentCopies(deployment);
+}
+
+/** The only voter has drained without a successor. The queue must wait, and its recovery must lose no job. */
+async function recoverFromLentCopies(deployment: Deployment): Promise<void> {
+  const [machine] = deployment.machines as [Machine];
+  await expectWait(deployment, machine);
+  await recover(deployment, machine, {}, [-1, -1]);
 }
