@@ -1,7 +1,9 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
 
+import type { Address } from "../core/model/address.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerState } from "../core/model/record.js";
+import { type Contacts, contactsOf } from "./contacts.js";
 import type { DataDirectory } from "./data-directory.js";
 import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./events/call-events.js";
@@ -31,6 +33,7 @@ export class ExtensionHooks {
   readonly maxPayloadBytes: number;
   /** Whether the peer was given seeds or peers to join through. */
   readonly hasContacts: boolean;
+  readonly contacts: Contacts;
   readonly pause: DeclaredPause;
   /** Set if the peer has the option `dataDir`. */
   readonly dataDirectory: DataDirectory | undefined;
@@ -48,6 +51,7 @@ export class ExtensionHooks {
     traits: {
       maxPayloadBytes: number;
       hasContacts?: boolean;
+      contacts?: Contacts | undefined;
       maxPauseMs?: number | undefined;
       dataDirectory?: DataDirectory | undefined;
       service?: string | undefined;
@@ -57,6 +61,7 @@ export class ExtensionHooks {
     this.pause = services.pause;
     this.dataDirectory = traits.dataDirectory;
     this.hasContacts = hasContacts;
+    this.contacts = traits.contacts ?? contactsOf([], false);
     this.maxPayloadBytes = maxPayloadBytes;
     this.schedule = services.schedule;
     this.interceptors = services.interceptors;
@@ -111,6 +116,11 @@ export class ExtensionHooks {
   /** Looks up a peer in the member list. */
   peer(id: string): PeerState | undefined {
     return this.schedule.runner.call((core) => core.peer(id as PeerId));
+  }
+
+  /** See `PeerCore.peerAt`. */
+  peerAt(address: Address): PeerId | "seed" | undefined {
+    return this.schedule.runner.call((core, now) => core.peerAt(now, address));
   }
 
   /** Whether any peer has called `Peer.work` for this topic. */

@@ -8,6 +8,7 @@ import { now } from "../net/platform/clock.js";
 import { customMetricsOf, readMetric } from "../observe/custom-metrics.js";
 import { shownStatusOf } from "../observe/observers.js";
 import { type ReportRequest, reportTopic } from "../observe/peer-report.js";
+import { registryOf } from "../queue/internal.js";
 import type { StartedPeer } from "../runtime/start/start-peer.js";
 import { fieldsOf } from "./map-pages.js";
 import { peerEvents, peerMessages } from "./peer-events.js";
@@ -35,7 +36,8 @@ export function peerSubject(
   const customMetrics = customMetricsOf(peer);
   const seats = SeatReadiness.of(peer);
   const notReady = (): string[] => {
-    const reasons = [...notInNetwork(peer, watch), ...notStarted()];
+    const firstStart = registryOf(peer).explainFirstStart?.();
+    const reasons = [...notInNetwork(peer, watch), ...notStarted(), ...(firstStart === undefined ? [] : [firstStart])];
     return reasons.length > 0 ? reasons : seats.notReady();
   };
   // The wait for a seat begins as soon as it can. If a probe or a scrape began it, that one would find the peer unready.

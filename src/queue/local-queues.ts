@@ -1,5 +1,7 @@
 /** The queues that a peer has open. The admin endpoint reads them without loading the rest of `hearsay/queue`. */
+
 import type { Peer } from "../api/peer.js";
+import { isCatalog } from "./model/catalog-entry.js";
 import type { LocalQueue } from "./types.js";
 
 /** The symbol is global, because the admin endpoint may be in another bundle. */
@@ -15,6 +17,8 @@ export interface Registry<Entry> {
   onFirstWorker?: () => void;
   /** Set if the peer stores the queues of a data directory: see `DirectoryStorage.awaitSeats`. */
   awaitSeats?: () => Promise<void> | undefined;
+  /** Set in the same case: what its queues wait for while its deployment has not been founded. */
+  explainFirstStart?: () => string | undefined;
   /** Set in the same case: whether the directory has a queue's file, and a holder that will read it. */
   hasHeldFile?: (queue: string) => boolean;
 }
@@ -36,5 +40,5 @@ export function noteWorker(peer: Peer): void {
 
 /** What this process knows of each queue that it has open. It sends nothing, so it suits metrics scrapes. */
 export function localQueues(peer: Peer): LocalQueue[] {
-  return Array.from(registryOf(peer).byName.values(), (entry) => entry.snapshot());
+  return [...registryOf(peer).byName].flatMap(([name, entry]) => (isCatalog(name) ? [] : entry.snapshot()));
 }

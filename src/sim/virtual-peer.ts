@@ -1,5 +1,6 @@
 /** A virtual peer with the public API. */
 
+import { type Contacts, contactsOf } from "../api/contacts.js";
 import type { DataDirectory } from "../api/data-directory.js";
 import { Peer } from "../api/peer.js";
 import { PeerServices } from "../api/peer-services.js";
@@ -44,6 +45,8 @@ export interface VirtualPeerOptions {
   readonly service?: string | undefined;
   /** Whether the peer acts as one that was given seeds or peers. Default: whether `beginning` has any. */
   readonly hasContacts?: boolean | undefined;
+  /** The seeds and peers that it acts as if it was given. Default: those of `beginning`. */
+  readonly contacts?: Contacts | undefined;
   /** Whether the pause in the peer's tags is final, even if they have none. Default: whether they have one. */
   readonly hasPauseOption?: boolean | undefined;
   /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
@@ -89,6 +92,7 @@ export class VirtualPeer {
       directory: directory.directory,
       isObserver: isObserver({ tags: self.tags ?? {} }),
       hasContacts: options.hasContacts ?? beginning.seeds.length + beginning.peers.length > 0,
+      contacts: options.contacts ?? contactsOf(beginning.peers, beginning.seeds.length > 0),
       maxPauseMs: maxPauseMs > 0 || options.hasPauseOption ? maxPauseMs : undefined,
       dataDirectory: options.dataDirectory,
       service: options.service,

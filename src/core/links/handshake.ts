@@ -24,7 +24,7 @@ const dialedMax = 16;
  * - `rescue`: the other side must become a neighbor if all present ones are still silent when it answers.
  * - `near`: the other side becomes a neighbor if both sides can replace a much more distant one.
  * - `shuffle`: two peers exchange contacts.
- * - `identify`: only the hello is wanted, to see whether another process has this peer's id.
+ * - `identify`: only the hello is wanted, to see which process runs at an address.
  * - `accepted`: the other side has dialed, and will say what it wants.
  */
 export type Purpose = "search" | "recall" | "call" | "rescue" | "near" | "shuffle" | "identify" | "accepted";
@@ -51,8 +51,8 @@ export interface Handshake extends Exchange {
   isPassed?: boolean;
 }
 
-/** Why a hello is rejected: it has another network, `directory` or version, or is from this peer itself or a seed. */
-export type HelloFailure = "mismatched" | "self" | "seed";
+/** Why a hello is rejected: it has another network, `directory` or version, or is from a seed. */
+export type HelloFailure = "mismatched" | "seed";
 
 /**
  * The overlay's links to peers that are not neighbors yet, or no longer.
@@ -131,14 +131,16 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
   }
 
   /** Handles the other side's hello. @returns why the link must be closed; undefined if it is fine */
-  hello(now: number, handshake: Handshake, hello: Hello): HelloFailure | undefined {
+  hello(now: number, handshake: Handshake, hello: Hello): HelloFailure | "closed" | undefined {
     const isAccepted = handshake.purpose === "accepted";
     const isMismatched = !isOfSameNetwork(this.self, hello) || hello.version < 1;
-    if (!isMismatched && hello.self.id === this.self.contact.id) return "self";
-    if (!isMismatched && !isAccepted && (hello.capabilities & seedCapability) !== 0) return "seed";
-    // A peer of another network gets a hello, too, so that both sides can report the mismatch.
+    // A peer of another network gets a hello, too, so that both sides can report the mismatch. So does this peer if it
+    // has dialed itself, because nothing else shows that the address is its own.
     if (isAccepted) this.io.send(handshake.link, helloOf(this.self));
     if (isMismatched) return "mismatched";
+    // The address stays in use, because a name or a load balancer may lead to another peer next time.
+    if (hello.self.id === this.self.contact.id) return "closed";
+    if (!isAccepted && (hello.capabilities & seedCapability) !== 0) return "seed";
     handshake.contact = hello.self;
     handshake.epoch = hello.epoch;
     handshake.capabilities = hello.capabilities;
@@ -149,7 +151,7 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
   /** Rejects another process that uses our ID. It still gets our hello, so that both sides can report the conflict. */
   refuseDuplicate(now: number, handshake: Handshake): void {
     if (handshake.purpose === "accepted") this.io.send(handshake.link, helloOf(this.self));
-    // The reason `self` would discard the address, but the process there may restart with its own identity.
+    // The address stays in use, because the process there may restart with its own identity.
     this.fail(now, handshake, "closed");
   }
 

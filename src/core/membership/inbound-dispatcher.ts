@@ -73,8 +73,10 @@ export class InboundDispatcher {
       const event = this.#duplicates.report(hello);
       if (event !== undefined) io.emit(now, event);
       handshakes.refuseDuplicate(now, handshake);
-    } else if (handshake.purpose === "identify") handshakes.close(handshake);
-    else this.#onPeerHello(now, handshake, hello);
+    } else if (handshake.purpose === "identify") {
+      this.#context.reconnect.onStartAddressAnswered(handshake.address, hello.self.id);
+      handshakes.close(handshake);
+    } else this.#onPeerHello(now, handshake, hello);
   }
 
   #onPeerHello(now: number, handshake: Handshake, hello: Hello): void {

@@ -3,9 +3,9 @@ import type { OverlayConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Handshake, Handshakes, type HelloFailure } from "../links/handshake.js";
 import type { HelloSelf } from "../links/hello.js";
-import type { Address } from "../model/address.js";
+import { type Address, withIp } from "../model/address.js";
 import { capabilitiesOf } from "../model/capabilities.js";
-import type { Contact, Neighbor } from "../model/identity.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import type { Message } from "../model/message.js";
 import type { PeerRecord } from "../model/record.js";
 import { sample } from "../random.js";
@@ -205,7 +205,21 @@ export class Overlay {
     this.#views.rememberAddress(address);
   }
 
-  /** Dials an address at which another process has used this peer's id, to see whether it still runs. */
+  /**
+   * The member that runs at an address, which may be this peer. A member may advertise another address than the one that
+   * the application has named, and only its hello shows that. So an unknown address is dialed, for a later call.
+   */
+  memberAt(now: number, address: Address): PeerId | undefined {
+    // A name is never dialed at this peer's own address, so no hello would come.
+    if (address === withIp(this.#self.address, "localhost")) return this.#self.id;
+    const members = [this.#self, ...this.#sources.known()];
+    const sighted = this.#reconnect.sightingAt(address);
+    const member = members.find(({ id }) => id === sighted) ?? members.find((one) => one.address === address);
+    if (member === undefined && this.#isRunning) this.identify(now, address);
+    return member?.id;
+  }
+
+  /** Dials an address only for the hello, as when another process has used this peer's id there, and may still run. */
   identify(now: number, address: Address): void {
     const isDialing = this.#handshakes.all.some((one) => one.purpose === "identify" && one.address === address);
     if (!isDialing) this.#handshakes.dial(now, "identify", address);
@@ -526,7 +540,7 @@ export class Overlay {
     if (state === "parting" || purpose === "accepted" || purpose === "identify") return;
     // The fault is probably local, so the failure says nothing about the contact.
     if (purpose === "rescue") return;
-    if (reason === "mismatched" || reason === "self" || reason === "seed") {
+    if (reason === "mismatched" || reason === "seed") {
       this.#reconnect.forget({ address });
       this.#views.forgetAddress(address);
       // A seed may have taken the port of a peer that is gone, so use it only if no specific peer was expected here.

@@ -144,9 +144,14 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     this.#choose(now, this.#seeds.slice(0, this.majority));
   }
 
+  /** Whether this peer uses a seed at an address. */
+  has(address: Address): boolean {
+    return this.#seeds.some((seed) => seed.address === address);
+  }
+
   /** Registers with one more seed. @returns false if the seed is already known, or there are too many */
   add(now: number, address: Address): boolean {
-    if (this.#seeds.length >= seedsMax || this.#seeds.some((seed) => seed.address === address)) return false;
+    if (this.#seeds.length >= seedsMax || this.has(address)) return false;
     const seed = unasked(address);
     this.#seeds.push(seed);
     this.#choose(now, [seed]);

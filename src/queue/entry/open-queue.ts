@@ -10,6 +10,7 @@ import { memoryFile } from "../file/memory-file.js";
 import { memberOf, queuePrefix } from "../group/members.js";
 import { Requests } from "../group/storage-requests.js";
 import { DirectoryStorage } from "../host/directory-storage.js";
+import { isCatalog } from "../model/catalog-entry.js";
 import { checkName, defaultsOf, replicaSettingsOf } from "../options.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "../types.js";
 import { QueueHandle } from "./handle.js";
@@ -41,6 +42,8 @@ export async function openQueue<Value = unknown, Result = unknown>(
   if (hooks.maxPayloadBytes < payloadMinBytes)
     throw new HearsayError("bad-option", `queues need a maxPayloadBytes of at least ${payloadMinBytes}`);
   checkName(name);
+  if (isCatalog(name) && role !== "visitor")
+    throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for the catalog of queues`);
   const { virtualLogs } = hooks.schedule.runner;
   const settings = replicaSettingsOf(options, (path) =>
     virtualLogs ? memoryFile(virtualLogs, path) : diskFile!(path),
@@ -95,7 +98,7 @@ export async function listQueues(peer: Peer, options: Pick<QueueCallOptions, "si
     const name = entry.map.slice(queuePrefix.length);
     const replicas = (queues.get(name)?.replicas ?? 0) + Number(member?.replica !== undefined);
     const workers = (queues.get(name)?.workers ?? 0) + Number(member?.worker === "active");
-    if (replicas + workers > 0) queues.set(name, { name, replicas, workers });
+    if (replicas + workers > 0 && !isCatalog(name)) queues.set(name, { name, replicas, workers });
   }
   return [...queues.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
 }

@@ -1,5 +1,6 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
+import { describeFoundingWait } from "../group/founding.js";
 import type { ReplicaMember } from "../group/members.js";
 import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.js";
 import { settingOf } from "../model/memory-limit.js";
@@ -37,7 +38,9 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
   const { name, copies, missingCopies, replicas, isPaused, counts, workers } = status;
   const troubles: Trouble[] = [];
   const shortage = voterShortageOf(status.voting);
-  if (shortage !== undefined)
+  if (status.founding !== undefined)
+    troubles.push({ cause: "missing-copies", ...describeFoundingWait(name, status.founding) });
+  else if (shortage !== undefined)
     troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage, runningReplicasIn(status), own) });
   else if (missingCopies > 0) troubles.push(shortageOf(replicas.length, copies) ?? unsynced(status));
   if (isPaused) {

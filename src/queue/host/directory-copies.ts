@@ -2,11 +2,13 @@
  * What a data directory remembers of the other machines. A queue's file has its voters, but a queue that is first opened
  * after a restart without seeds or peers would take this machine for the only one.
  */
+
 import type { ExtensionHooks } from "../../api/extension.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { isBinding, type VoterList } from "../consensus/voter-list.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { recoverAloneRemedy } from "../group/voter-shortage.js";
+import { catalogNameOf, isCatalog } from "../model/catalog-entry.js";
 import type { ReplicaDirectory } from "../options.js";
 
 /** What {@link DirectoryCopies} needs of its directory. */
@@ -39,6 +41,10 @@ export class DirectoryCopies implements ReplicaDirectory {
   }
 
   votersChanged(queue: string, list: VoterList): void {
+    if (isCatalog(queue)) {
+      if (isBinding(list) && queue === catalogNameOf(this.#hooks.serviceNames)) this.#remember(2);
+      return;
+    }
     const hasNoBinding = (): boolean => !this.#view.lists().some(isBinding);
     // A file of release 0.7 has no voters, and its queue may have shrunk to one machine without a recovery.
     const isFromOlder = list.voters.length === 0 && list.since > 0 && !this.#hooks.hasContacts;

@@ -11,13 +11,17 @@ import {
   mergedOptions,
   type ProcessTraits,
   type Published,
+  type QueueRequest,
   type ReplicaOptions,
   Requests,
 } from "../group/storage-requests.js";
 import { registryOf } from "../local-queues.js";
+import { isCatalog } from "../model/catalog-entry.js";
 import { HeapShare } from "../model/heap-share.js";
 import { defaultLimits } from "../options.js";
+import { DirectoryDeployment } from "./deployment.js";
 import { DirectoryCopies } from "./directory-copies.js";
+import { explainFirstStart } from "./first-start.js";
 import { Holder } from "./holder.js";
 import { watchSeats } from "./kept-seats.js";
 import { Retirement } from "./retirement.js";
@@ -53,6 +57,7 @@ export class DirectoryStorage implements StoragePolicy {
   readonly #requests: Requests;
   readonly #queues: StoredQueues;
   readonly #holder: Holder;
+  readonly #deployment: DirectoryDeployment;
   /** Whether each process is listed in the directory. A process is listed before it joins, and again after a deletion. */
   readonly #isListed = new Map<string, boolean>();
   /** By queue, the holder's error that this process has passed on. */
@@ -92,7 +97,7 @@ export class DirectoryStorage implements StoragePolicy {
     this.#requests = requests;
     const copies = new DirectoryCopies(hooks, folder, {
       isAlone: () => requests.processes.every((process) => this.#isLocal(process)),
-      lists: () => this.#queues.replicas.map(({ store }) => store.voters),
+      lists: () => this.#queues.open.flatMap(([queue, { store }]) => (isCatalog(queue) ? [] : store.voters)),
     });
     this.retirement = new Retirement(peer, hooks, {
       changes: () => this.#holder.changes,
@@ -106,8 +111,17 @@ export class DirectoryStorage implements StoragePolicy {
       },
     });
     const isRetiring = (): boolean => this.retirement.check();
+    const deployment = new DirectoryDeployment({
+      peer,
+      hooks,
+      requests,
+      folder,
+      queues: () => this.#queues,
+      changes: () => this.#holder.changes,
+    });
+    this.#deployment = deployment;
     this.#queues = new StoredQueues(
-      { peer, hooks, requests, folder, isBullmq: false, needsHandover, isRetiring, directory: copies },
+      { peer, hooks, requests, folder, isBullmq: false, needsHandover, isRetiring, directory: copies, deployment },
       this,
     );
     // This must come before the `Holder`, whose close hook frees the lock that `watchSeats` reads in its own.
@@ -133,11 +147,13 @@ export class DirectoryStorage implements StoragePolicy {
     publish();
     registryOf(peer).onFirstWorker = publish;
     registryOf(peer).awaitSeats = () => this.awaitSeats();
+    registryOf(peer).explainFirstStart = () => explainFirstStart(peer);
     registryOf(peer).hasHeldFile = (queue) => this.#holder.isTaken && this.hasFile(queue);
     peer.onDrain(publish);
     // The process that changes the mark publishes its traits, so the holder need not wait for its next check.
     requests.onChange(isRetiring);
     directory.onCheck(isRetiring);
+    directory.onCheck(() => deployment.review());
     requests.onChange((queues) => this.#passErrorsOn(queues));
     requests.onChange(() => this.#checkReplacedHolders());
     requests.onChange(() => {
@@ -218,7 +234,7 @@ export class DirectoryStorage implements StoragePolicy {
     const requestsOf = (queue: string): QueueFacts["requests"] => requests.byQueue.get(queue) ?? [];
     const directory = {
       stores: (queue: string): boolean =>
-        this.interestIn({ requests: requestsOf(queue) }) === "wanted" && this.errorOf(queue) === undefined,
+        this.interestIn({ name: queue, requests: requestsOf(queue) }) === "wanted" && this.errorOf(queue) === undefined,
       hasPeer: (id: string): boolean => this.#hasPeer(id),
     };
     const awaited = new Set<string>();
@@ -266,7 +282,8 @@ export class DirectoryStorage implements StoragePolicy {
     return this.#holder.failure ?? requests.find((request) => request.error && this.#isLocal(request))?.error;
   }
 
-  interestIn({ requests }: Pick<QueueFacts, "requests">): Interest {
+  interestIn({ name, requests }: Pick<QueueFacts, "name" | "requests">): Interest {
+    if (name === this.#deployment.ownCatalog && this.#deployment.needsCatalog) return "wanted";
     const uses = requests.filter((request) => this.#isLocal(request)).map(({ use }) => use);
     if (uses.includes("wanted")) return "wanted";
     if (uses.includes("declined")) return "declined";
@@ -278,7 +295,7 @@ export class DirectoryStorage implements StoragePolicy {
    * raised limit stays, and so does `copies: 1` while no other replica runs. Any other option ends with its
    * process, or one script could block the application.
    */
-  optionsOf({ requests, options: before }: QueueFacts): ReplicaOptions {
+  optionsOf({ name: queue, requests, options: before }: QueueFacts): ReplicaOptions {
     const local = mergedOptions(requests.filter((request) => this.#isLocal(request)));
     const all = mergedOptions(requests);
     const isRaised = (before.maxBytes ?? 0) > HeapShare.of(this.#hooks.schedule).ownBytes;
@@ -295,11 +312,24 @@ export class DirectoryStorage implements StoragePolicy {
       maxJobs: limit("maxJobs"),
       maxBytes: limit("maxBytes"),
       adoptFrom: local.adoptFrom ?? all.adoptFrom ?? before.adoptFrom,
+      ...(isCatalog(queue) && this.#deployment.optionsOf(queue, this.#localRequests, before)),
     };
   }
 
-  isOpenedBySibling(requests: QueueFacts["requests"]): boolean {
-    return requests.some((request) => request.use === "wanted" && this.#isLocal(request));
+  /** A catalog belongs on the directories that have the seats of its queues, so it counts as opened with any of them. */
+  isOpenedBySibling({ name, requests }: QueueFacts): boolean {
+    const asked = name === this.#deployment.ownCatalog ? this.#localRequests : requests;
+    return asked.some((request) => request.use === "wanted" && this.#isLocal(request));
+  }
+
+  /** The queues that must be stored although they have neither a file nor a request. */
+  ownQueues(): string[] {
+    return this.#deployment.needsCatalog ? [this.#deployment.ownCatalog] : [];
+  }
+
+  /** What the directory's processes ask for, in all queues. */
+  get #localRequests(): Published<QueueRequest>[] {
+    return [...this.#requests.byQueue.values()].flat().filter((request) => this.#isLocal(request));
   }
 
   #traits(): ProcessTraits {
@@ -328,7 +358,7 @@ export class DirectoryStorage implements StoragePolicy {
   #keeps(queue: string): boolean {
     const requests = this.#requests.byQueue.get(queue) ?? [];
     if (requests.some((request) => request.stored && this.#isLocal(request))) return true;
-    return this.interestIn({ requests }) !== "declined" && this.hasFile(queue);
+    return this.interestIn({ name: queue, requests }) !== "declined" && this.hasFile(queue);
   }
 
   #hasPeer(id: string): boolean {

@@ -8,6 +8,7 @@ import type { Present } from "../../api/maps/shared-maps.js";
 import type { Peer } from "../../api/peer.js";
 import { isStandby, memberOf, queuePrefix } from "../group/members.js";
 import type { ProcessTraits, Published } from "../group/storage-requests.js";
+import { isCatalog } from "../model/catalog-entry.js";
 import { kinshipOf } from "./kinship.js";
 
 /** What the report needs of its directory. */
@@ -25,6 +26,7 @@ export function watchSeats(peer: Peer, hooks: ExtensionHooks, directory: VotingD
   const seats = new Map<string, string>();
   const note = (entry: Present): void => {
     const replica = memberOf(entry)?.replica;
+    if (isCatalog(entry.map.slice(queuePrefix.length))) return;
     if (replica?.kind !== "directory" || !directory.hasPeer(entry.peer.id!)) return;
     if (replica.isVoter && !replica.isDraining) seats.set(entry.map, processName(entry.peer));
     else seats.delete(entry.map);

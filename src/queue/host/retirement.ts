@@ -2,6 +2,7 @@
  * Retires a data directory. The only state is a marker file in the directory, which each holder reads and announces.
  * The leaders then move the seats by their usual rules, and any process of the directory can wait for that.
  */
+
 import type { DataDirectory } from "../../api/data-directory.js";
 import { closedError, HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
@@ -10,6 +11,7 @@ import { abortable } from "../../api/scheduling/waiting.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { type Condition, repeatDelayMs } from "../group/condition.js";
 import { memberOf, queuePrefix } from "../group/members.js";
+import { isCatalog } from "../model/catalog-entry.js";
 import type { VoterStatus } from "../types.js";
 import { type LeavingDirectory, SeatMove } from "./seat-move.js";
 
@@ -113,10 +115,14 @@ export class Retirement {
       const voters = await one.run(() => !isOver() && this.#mayContinue()).finally(() => this.#moves.delete(one));
       moved.set(queue, voters);
     };
+    const queues = (): string[] => this.#storage.queues().filter((queue) => !isCatalog(queue));
     // The application may have created further queues during the first pass, but it may also never stop doing so.
     for (let pass = 0; pass < 2 && !isOver() && this.#mayContinue(); pass++)
-      await Promise.all(this.#storage.queues().flatMap((queue) => (moved.has(queue) ? [] : move(queue))));
+      await Promise.all(queues().flatMap((queue) => (moved.has(queue) ? [] : move(queue))));
     const names = [...moved.keys()].filter((name) => moved.get(name) !== undefined).sort();
+    // A catalog that keeps its seat here puts no job at risk, so it must not keep the directory from retiring.
+    await Promise.allSettled(this.#storage.queues().filter(isCatalog).map(move));
+    if (!isOver()) this.#mayContinue();
     return { queues: names.map((name) => ({ name, voters: moved.get(name)! })) };
   }
 

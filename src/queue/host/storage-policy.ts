@@ -22,8 +22,10 @@ export type Interest = "wanted" | "none" | "declined";
 export interface StoragePolicy {
   interestIn(queue: QueueFacts): Interest;
   optionsOf(queue: QueueFacts): ReplicaOptions;
+  /** The queues to ask {@link interestIn} about, even if they have neither a file nor a request. */
+  ownQueues?(): string[];
   /** Whether another process of the same application has the queue open. */
-  isOpenedBySibling?(requests: QueueFacts["requests"]): boolean;
+  isOpenedBySibling?(queue: QueueFacts): boolean;
 }
 
 /**

@@ -3,6 +3,7 @@
 import { lruSet } from "../../core/collections/lru.js";
 import type { Standing } from "../group/members.js";
 import type { ReplicaOptions } from "../group/storage-requests.js";
+import type { Deletion } from "../model/deletion.js";
 import type { HostedReplica } from "../replica/replica-slot.js";
 import { handOver, passOn, settle, settleMs } from "./departure.js";
 import { FileDeletions } from "./file-deletions.js";
@@ -50,8 +51,23 @@ export class StoredQueues {
     this.#reviewLater();
   }
 
+  /** Asks the policy about one queue. Unlike {@link changed}, it leads to no review of the others. */
+  reconsider(name: string): void {
+    this.#review([name]);
+  }
+
   get replicas(): HostedReplica[] {
     return [...this.#queues.values()].flatMap(({ replica }) => replica ?? []);
+  }
+
+  /** The queues whose files have been read, with their replicas. */
+  get open(): [queue: string, replica: HostedReplica][] {
+    return [...this.#queues].flatMap(([name, { replica }]) => (replica === undefined ? [] : [[name, replica]]));
+  }
+
+  /** The deletions of a queue that the folder has tombstones of. */
+  deletionsOf(name: string): Deletion[] {
+    return this.#deletions.obliterations.tombstones.deletionsOf(name);
   }
 
   get(name: string): StoredQueue | undefined {
@@ -155,7 +171,8 @@ export class StoredQueues {
   }
 
   #names(): Set<string> {
-    return new Set([...this.#context.requests.byQueue.keys(), ...this.#kept, ...this.#queues.keys()]);
+    const own = this.#policy.ownQueues?.() ?? [];
+    return new Set([...this.#context.requests.byQueue.keys(), ...own, ...this.#kept, ...this.#queues.keys()]);
   }
 
   #review(names?: Iterable<string>): void {
@@ -163,7 +180,7 @@ export class StoredQueues {
     if (!this.#isRunning || !requests.isReady) return;
     for (const name of names ?? this.#names()) {
       const known = this.#queues.get(name);
-      if (this.#policy.isOpenedBySibling?.(requests.byQueue.get(name) ?? [])) this.#standings.set(name, "opened");
+      if (this.#policy.isOpenedBySibling?.(this.#factsOf(name))) this.#standings.set(name, "opened");
       if (known?.isBusy || this.#leaving.has(name)) {
         this.#reviewLater();
         continue;

@@ -17,7 +17,7 @@ import type { LocalCopy } from "../replication/local-copy.js";
 import { Replication } from "../replication/replication.js";
 import type { OwnReplica, Term, Totals } from "../replication/term.js";
 import { Schedules } from "../schedules/schedules.js";
-import type { QueueStatus, ReplicaStatus, VotingStatus } from "../types.js";
+import type { FoundingWait, QueueStatus, ReplicaStatus, VotingStatus } from "../types.js";
 import { ActivityLog } from "./activity-log.js";
 import { Admission } from "./admission.js";
 import { Capacity } from "./capacity.js";
@@ -181,6 +181,10 @@ export class Leader implements Term {
     return this.#placement.voters.status;
   }
 
+  get founding(): FoundingWait | undefined {
+    return this.#placement.founding.wait;
+  }
+
   /** The heap that the staged pages of bulks will take, for `HeapShare`. */
   get stagedBytes(): number {
     return this.#bulks.demand.heapBytes;
@@ -282,7 +286,7 @@ export class Leader implements Term {
 
   status(): QueueStatus {
     const { store, now, journal } = this.copy;
-    const { copies, voting } = this;
+    const { copies, voting, founding } = this;
     const { evicted, ...totals } = this.totals;
     const replicas = this.group.replicas.map(({ name, id, address, replica }): ReplicaStatus => {
       const link = this.#replication.linkTo(name);
@@ -316,6 +320,7 @@ export class Leader implements Term {
       missingCopies: this.#replication.missingCopies,
       replicas,
       ...(voting && { voting: withServices(voting, this.#replication) }),
+      ...(founding && { founding }),
       workers: this.#scheduler.workers.length,
     };
   }

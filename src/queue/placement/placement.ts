@@ -1,7 +1,9 @@
 /** Joins the leader's decisions about where the queue is kept. */
+
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import { CopyPlan } from "./copy-plan.js";
+import { Founding } from "./founding.js";
 import { RecoveryRequests } from "./recovery-requests.js";
 import { Reserve } from "./reserve.js";
 import { Voters } from "./voters.js";
@@ -9,6 +11,7 @@ import { Voters } from "./voters.js";
 /** Reviews the voters and the copies when something that they depend on has changed. */
 export class Placement {
   readonly voters: Voters;
+  readonly founding: Founding;
   readonly reserve: Reserve;
   readonly recovery: RecoveryRequests;
   readonly #plan: CopyPlan;
@@ -22,8 +25,9 @@ export class Placement {
     this.#term = term;
     this.#replication = replication;
     this.voters = new Voters(term, replication);
+    this.founding = new Founding(term, replication, this.voters);
     this.reserve = new Reserve(term, replication, isBusy);
-    this.recovery = new RecoveryRequests(term, replication, this.voters);
+    this.recovery = new RecoveryRequests(term, replication, this.voters, this.founding);
     this.#plan = new CopyPlan(term, replication, this.voters);
   }
 
@@ -44,6 +48,8 @@ export class Placement {
       this.voters.review();
     }
     if (isRevised || !this.#plan.isFixed) this.#plan.update();
-    if (isRevised) this.#term.replica.votingChanged();
+    if (!isRevised) return;
+    this.founding.review();
+    this.#term.replica.votingChanged();
   }
 }

@@ -299,9 +299,17 @@ interface Signatures {
     },
     { names: string[]; cursor: Cursor | undefined },
   ];
-  /** Null deletes a value. If the label `unlessLabel` exists, nothing is changed, and only that is listed. */
+  /**
+   * Null deletes a value. If the label `unlessLabel` exists, nothing is changed, and only that is listed. If the label
+   * `ifLabel` has another value, nothing is changed or listed.
+   */
   configure: [
-    { settings?: Record<string, unknown>; labels?: Record<string, string | null>; unlessLabel?: string },
+    {
+      settings?: Record<string, unknown>;
+      labels?: Record<string, string | null>;
+      unlessLabel?: string;
+      ifLabel?: readonly [name: string, value: string];
+    },
     { existed: string[] },
   ];
   /**

@@ -101,6 +101,16 @@ export class Replication implements Followers, LinkOwner {
     return !this.links.some((link) => link.isAwaited);
   }
 
+  /**
+   * Whether no election may begin, because the queue has no voters, and needs its deployment's consent to the first.
+   * An application that asks for one copy, or for a replica in memory, has accepted that its queue may begin again.
+   */
+  get awaitsFounding(): boolean {
+    const { list, copies } = this.consensus;
+    if (list.lineage !== "" || list.voters.length > 0 || this.#term.settings.deployment === undefined) return false;
+    return copies > 1 && this.links.every(({ member }) => member.replica.hasFile);
+  }
+
   /** How much longer the election waits at most for the replicas that took over from this copy. */
   get electionDelayMs(): number {
     const { copy, group } = this.#term;
@@ -130,7 +140,7 @@ export class Replication implements Followers, LinkOwner {
   get isOnlySide(): boolean {
     const { settings, copy } = this.#term;
     const isNew = settings.directory !== undefined && copy.store.isBlank && copy.store.history.length === 0;
-    if (this.consensus.needsMajority || isHalfFilled(copy.store)) return false;
+    if (this.consensus.needsMajority || isHalfFilled(copy.store) || this.awaitsFounding) return false;
     if (isNew && this.links.length === 0) return false;
     return (
       !this.replicaCount.allowsOtherSide && this.links.every(({ state }) => state !== "voting" && state !== "merging")
@@ -141,7 +151,7 @@ export class Replication implements Followers, LinkOwner {
   get missingCopies(): number {
     let missing = this.neededHealthy;
     for (const link of this.links) if (link.isHealthy) missing--;
-    return Math.max(0, missing, this.consensus.missingFollowers);
+    return Math.max(Number(this.awaitsFounding), missing, this.consensus.missingFollowers);
   }
 
   /** Whether the leader is elected and a quorum follows it, or it is stranded. */
@@ -235,7 +245,7 @@ export class Replication implements Followers, LinkOwner {
     const { consensus } = this;
     const { group, replica } = this.#term;
     this.#reportFile();
-    if (consensus.phase === "voting" && this.isReconciled && !this.#awaitsSuccessors)
+    if (consensus.phase === "voting" && this.isReconciled && !this.#awaitsSuccessors && !this.awaitsFounding)
       this.step({
         type: "count",
         leases: replica.follower.leases(),

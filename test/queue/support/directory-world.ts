@@ -3,6 +3,7 @@ import type { Peer } from "../../../src/api/peer.js";
 import { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { openQueue } from "../../../src/queue/entry/open-queue.js";
 import { localQueues } from "../../../src/queue/local-queues.js";
+import { isCatalog } from "../../../src/queue/model/catalog-entry.js";
 import type { Queue, QueueOptions } from "../../../src/queue/types.js";
 import type { Outage } from "../../../tools/checker/common/plan.js";
 import { DirectoryCluster } from "../../../tools/checker/directories/cluster.js";
@@ -112,7 +113,7 @@ export class DirectoryWorld {
 
   /** The queues that have a file in a directory. */
   files(directory = 0): string[] {
-    return [...this.#cluster.volumes[directory]!.files.keys()].sort();
+    return [...this.#cluster.volumes[directory]!.files.keys()].filter((queue) => !isCatalog(queue)).sort();
   }
 
   /**

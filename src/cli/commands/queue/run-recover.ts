@@ -5,7 +5,7 @@ import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted, printable } from "../../../observe/format.js";
 import { type QueueStatus, type RecoveryResult, recoverQueue } from "../../../queue/index.js";
-import { DirectoryStorage } from "../../../queue/internal.js";
+import { DirectoryStorage, describeFoundingWait } from "../../../queue/internal.js";
 import { knownQueues, unopenedQueues, withQueue } from "../../../queue-admin/survey.js";
 import { addressesOf } from "../../../queue-admin/voters.js";
 import { exitAlone, exitFailed, exitFine } from "../../exit-codes.js";
@@ -97,7 +97,7 @@ class Recovery {
       // A voter that has been given the last votes is a majority by itself, but still needs its copies.
       const needsOnlyMajority = voting?.needsMajority && voting.voters.length >= copies;
       const lacksMajority = voting?.needsMajority && !voting.hasMajority;
-      if (lacksMajority || (!needsOnlyMajority && replicas.length < copies)) {
+      if (status.founding !== undefined || lacksMajority || (!needsOnlyMajority && replicas.length < copies)) {
         waiting.push(status);
         continue;
       }
@@ -150,7 +150,9 @@ class Recovery {
   }
 }
 
-function riskText({ name, voting }: QueueStatus): string {
+function riskText({ name, voting, founding }: QueueStatus): string {
+  if (founding !== undefined)
+    return `the queue ${JSON.stringify(name)} ${describeFoundingWait(name, founding).text}. A recovery begins it without any job that other machines have`;
   const absent = voting?.voters.filter(({ isPresent }) => !isPresent) ?? [];
   const who =
     absent.length === 0

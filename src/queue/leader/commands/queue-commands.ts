@@ -68,7 +68,8 @@ export function queueCommands({ term, writer, admission, limits, schedules, rang
         window: limits.window(copy.now),
       },
     }),
-    configure({ settings = {}, labels = {}, unlessLabel }) {
+    configure({ settings = {}, labels = {}, unlessLabel, ifLabel }) {
+      if (ifLabel !== undefined && entries.value("label", ifLabel[0]) !== ifLabel[1]) return { value: { existed: [] } };
       if (unlessLabel !== undefined && entries.value("label", unlessLabel) !== undefined)
         return { value: { existed: [unlessLabel] } };
       const { rateLimit } = entries.settings;
