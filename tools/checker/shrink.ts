@@ -20,6 +20,7 @@ const requiredFields: readonly string[] = [
   "isForeign",
   "peers",
   "aloneUntilMs",
+  "opensAtMs",
   "directory",
 ];
 

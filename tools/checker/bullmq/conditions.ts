@@ -5,6 +5,7 @@
 import { hadOutage, listedSince } from "../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { replicasOf } from "../queues/conditions.js";
+import { needsMajority } from "../queues/volumes.js";
 import { type Confirmed, isConfirmed, type Operation } from "./operations.js";
 
 /** The number of replicas beyond `copies`. */
@@ -13,11 +14,11 @@ function sparesOf({ plan }: History): number {
 }
 
 /**
- * Whether the queue must behave like a single server. With more than 2 × `copies` − 1 replicas, both sides of an outage
- * may continue. The plans never destroy a copy while another replica is unreachable.
+ * Whether the queue must behave like a single server. With more than 2 × `copies` − 1 replicas in memory, both sides of
+ * an outage may continue. The plans never destroy a copy while another replica is unreachable.
  */
 export function isSingleServer(history: History): boolean {
-  return sparesOf(history) < history.plan.queue!.copies || history.outages.length === 0;
+  return needsMajority(history) || sparesOf(history) < history.plan.queue!.copies || history.outages.length === 0;
 }
 
 /** Whether the caller may have been answered by a replica that saw too few others. */
@@ -39,7 +40,7 @@ function mayBeAnsweredAlone(history: History, { caller, called, settled }: Confi
  * Strips a call's answer if no guarantee covers it. A leader without enough copies still answers some calls:
  *
  * - Those of running jobs. In an outage, the other replicas may have continued without it.
- * - Reads, if the others are too few to continue. It may show a change that is unconfirmed, or lack a running job's.
+ * - Reads in memory, if the others are too few to continue. It may show a change that is unconfirmed, or lack a running job's.
  */
 export function asGuaranteed(history: History, operation: Operation): Operation {
   if (!isConfirmed(operation)) return operation;
@@ -47,6 +48,6 @@ export function asGuaranteed(history: History, operation: Operation): Operation 
   const needsCopies =
     sparesOf(history) > 0
       ? (kind === "finish" || kind === "renew" || kind === "advance") && hadOutage(history, called.at, settled.at)
-      : kind === "get" || kind === "scheduler";
+      : !needsMajority(history) && (kind === "get" || kind === "scheduler");
   return needsCopies && mayBeAnsweredAlone(history, operation) ? { ...operation, answer: undefined } : operation;
 }

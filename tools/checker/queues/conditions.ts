@@ -13,7 +13,7 @@ import {
 } from "../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import { withoutOutages } from "./outages.js";
-import { isDamaged, isDeletedWith, volumeOf, volumesAt } from "./volumes.js";
+import { isDamaged, isDeletedWith, isProtected, volumeOf, volumesAt } from "./volumes.js";
 
 /** Lost copies must have been replaced after this long without a fault. */
 export const repairMs: number = detectionMs;
@@ -78,6 +78,7 @@ export function mayHaveLostAllCopies(
   to: LineOf,
   isUnavoidable = (_process: ProcessRecord): boolean => false,
 ): boolean {
+  if (isProtected(history)) return false;
   const copies = copiesOf(history).min;
   const losses = history.processes
     .filter((one) => isBefore(one.ending, to) && losesCopy(history, one))
@@ -141,13 +142,14 @@ export function lagBeforeMs(history: History, { at }: LineOf): number {
 
 /**
  * Whether one leader may have lacked what another knew. That needs an outage, or a replica that started without seeing
- * an earlier one. A lone replica with a file can't diverge, because it reads its whole state from there.
+ * an earlier one. A lone directory can't diverge, because it reads its whole state from its disk, and a protected one
+ * waits for a majority.
  */
 export function mayHaveDiverged(history: History, fromMs: number, toMs: number): boolean {
   if (hadOutage(history, fromMs, toMs)) return true;
   const replicas = replicasOf(history);
   const isLone = replicas.every(({ slot }) => slot === replicas[0]!.slot && slot.store === "directory");
-  if (isLone) return false;
+  if (isLone || isProtected(history)) return false;
   return replicas.some((replica) => {
     const { at } = replica.started!;
     return at <= toMs && isUninformed(history, replica) && !hadRepair(history, at, fromMs + gossipMs);

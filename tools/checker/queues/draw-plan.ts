@@ -7,10 +7,12 @@ import { withContacts } from "./draw-contacts.js";
 import { drawContentionPlan } from "./draw-contention.js";
 import { drawQueueFaults } from "./draw-faults.js";
 import { withFeatures } from "./draw-features.js";
+import { drawFoundingPlan, isFoundingSeed } from "./draw-foundings.js";
 import { drawOperation } from "./draw-operations.js";
 
 /**
- * Three seeds in ten give a plan with competing calls, and never displace one that rehearses an operation. Of the other
+ * Some seeds give a plan that tempts directories to found the queue again: see `draw-foundings.ts`. Of the rest,
+ * three in ten give a plan with competing calls, and never displace one that rehearses an operation. Of the other
  * plans, three in seven add keys, schedules and limits. Seven is coprime to the cycle of operations, so each
  * operation runs with and without them.
  *
@@ -19,6 +21,7 @@ import { drawOperation } from "./draw-operations.js";
  * is not checked.
  */
 export function drawQueuePlan(randomSeed: number): Plan {
+  if (isFoundingSeed(randomSeed)) return drawFoundingPlan(randomSeed);
   if ([0, 6, 7].includes(randomSeed % 10)) return drawContentionPlan(randomSeed);
   const plan = drawBasicQueuePlan(randomSeed);
   return [2, 4, 6].includes(randomSeed % 7) ? withFeatures(plan) : plan;

@@ -26,7 +26,7 @@ function toleratedOf(history: History): number {
 
 /**
  * The first end of a replica that may have cost the majority for good. Its copy never comes back, and it is not certain
- * that the other voters could replace it.
+ * that a majority of the voters was left.
  */
 export function firstFatalLossOf(history: History): LineOf<"ending"> | undefined {
   if (votingSlotsOf(history).length === 0) return undefined;
@@ -37,7 +37,7 @@ export function firstFatalLossOf(history: History): LineOf<"ending"> | undefined
     isDamaged(process) ||
     isDeletedWith(history, process);
   const isFatal = ({ ending, exited }: ProcessRecord): boolean => {
-    const [fromMs, toMs] = [ending!.at - repairMs, (exited ?? history.last).at + repairMs];
+    const [fromMs, toMs] = [ending!.at - repairMs, (exited ?? history.last).at];
     return absentSlots(history, fromMs, toMs).length > toleratedOf(history) || hadOutage(history, fromMs, toMs);
   };
   return history.processes

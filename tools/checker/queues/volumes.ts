@@ -1,6 +1,7 @@
 /** Which processes have used which data directory, and what has happened to it. */
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
 import type { Slot } from "../common/plan.js";
+import { foundersMin } from "./draw-contacts.js";
 
 /** Whether the processes of a slot have a data directory. A bystander has one only to stray with it. */
 export function mountsDirectory({ store, isForeign, volume }: Slot): boolean {
@@ -37,6 +38,33 @@ export function volumesAt({ processes }: History, atMs: number): number[] {
   const users = processes.filter(({ slot }) => slot.store === "directory");
   const used = users.filter(({ spawned }) => spawned.at <= atMs).map(volumeOf);
   return users.filter((one) => used.includes(volumeOf(one)) && (one.exited?.at ?? atMs) >= atMs).map(volumeOf);
+}
+
+/** Whether the queue always needs a majority: all replicas are directories, and two or more confirm each call. */
+export function needsMajority({ plan: { slots, queue } }: Pick<History, "plan">): boolean {
+  return slots.every(
+    (slot) => slot.store === undefined || (slot.store === "directory" && (slot.queue ?? queue!).copies > 1),
+  );
+}
+
+/**
+ * Whether majorities have protected every call, so that nothing is excused. They can't after an operator's recovery, or
+ * if a voter has forgotten calls without noticing, as after a restore. Nor can they if enough disks were wiped to look
+ * like a new deployment. Any other disk may be lost, because the queue then waits.
+ */
+export function isProtected(history: History): boolean {
+  if (!needsMajority(history) || recoveryOf(history) !== undefined) return false;
+  const { plan, processes } = history;
+  const damaged = processes.filter((one) => one.slot.store !== undefined && isDamaged(one));
+  if (damaged.some(({ ending }) => ending!.disk !== "wiped")) return false;
+  const wiped = damaged.map(({ spawned }) => spawned.slot);
+  const founders = (slot: number): readonly number[] =>
+    plan.slots[slot]!.peers ?? [...plan.slots.keys()].slice(0, plan.contacts);
+  const isFounder = (slot: number): boolean =>
+    founders(slot).every((one) => wiped.includes(one) || !plan.slots[one]!.store);
+  const newcomers = processes.filter(({ slot }) => slot.store && slot.queue).map(({ spawned }) => spawned.slot);
+  if (plan.seeds === 0) return !wiped.some(isFounder);
+  return new Set([...wiped, ...newcomers]).size < foundersMin;
 }
 
 /** The end of the operator's recovery, if the queue has needed one. */

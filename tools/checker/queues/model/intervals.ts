@@ -5,6 +5,7 @@ import { isKind } from "../../common/plan.js";
 import { farMs } from "../client.js";
 import { earlinessMs } from "../clocks.js";
 import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.js";
+import { needsMajority } from "../volumes.js";
 import { contains, mayBeAnsweredAlone, type Period } from "./periods.js";
 
 /** Whether a call changes nothing. */
@@ -24,7 +25,7 @@ export function resultIn(history: History, period: Period, call: CallRecord): Li
   if (!isRead(call)) return settled;
   const isExcused =
     period.excusesRead?.(called, settled) ??
-    (mayBeAnsweredAlone(history, called, settled) || mayShowUnconfirmed(history, settled));
+    (!needsMajority(history) && (mayBeAnsweredAlone(history, called, settled) || mayShowUnconfirmed(history, settled)));
   return isExcused ? undefined : settled;
 }
 

@@ -1,8 +1,9 @@
 /**
  * The periods in which a queue must behave like a single server. They follow from the faults alone.
  *
- * The queue does not promise that if a replica loses its data during another fault, or during faults among more than
- * 2 × `copies` − 1 replicas. Reads are also left out while a replica may answer alone.
+ * A queue that needs a majority promises that for the whole run, unless it is recovered, or a voter goes back in time
+ * during another fault. Other queues don't promise it if a replica loses its data during another fault, or during faults
+ * among more than 2 × `copies` − 1 replicas. Their reads are also left out while a replica may answer alone.
  */
 import { detectionMs, endedAbruptly } from "../../common/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.js";
@@ -17,7 +18,7 @@ import {
   transitMs,
 } from "../conditions.js";
 import { firstFatalLossOf } from "../majorities.js";
-import { recoveryOf } from "../volumes.js";
+import { isProtected, needsMajority, recoveryOf } from "../volumes.js";
 
 /** A span of time in a history. `toMs` may be infinite. */
 export interface Period {
@@ -66,6 +67,7 @@ function periodsOf(history: History): Period[] {
 }
 
 function exceptionsIn(history: History): Period[] {
+  if (isProtected(history)) return [];
   const copies = copiesOf(history).min;
   const outages = outagesIn(history);
   const absences = replicasOf(history).flatMap((process) => absenceOf(history, process) ?? []);
@@ -77,7 +79,7 @@ function exceptionsIn(history: History): Period[] {
     if (steadyReplicas(history, loss.fromMs - transitMs(history), loss.fromMs).length === 0 || copies === 1)
       exceptions.push(loss);
   }
-  if (history.plan.slots.filter(({ store }) => store).length < 2 * copies) return exceptions;
+  if (needsMajority(history) || history.plan.slots.filter(({ store }) => store).length < 2 * copies) return exceptions;
   // With at least 2 × `copies` replicas, two sets of `copies` may have no member in common, and both confirm calls.
   for (const absence of absences) {
     const earlier = othersThan(absence).filter(
