@@ -55,16 +55,14 @@ export class Cluster {
     const execArgv = ["--expose-gc", ...profileFlags(profile && join(profile, system))];
     for (let place = 0; place < size; place++) {
       this.members.push(fork(program, { execArgv }));
-      await order(this.members[place]!, { system, options, ports, place, payloadBytes, retainedJobs });
+      const dataDir = hasFiles ? join(this.#folder, `data-${place}`) : undefined;
+      await order(this.members[place]!, { system, options, ports, place, dataDir, payloadBytes, retainedJobs });
     }
   }
 
   /** Opens the queue in these processes. BullMQ ignores `store`. */
   async open(members: readonly ChildProcess[], role: { store: boolean; works: boolean }): Promise<void> {
-    for (const member of members) {
-      const file = this.#options.hasFiles ? join(this.#folder, `${member.pid}.queue`) : undefined;
-      await order(member, { command: "open", ...role, file });
-    }
+    for (const member of members) await order(member, { command: "open", ...role });
   }
 
   /** Only for Hearsay. */

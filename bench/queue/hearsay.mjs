@@ -3,10 +3,10 @@
 /** Far above any backlog of the benchmark, because Redis has no limit here. */
 export const limits = { maxJobs: 5_000_000, maxBytes: 2 ** 30 };
 
-export function peerOptionsOf({ options, ports, place }) {
+export function peerOptionsOf({ options, ports, place, dataDir }) {
   const listen = { host: "127.0.0.1", port: ports[place] };
   const peers = ports.slice(0, place).map((port) => `127.0.0.1:${port}`);
-  return { listen, peers, seeds: [], network: "bench", ...options.peer };
+  return { listen, peers, seeds: [], network: "bench", dataDir, ...options.peer };
 }
 
 export async function connect(setup) {
@@ -16,8 +16,8 @@ export async function connect(setup) {
   const peer = await createPeer(peerOptionsOf(setup));
   let queue;
   return {
-    async open({ store, file }) {
-      queue = await openQueue(peer, "bench", store ? { store, file, ...limits } : {});
+    async open({ store }) {
+      queue = await openQueue(peer, "bench", store ? { store, copies: 2, ...limits } : { store });
     },
     add: (data) => queue.add(json(data)),
     addBulk: (list) => Promise.all(list.map((data) => queue.add(json(data)))),

@@ -37,9 +37,6 @@ export interface Snapshot {
   stop(): void;
 }
 
-/** The append-only files of a virtual network, by path. */
-export type VirtualLogs = Map<string, { chunks: Uint8Array[]; isOpen: boolean }>;
-
 /** The API's handle on a running core, and on the clocks, event loop and files of its process. */
 export interface PeerRunner {
   /** Reports a mistake in the use of the API. Default: a process warning. */
@@ -83,8 +80,8 @@ export interface PeerRunner {
   readonly cpuMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;
-  /** The files of a virtual network, which replace real ones. Undefined on a real network. */
-  readonly virtualLogs?: VirtualLogs;
+  /** Set in a virtual network, where each peer stands for a process of its own. */
+  readonly isVirtual?: boolean;
   /** Lets the process end while the core runs. */
   unref(): void;
   /** Ends the process of the core, after the core has left. Data that was already sent still goes out. */

@@ -55,7 +55,7 @@ export class Queues {
     refuseFolder(options, shared);
     checkNames(options, { store: true, copies: true, maxJobs: true, maxBytes: true, adoptFrom: true });
     const { store, ...limits } = options;
-    const stores = replicaSettingsOf({ ...limits, store }, () => undefined!) !== undefined;
+    const stores = replicaSettingsOf({ ...limits, store }) !== undefined;
     // A process that stores nothing still needs the other processes of its directory to store its queues.
     this.#handleOptions = shared === undefined ? { store: false } : limits;
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);

@@ -11,7 +11,6 @@
  * network.run(60_000);
  * ```
  */
-import type { VirtualLogs } from "../api/runner.js";
 import type { Core } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { type Random, seededRandom } from "../core/random.js";
@@ -97,8 +96,6 @@ export class VirtualNetwork<Message> {
   #started = 0;
   /** Files of the peers, by path. All peers share one disk, which is never full. */
   readonly files: VirtualFiles = new Map();
-  /** The files of the peers' queues, on the same disk. */
-  readonly logs: VirtualLogs = new Map();
   #events = 0;
 
   /** Throws a RangeError if an option is out of its range. */

@@ -184,7 +184,7 @@ function runnerOf(
     },
     nextTurn: async () => onActivity(),
     snapshot: (path, map) => virtualFile(network.files, path, map),
-    virtualLogs: network.logs,
+    isVirtual: true,
     unref() {
       // A virtual peer never keeps the program running.
     },

@@ -2,55 +2,28 @@
  * With one copy, claims and completions wait only for the write to the file. All other calls also wait for the sync.
  */
 import { expect, test } from "vitest";
-import { openQueue } from "../../src/queue/index.js";
-import { sleep, TestDisk } from "../queue/support/world.js";
+import { diskOf } from "../../src/sim/data-directory/virtual-disk.js";
+import { sleep } from "../queue/support/world.js";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
-import { alone } from "./world.js";
 
 const syncMs = 20;
 
-/** A disk with a page cache. */
-class CachedDisk extends TestDisk {
-  synced = Buffer.alloc(0);
-  wasEmpty = false;
-  peek = async () => undefined;
-  isHeld = () => true;
-  isFree = () => true;
-
-  write(bytes: Uint8Array) {
-    if (this.isFull) throw Object.assign(new Error("no space"), { code: "ENOSPC" });
-    this.content = Buffer.concat([this.content, bytes]);
-  }
-  async sync() {
-    const { content } = this;
-    await this.stall();
-    this.synced = content;
-  }
-  override async replace(chunks: AsyncIterable<Uint8Array>) {
-    await super.replace(chunks);
-    this.synced = this.content;
-  }
-}
-
 async function world() {
   const { network, until, start } = await virtualWorld();
-  async function startOn(content: Buffer) {
-    const disk = Object.assign(new CachedDisk(), { content });
-    const store = await start(alone);
-    await until(openQueue(store.peer, "bull:mail", { copies: 1, file: disk }));
-    disk.stall = () => sleep(store.peer, syncMs);
-    return { ...store, disk };
-  }
-  const store = await startOn(Buffer.alloc(0));
+  const disk = diskOf(network, "disk");
+  const startStore = () => start({ dataDir: "disk", copies: 1 });
+  const store = await startStore();
+  disk.volume.beforeCall = (call) => (call === "open" ? undefined : sleep(store.peer, syncMs));
   const [queue, worker] = [store.queue(), store.worker()];
   await until(queue.addBulk(jobsOf(3)));
   /** Crashes the store, and returns the counts after a restart. A power loss keeps only what was synced. */
   async function countsAfter(fault: "crash" | "power loss") {
-    const content = fault === "crash" ? store.disk.content : store.disk.synced;
     network.crash(store.peer);
-    return until((await startOn(content)).queue().getJobCounts("completed", "failed"));
+    disk.volume.beforeCall = undefined;
+    if (fault === "power loss") disk.losePower();
+    return until((await startStore()).queue().getJobCounts("completed", "failed"));
   }
-  return { network, until, store, queue, ...worker, countsAfter };
+  return { network, until, store, disk, queue, ...worker, countsAfter };
 }
 
 test("a completion does not wait for the disk, and survives a crash", async () => {
@@ -76,11 +49,11 @@ test.each(["a read", "an add", "a failure", "a pause of 100 ms"])(
 );
 
 test("jobs complete while the disk is full, and reach the file once the disk has space", async () => {
-  const { network, store, run, countsAfter } = await world();
+  const { network, store, disk, run, countsAfter } = await world();
   await run(1, "completed");
-  store.disk.isFull = true;
+  disk.volume.isFull = true;
   await run(2, "completed");
-  store.disk.isFull = false;
+  disk.volume.isFull = false;
   await network.advance(15_000);
   expect(store.warnings.map(({ message }) => message)).toEqual([
     expect.stringContaining("cannot write"),

@@ -1,10 +1,9 @@
 /** `--data-dir` with a folder that is not a data directory: one with copied queue files, or one that is still empty. */
 import { randomUUID } from "node:crypto";
-import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { createPeer, createSeed } from "../../src/index.js";
-import { FileLock } from "../../src/queue/file/lock.js";
 import { openQueue } from "../../src/queue/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until, Workshop } from "./running.js";
@@ -93,8 +92,10 @@ test("simultaneous changes make the folder a data directory of its files' networ
 
 test("a command does not use the files that a running process has open", async () => {
   const { folder } = await copiedFile();
-  const lock = new FileLock(join(folder, "mail.queue"));
-  onTestFinished(() => lock.release());
+  // A fresh lock of another container, as a replica of release 1.2 renews it.
+  const renewedAt = new Date(Date.now() + 600_000);
+  writeFileSync(join(folder, "mail.queue.lock"), JSON.stringify({ host: "elsewhere", isRenewed: true }));
+  utimesSync(join(folder, "mail.queue.lock"), renewedAt, renewedAt);
   for (const line of ["queue list", "queue add mail bob"])
     expect(await hearsay(line, folder)).toMatchObject({
       code: 2,

@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../src/index.js";
-import { localQueues, openQueue } from "../../src/queue/index.js";
+import { openQueue } from "../../src/queue/index.js";
 import { networkOfDirectory } from "../../src/storage/data-directory/layout.js";
+import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
 import { diagnosisOf } from "../cli/doctor-findings.js";
 import { until, Workshop } from "../cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
@@ -108,13 +109,15 @@ test("a command that finds an emptied file warns, because the application will f
   });
 });
 
-test("reading the damaged file of a stopped replica warns, and changes nothing", async () => {
+test("reading a copy of a damaged file warns, and changes nothing", async () => {
   const folder = tempFolder();
   const file = join(folder, "mail.queue");
-  const peer = closedAtEnd(await createPeer({ listen: "127.0.0.1:0", network: randomUUID() }));
-  const queue = await openQueue(peer, "mail", { copies: 1, file });
+  const dataDir = tempFolder();
+  const peer = closedAtEnd(await createPeer({ dataDir, network: randomUUID() }));
+  const queue = await openQueue(peer, "mail");
   for (const payload of ["x".repeat(600), "readable"]) await queue.add(payload);
   await peer.close();
+  copyFileSync(join(dataDir, "mail.queue"), file);
   const bytes = damage(file);
   expect(await hearsay(folder, ["queue", "export", "mail"])).toMatchObject({
     stdout: expect.stringContaining("readable"),
@@ -129,22 +132,24 @@ test("reading the damaged file of a stopped replica warns, and changes nothing",
 
 /**
  * The directories of a standby and of three machines with ten jobs, in the order in which they were stopped. Replicas
- * with `file` have written them, so they need no majority, like those that release 0.7 leaves.
+ * of release 1.2 with `file` have written them, so they need no majority.
  */
 async function stoppedMachines({ hasSchedule = false } = {}): Promise<string[]> {
+  const library = await buildRelease(releases["1.2"], tempFolder());
+  const [old, oldQueues] = await Promise.all([import(library), import(join(dirname(library), "queue.js"))]);
   const directories = [tempFolder(), tempFolder(), tempFolder(), tempFolder()];
   const shared = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
   const peers: Peer[] = [];
   const queues = [];
   for (const dataDir of directories) {
     await (await createPeer({ ...shared, dataDir })).close();
-    peers.push(closedAtEnd(await createPeer({ ...shared, peers: peers.map(({ address }) => address) })));
-    queues.push(await openQueue(peers.at(-1)!, "mail", { file: join(dataDir, "mail.queue") }));
+    peers.push(closedAtEnd(await old.createPeer({ ...shared, peers: peers.map(({ address }) => address) })));
+    queues.push(await oldQueues.openQueue(peers.at(-1)!, "mail", { file: join(dataDir, "mail.queue") }));
   }
   const queue = queues[0]!;
   const roles = async () => (await queue.status()).replicas.map(({ role }) => role).join();
   await expect.poll(roles, { timeout: patienceMs }).toBe("leader,follower,follower,standby");
-  await expect.poll(() => localQueues(peers[3]!)[0]!.role, { timeout: patienceMs }).toBe("standby");
+  await expect.poll(() => oldQueues.localQueues(peers[3]!)[0]!.role, { timeout: patienceMs }).toBe("standby");
   for (let job = 0; job < 10; job++) await queue.add(`job ${job}`);
   if (hasSchedule) await queue.schedule("digest", "", { everyMs: 3_600_000 });
   const synced = async () => (await queue.status()).replicas.filter(({ isSynced }) => isSynced).length;
@@ -154,35 +159,40 @@ async function stoppedMachines({ hasSchedule = false } = {}): Promise<string[]> 
   return order.map((index) => directories[index]!);
 }
 
-test("export refuses a directory that has handed its jobs over or may be outdated, and keeps the backup", async () => {
-  const [standby, first, second, last] = (await stoppedMachines()) as [string, string, string, string];
-  const file = join(tempFolder(), "mail.jsonl");
-  expect(await hearsay(last, ["queue", "export", "mail", file])).toMatchObject({
-    code: 0,
-    stderr: expect.stringMatching(/^Exported 10 jobs/m),
-  });
-  const backup = readFileSync(file, "utf8");
-  for (const [dataDir, cause] of [
-    [standby, "lacks its jobs"],
-    [first, "may be outdated"],
-    [second, "may be outdated"],
-  ] as const) {
-    // This timeout is shorter than the wait of the first machine's copy for its successors, which must not count.
-    expect(await hearsay(dataDir, ["queue", "export", "mail", file, "--timeout", "8s"])).toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching(`${cause}.*start the other replicas.*--allow-incomplete`),
-    });
-  }
-  expect(readFileSync(file, "utf8")).toBe(backup);
-  expect(await hearsay(standby, ["queue", "export", "mail"])).toMatchObject({ code: 1, stdout: "" });
-  expect(await hearsay(second, ["queue", "export", "mail", "--allow-incomplete"])).toMatchObject({
-    code: 0,
-    stdout: expect.stringContaining('"jobs":10'),
-    stderr: expect.stringMatching(/warning:.*may be outdated/),
-  });
-});
+const withRelease = test.runIf(process.env.CI || hasRelease(releases["1.2"]));
 
-test("export keeps refusing an emptied directory after a schedule has added its next run there", async () => {
+withRelease(
+  "export refuses a directory that has handed its jobs over or may be outdated, and keeps the backup",
+  async () => {
+    const [standby, first, second, last] = (await stoppedMachines()) as [string, string, string, string];
+    const file = join(tempFolder(), "mail.jsonl");
+    expect(await hearsay(last, ["queue", "export", "mail", file])).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^Exported 10 jobs/m),
+    });
+    const backup = readFileSync(file, "utf8");
+    for (const [dataDir, cause] of [
+      [standby, "lacks its jobs"],
+      [first, "may be outdated"],
+      [second, "may be outdated"],
+    ] as const) {
+      // This timeout is shorter than the wait of the first machine's copy for its successors, which must not count.
+      expect(await hearsay(dataDir, ["queue", "export", "mail", file, "--timeout", "8s"])).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(`${cause}.*start the other replicas.*--allow-incomplete`),
+      });
+    }
+    expect(readFileSync(file, "utf8")).toBe(backup);
+    expect(await hearsay(standby, ["queue", "export", "mail"])).toMatchObject({ code: 1, stdout: "" });
+    expect(await hearsay(second, ["queue", "export", "mail", "--allow-incomplete"])).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('"jobs":10'),
+      stderr: expect.stringMatching(/warning:.*may be outdated/),
+    });
+  },
+);
+
+withRelease("export keeps refusing an emptied directory after a schedule has added its next run there", async () => {
   const [standby] = await stoppedMachines({ hasSchedule: true });
   for (const _attempt of [1, 2])
     expect(await hearsay(standby!, ["queue", "export", "mail"])).toMatchObject({
@@ -191,7 +201,7 @@ test("export keeps refusing an emptied directory after a schedule has added its 
     });
 });
 
-test("doctor reports one directory of three, whether or not an application runs on it alone", async () => {
+withRelease("doctor reports one directory of three, whether or not an application runs on it alone", async () => {
   const [standby, , second, last] = (await stoppedMachines()) as [string, string, string, string];
   const causesOf = async (dataDir: string) => {
     const doctor = workshop.run(["doctor", "--json"], undefined, { HEARSAY_DATA_DIR: dataDir, HEARSAY_NETWORK: "" });

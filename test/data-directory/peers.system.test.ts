@@ -7,12 +7,13 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { join } from "node:path";
 import { Queue } from "bullmq";
 import { describe, expect, test } from "vitest";
 import { createBackendFactory } from "../../src/bullmq/index.js";
@@ -111,15 +112,15 @@ describe("a data directory", () => {
   test("opens the files of release 0.6 under both of its names", async () => {
     const dataDir = newPath();
     const long = `bull:${"Ü".repeat(90)}`;
-    const peer = closedAtEnd(await createPeer());
+    const { peer } = await start(dataDir);
     const files = {
       "bull:Mail": olderFileNameOf("bull:Mail"),
       "bull:sms": fileNameOf("bull:sms"),
       [long]: fileNameOf(long),
     };
-    for (const [name, file] of Object.entries(files))
-      await (await openQueue(peer, name, { file: join(dataDir, file), copies: 1 })).add(name);
+    for (const name of Object.keys(files)) await (await openQueue(peer, name)).add(name);
     await peer.drain();
+    for (const [name, file] of Object.entries(files)) renameSync(join(dataDir, fileNameOf(name)), join(dataDir, file));
     const names = (await listQueues((await start(dataDir)).peer)).map(({ name }) => name);
     expect(names).toEqual(Object.keys(files));
     for (const name of names) expect(await waitingIn(dataDir, name)).toEqual([name]);
@@ -162,27 +163,6 @@ describe("a data directory", () => {
     expect((await listQueues(peer)).map(({ name }) => name)).toEqual(["mail", "reports"]);
   });
 
-  test("shares its replica with a handle that names the same file by another path", async () => {
-    const dataDir = await stored();
-    const { peer } = await start(dataDir);
-    await listQueues(peer);
-    const mail = await openQueue(peer, "mail", { file: relative(".", join(dataDir, "mail.queue")), copies: 1 });
-    expect(await listed(mail, "waiting")).toEqual(["kept"]);
-  });
-
-  test.each(["stays open", "closes"])(
-    "gives up an empty replica for a handle with its own file, while the peer %s",
-    async (how) => {
-      const { peer } = await start(newPath());
-      await (await openQueue(peer, "mail")).close();
-      const file = join(tempFolder(), "own.queue");
-      const opening = openQueue(peer, "mail", { file, copies: 1 });
-      if (how === "stays open") await (await opening).add("own");
-      await Promise.all([peer.close(), opening]);
-      expect(readdirSync(dirname(file))).toEqual(["own.queue"]);
-    },
-  );
-
   test("stores a job of BullMQ that is added while its file is read, and the peer drains", async () => {
     const dataDir = await stored(newPath(), "bull:mail");
     const { peer } = await start(dataDir);
@@ -190,16 +170,6 @@ describe("a data directory", () => {
     await Promise.all([queue.add("job", "late"), peer.drain()]);
     await queue.close();
     expect(await waitingIn(dataDir, "bull:mail")).toEqual(['"late"', "kept"]);
-  });
-
-  test("gives the jobs of a queue to a handle with a file of its own", async () => {
-    const [dataDir, file] = [await stored(), join(tempFolder(), "own.queue")];
-    const { peer } = await start(dataDir);
-    await listQueues(peer);
-    await (await openQueue(peer, "mail", { file, copies: 1 })).add("new");
-    await peer.drain();
-    const mail = await openQueue(closedAtEnd(await createPeer()), "mail", { file, copies: 1 });
-    expect(await listed(mail, "waiting")).toEqual(["kept", "new"]);
   });
 });
 

@@ -171,7 +171,7 @@ test("the status names the services of the replicas, and of the voters that are 
 test("the network's first directory waits for its seat too, although no replica has published a request yet", async () => {
   await using network = await createTestNetwork({ peers: 3, latencyMs: [20, 30] });
   const replicas = network.peers.slice(1);
-  const opened = replicas.map((peer, index) => openQueue(peer, "mail", { store: true, file: `${index}.queue` }));
+  const opened = replicas.map((peer) => openQueue(peer, "mail", { store: true }));
   const [mail] = await network.until(Promise.all(opened));
   await network.until(Promise.all(Array.from({ length: 400 }, () => mail!.add("x".repeat(10_000)))));
   const first = network.addPeer({ dataDir: "a" });

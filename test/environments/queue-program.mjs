@@ -1,5 +1,5 @@
 // Adds jobs to a queue whose replicas are child processes. Then it replaces each replica, kills them all, starts them
-// from their files, and prints the jobs that run. Its argument is the number of replicas.
+// from their directories, and prints the jobs that run. Its argument is the number of replicas.
 import { fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -7,12 +7,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createPeer } from "hearsay";
 import { openQueue } from "hearsay/queue";
 
-const [, program, size, contact, file] = process.argv;
+const [, program, size, contact, dataDir] = process.argv;
 process.env.HEARSAY_SECRET ??= randomBytes(32).toString("hex");
-const peer = await createPeer({ listen: { host: "127.0.0.1" }, peers: contact ? [contact] : [] });
+const peer = await createPeer({ listen: { host: "127.0.0.1" }, peers: contact ? [contact] : [], dataDir });
 
-async function start(file) {
-  const child = fork(program, [size, peer.address, file]);
+async function start(dataDir) {
+  const child = fork(program, [size, peer.address, dataDir]);
   await once(child, "message");
   return child;
 }
@@ -24,21 +24,21 @@ async function drain(child) {
 }
 
 if (contact) {
-  await openQueue(peer, "mail", { store: true, copies: Math.min(2, Number(size)), file });
+  await openQueue(peer, "mail", { copies: Math.min(2, Number(size)) });
   process.once("disconnect", () => peer.drain()).send("ready");
 } else {
   const mail = await openQueue(peer, "mail");
-  const files = Array.from({ length: Number(size) }, (_, i) => `${process.pid}-${i}.queue`);
-  const old = await Promise.all(files.map((name) => start(`old-${name}`)));
+  const directories = Array.from({ length: Number(size) }, (_, i) => `${process.pid}-${i}`);
+  const old = await Promise.all(directories.map((name) => start(`old-${name}`)));
   await mail.add("before the rollout");
   const replicas = [];
-  for (const name of files) {
+  for (const name of directories) {
     replicas.push(await start(name));
     await drain(old.shift());
   }
   await mail.add("before the crash");
   await Promise.all(replicas.map((child) => child.kill("SIGKILL") && once(child, "exit")));
-  const restarted = await Promise.all(files.map(start));
+  const restarted = await Promise.all(directories.map(start));
   await mail.add("after the restart");
   const ran = [];
   mail.work((job) => ran.push(job.text()));

@@ -2,12 +2,12 @@
  * Queue files, exports and data directories, as releases wrote them with `write-files.ts`. `released-files.system.test.ts` has the file
  * of format 1. No release writes exports of version 1, so `0.6/mail.jsonl` is from the last commit that did, 0ab8fcec.
  */
-import { copyFileSync, existsSync, readFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
 import { Transfer } from "../../src/queue/client/transfer.js";
-import { openQueue } from "../../src/queue/index.js";
+import { listQueues, openQueue } from "../../src/queue/index.js";
 import { releases } from "../../tools/build/release.js";
 import { failedOf } from "../queue/support/world.js";
 import { startTestPeer } from "../support/api/loopback.js";
@@ -16,16 +16,30 @@ import { everyByte } from "./contents.js";
 import { expectOrders, expectReports } from "./expected-queues.js";
 import { restoreDirectory } from "./restore-directory.js";
 
+/** Moves a file into a new data directory, under the name that the refusal of the option `file` gives. */
+async function directoryWith(file: string, name: string): Promise<string> {
+  const refusal = await openQueue(await startTestPeer({}), name, { file }).catch((error) => error);
+  expect(refusal.code).toBe("bad-option");
+  const dataDir = tempFolder();
+  const [, source, target] = /move (\S+) into a data directory of this machine as (\S+),/.exec(refusal.message)!;
+  copyFileSync(source!, join(dataDir, target!));
+  return dataDir;
+}
+
 /** Opens a copy of a queue's file or directory, or imports its export into an empty queue. No job may be skipped. */
 async function restore(path: string, name: string) {
-  const dataDir = path.endsWith("/data") ? restoreDirectory(path) : undefined;
-  const peer = await startTestPeer({ dataDir, network: dataDir ? "shop" : "hearsay", listen: { host: "127.0.0.1" } });
+  const isDirectory = path.endsWith("/data");
+  const moved = path.endsWith(".queue") ? await directoryWith(path, name) : undefined;
+  const dataDir = isDirectory ? restoreDirectory(path) : (moved ?? tempFolder());
+  const peer = await startTestPeer({
+    dataDir,
+    network: isDirectory ? "shop" : "hearsay",
+    listen: { host: "127.0.0.1" },
+  });
   const troubles: string[] = [];
   peer.on("storage", ({ message }) => troubles.push(message));
   onTestFinished(() => expect(troubles).toEqual([]));
-  const file = join(tempFolder(), "restored.queue");
-  if (path.endsWith(".queue")) copyFileSync(path, file);
-  const queue = await openQueue(peer, name, dataDir ? {} : { copies: 1, file });
+  const queue = await openQueue(peer, name);
   if (path.endsWith(".jsonl")) {
     const transfer = await Transfer.begin(peer, name, 30_000);
     const reader = new ExportReader({ source: path, jobMaxBytes: transfer.jobMaxBytes, allowIncomplete: false });
@@ -41,6 +55,18 @@ test("the stored files have all formats, and the exports both versions", () => {
   expect(names.map((name) => read(`${name}.queue`).charCodeAt("hearsayq".length))).toEqual([1, 2, 2]);
   expect(read("../0.7/data/reports.queue").charCodeAt("hearsayq".length)).toBe(3);
   expect(names.map((name) => JSON.parse(read(`${name}.jsonl`).split("\n")[0]!).version)).toEqual([1, 2, 2]);
+});
+
+test("the option file is refused before anything is stored, with its place in the peer's directory", async () => {
+  const dataDir = realpathSync(tempFolder());
+  const peer = await startTestPeer({ dataDir });
+  const message = expect.stringContaining(`move old.queue to ${join(dataDir, "bull%3a%4dail.queue")},`);
+  for (const store of [undefined, true, false])
+    await expect(openQueue(peer, "bull:Mail", { file: "old.queue", store })).rejects.toMatchObject({
+      code: "bad-option",
+      message,
+    });
+  expect(await listQueues(peer)).toEqual([]);
 });
 
 test("an export of version 1 is imported with its jobs in every state", async () => {

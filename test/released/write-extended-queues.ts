@@ -1,4 +1,4 @@
-/** Lets a release write files and exports of queues that need format 2. `write-files.ts` calls this from release 0.6 on. */
+/** Lets a release write files and exports of queues that need format 2. `write-files.ts` calls this. */
 import { copyFileSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -14,14 +14,14 @@ import { exportQueue } from "./export-queue.js";
 export async function writeExtendedQueues(checkout: string, target: string): Promise<void> {
   const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
-  const peer = await createPeer({ listen: { host: "127.0.0.1" } });
+  const peer = await createPeer({ dataDir: folder, network: "hearsay", listen: { host: "127.0.0.1" } });
   const cli = resolve(checkout, "lib/cli/main.js");
 
-  await fillReports(checkout, peer, { copies: 1, file: join(folder, "reports.queue") });
+  await fillReports(checkout, peer, { copies: 1 });
   copyFileSync(join(folder, "reports.queue"), join(target, "reports.queue"));
   await exportQueue(cli, peer, "reports", join(target, "reports.jsonl"));
 
-  await fillOrders(checkout, peer, { copies: 1, dataDir: folder });
+  await fillOrders(checkout, peer, { copies: 1 });
   const orders = readdirSync(folder).find((name) => name.endsWith("orders.queue"))!;
   copyFileSync(join(folder, orders), join(target, "orders.queue"));
   await exportQueue(cli, peer, "bull:orders", join(target, "orders.jsonl"));
@@ -60,7 +60,7 @@ export async function fillReports(checkout: string, peer: Peer, options: QueueOp
   await queue.unschedule("removed");
 }
 
-/** Stores BullMQ jobs in every state, in a folder of the factory or else in the data directory of the peer. */
+/** Stores BullMQ jobs in every state. */
 export async function fillOrders(checkout: string, peer: Peer, options: BackendOptions): Promise<void> {
   const { createBackendFactory }: typeof import("../../src/bullmq/index.js") = await import(
     resolve(checkout, "lib/bullmq/index.js")
@@ -84,7 +84,11 @@ export async function fillOrders(checkout: string, peer: Peer, options: BackendO
   while ((await queue.getFailedCount()) === 0) await sleep(10);
   await worker.close();
   await queue.setGlobalConcurrency(3);
-  await queue.add("ship", { to: "Zoë" }, { jobId: "prioritized-job", priority: 7, backoff: { type: "fixed", delay: 500 } });
+  await queue.add(
+    "ship",
+    { to: "Zoë" },
+    { jobId: "prioritized-job", priority: 7, backoff: { type: "fixed", delay: 500 } },
+  );
   await queue.add("remind", {}, { jobId: "delayed-job", delay: longDelayMs, deduplication: { id: "reminder" } });
   await queue.upsertJobScheduler(
     "nightly",

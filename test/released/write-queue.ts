@@ -1,4 +1,4 @@
-/** Lets a release write a queue file with jobs in every state. `write-files.ts` calls this from release 0.5 on. */
+/** Lets a release write a queue file with jobs in every state. `write-files.ts` calls this. */
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,9 +13,10 @@ export async function writeQueue(
 ): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
   const file = join(folder, "mail.queue");
-  const peer = await createPeer({ listen: { host: "127.0.0.1" } });
+  const start = () => createPeer({ dataDir: folder, network: "hearsay", listen: { host: "127.0.0.1" } });
+  const first = await start();
 
-  const before = await openQueue(peer, "mail", { copies: 1, file });
+  const before = await openQueue(first, "mail");
   const stop = before.work((job) => {
     if (job.text() !== "completed") throw new Error("Zoë is away");
   });
@@ -25,9 +26,10 @@ export async function writeQueue(
   await before.add("delayed", { dedupeKey: "clé", delayMs: longDelayMs });
   while ((await before.counts()).failed === 0) await sleep(10);
   stop();
-  await before.close();
+  await first.close();
 
-  const queue = await openQueue(peer, "mail", { copies: 1, file });
+  const peer = await start();
+  const queue = await openQueue(peer, "mail");
   await queue.add("running", { priority: 1, backoff: { initialMs: 1, maxMs: 1 } });
   await new Promise<void>((resolve) => queue.work(() => new Promise(() => resolve())));
   await queue.pause();

@@ -68,7 +68,7 @@ test("a busy pipe counts as running within two seconds, and its timeouts are not
 
 test("a lock is released where rmSync ignores paths that are not ASCII", async () => {
   const folder = join(tempFolder(), "café");
-  const file = new DiskFile(join(folder, "mail.queue"));
+  const file = new DiskFile(join(folder, "mail.queue"), () => true);
   await file.open();
   await file.close();
   expect(readdirSync(folder)).toEqual([]);

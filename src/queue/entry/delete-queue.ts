@@ -42,8 +42,6 @@ export function checkDeletable({ name, workers, counts }: QueueStatus): void {
  *
  * `hearsay queue delete` and BullMQ's `obliterate` delete a queue too.
  *
- * A replica with its own `file` never deletes that file, so stop opening the queue there, and delete the file yourself.
- *
  * You can use the name again at once. A disk that was away during the deletion drops the deleted jobs when it rejoins
  * the others. The network remembers the last 1,000 deleted files for that, so don't start a disk that has missed more.
  *

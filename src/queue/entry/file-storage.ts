@@ -4,24 +4,26 @@ import { queueStorage } from "../../api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { heapBudget } from "../client/heap-budget.js";
-import { DiskFile } from "../file/disk-file.js";
 import { DiskFolder } from "../file/disk-folder.js";
 import { DirectoryStorage } from "../host/directory-storage.js";
 import { HeapShare } from "../model/heap-share.js";
 import type { Queue, QueueOptions } from "../types.js";
 import { heapLimitOf, memoryFacts } from "./heap-limit.js";
 import { type OpenOptions, openQueue } from "./open-queue.js";
+import { refuseFile } from "./removed-options.js";
 
 /** `openQueue` with real files. */
-export function openOnDisk<Value, Result = unknown>(
+export async function openOnDisk<Value, Result = unknown>(
   peer: Peer,
   name: string,
   options: QueueOptions,
   role?: OpenOptions["role"],
 ): Promise<Queue<Value, Result>> {
+  const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
+  refuseFile(name, options, hooks?.dataDirectory?.path);
   measureHeap(peer);
   if (role !== "visitor" && options?.store !== false) storeDirectory(peer);
-  return openQueue(peer, name, options, { diskFile: (path) => new DiskFile(path), role });
+  return openQueue(peer, name, options, { role });
 }
 
 /**
@@ -30,7 +32,7 @@ export function openOnDisk<Value, Result = unknown>(
  */
 export function measureHeap(peer: Peer): void {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
-  if (hooks === undefined || hooks.schedule.runner.virtualLogs !== undefined) return;
+  if (hooks === undefined || hooks.schedule.runner.isVirtual) return;
   const heap = HeapShare.of(hooks.schedule);
   heap.setLimit(heapLimitOf(memoryFacts()));
   heapBudget.setHeap(heap);

@@ -6,13 +6,12 @@ import { checkNames } from "../../api/options/option-names.js";
 import type { Peer } from "../../api/peer.js";
 import { abortable } from "../../api/scheduling/waiting.js";
 import { Endpoint } from "../endpoint/endpoint.js";
-import { memoryFile } from "../file/memory-file.js";
 import { memberOf, queuePrefix } from "../group/members.js";
 import { Requests } from "../group/storage-requests.js";
 import { DirectoryStorage } from "../host/directory-storage.js";
 import { isCatalog } from "../model/catalog-entry.js";
 import { checkName, defaultsOf, replicaSettingsOf } from "../options.js";
-import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "../types.js";
+import type { Queue, QueueCallOptions, QueueListing, QueueOptions } from "../types.js";
 import { QueueHandle } from "./handle.js";
 
 /** The least `maxPayloadBytes` with which a queue's message has room for its head and a page of records. */
@@ -20,8 +19,6 @@ const payloadMinBytes = 16_384;
 
 /** Arguments of `openQueue` that only Hearsay's own modules pass. */
 export interface OpenOptions {
-  /** Opens the real file at a path. A virtual peer needs none. */
-  readonly diskFile?: (path: string) => QueueStorage;
   /**
    * Who opens the queue. By default it is an application, whose handle asks data directories to store the queue.
    * `bullmq` does the same for BullMQ. A `visitor` only inspects the queue, and asks for no replica.
@@ -34,7 +31,7 @@ export async function openQueue<Value = unknown, Result = unknown>(
   peer: Peer,
   name: string,
   options: QueueOptions = {},
-  { diskFile, role }: OpenOptions = {},
+  { role }: OpenOptions = {},
 ): Promise<Queue<Value, Result>> {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   if (hooks === undefined) throw new HearsayError("bad-option", "openQueue needs a peer from `await createPeer()`");
@@ -44,13 +41,10 @@ export async function openQueue<Value = unknown, Result = unknown>(
   checkName(name);
   if (isCatalog(name) && role !== "visitor")
     throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for the catalog of queues`);
-  const { virtualLogs } = hooks.schedule.runner;
-  const settings = replicaSettingsOf(options, (path) =>
-    virtualLogs ? memoryFile(virtualLogs, path) : diskFile!(path),
-  );
+  const settings = replicaSettingsOf(options);
   const defaults = defaultsOf(options);
-  const { store, file, copies, maxJobs, maxBytes, adoptFrom } = options;
-  const isDeclined = store === false || file !== undefined || role === "visitor";
+  const { store, copies, maxJobs, maxBytes, adoptFrom } = options;
+  const isDeclined = store === false || role === "visitor";
   const directory = isDeclined ? undefined : DirectoryStorage.of(peer);
   const endpoint = Endpoint.acquire(peer, hooks, name);
   const requests = Requests.of(peer, hooks);

@@ -2,8 +2,32 @@
  * Refuses the options with which release 1.2 kept jobs outside a data directory. The error for an unknown option would
  * suggest deleting it, and the queue would then start empty. So these errors say how to take the files along.
  */
+import { join } from "node:path";
 import { HearsayError } from "../../api/errors.js";
 import { realPathOf } from "../../storage/real-path.js";
+import { fileNameOf } from "../file/file-names.js";
+import { checkName } from "../options.js";
+
+/**
+ * @param options - those of `openQueue`
+ * @param directory - the peer's data directory
+ * @throws HearsayError `bad-option` if they name a file; `bad-topic`
+ */
+export function refuseFile(queue: string, options: unknown, directory: string | undefined): void {
+  const file: unknown = Reflect.get(Object(options), "file");
+  if (!file) return;
+  checkName(queue);
+  const source = typeof file === "string" ? file : "its content";
+  const name = fileNameOf(queue);
+  const step =
+    directory === undefined
+      ? `move ${source} into a data directory of this machine as ${name}, name that directory in HEARSAY_DATA_DIR or in the dataDir of createPeer`
+      : `move ${source} to ${join(directory, name)}`;
+  throw new HearsayError(
+    "bad-option",
+    `openQueue no longer has the option file. To keep the jobs of ${JSON.stringify(queue)}, stop all its replicas, ${step}, and remove the option. Do the same for the other replicas, and start them all`,
+  );
+}
 
 /**
  * @param options - those of `createBackendFactory`

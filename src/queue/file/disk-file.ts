@@ -21,7 +21,7 @@ import { type DeletedFileKind, makePlaceFor } from "./deleted-files.js";
 import { DiskBytes } from "./disk-bytes.js";
 import { asFileBytes, type FileBytes, wholeOf } from "./file-bytes.js";
 import { type Found, KnownFile } from "./known-file.js";
-import { FileLock, type LockKind, LockWatch, lockKindOf } from "./lock.js";
+import { FileLock, isShared, LockWatch } from "./lock.js";
 import { type FileListener, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { explainOpenElsewhere } from "./open-elsewhere.js";
 import type { StoredFile } from "./queue-folder.js";
@@ -38,9 +38,8 @@ export class DiskFile implements LockedStorage, StoredFile {
   wasEmpty = false;
   readonly target: string;
   readonly #watch: LockWatch;
-  readonly #isHolder: (() => boolean) | undefined;
+  readonly #isHolder: () => boolean;
   #lock: FileLock | undefined;
-  readonly #kind: LockKind | undefined;
   #deletesOnClose = false;
   #file: FileHandle | undefined;
   /** A second descriptor of the file, without {@link syncFlag}. The first {@link write} opens it. */
@@ -53,10 +52,9 @@ export class DiskFile implements LockedStorage, StoredFile {
   #damagedCopies: string[] = [];
   #listener: FileListener | undefined;
 
-  /** @param isHolder - for a file in a data directory: whether this process holds that directory */
-  constructor(path: string, isHolder?: () => boolean) {
+  /** @param isHolder - whether this process holds the file's data directory */
+  constructor(path: string, isHolder: () => boolean) {
     this.#isHolder = isHolder;
-    this.#kind = isHolder && "shared";
     this.path = path;
     this.target = targetOf(path);
     this.#watch = new LockWatch(this.target);
@@ -66,7 +64,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     const target = this.target;
     // The last holder of the directory has ended or been replaced, so checking the file before taking its lock would
     // only delay the takeover.
-    if (this.#isHolder !== undefined && lockKindOf(target) === "shared") return undefined;
+    if (isShared(target)) return undefined;
     if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
     return await DiskBytes.open(target);
   }
@@ -81,20 +79,12 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   isFree(): boolean {
-    if (this.#isHolder?.() === false) return false;
-    return (lockKindOf(this.target) === "shared" && this.#kind === "shared") || this.#watch.isFree();
+    return this.#isHolder() && (isShared(this.target) || this.#watch.isFree());
   }
 
-  /**
-   * Whether the file was moved, overwritten or deleted. A deletion counts only in a data directory. Elsewhere the
-   * application owns the file, and may delete it before it closes the peer.
-   */
   isGone(): boolean {
     try {
-      if (this.#file === undefined) return false;
-      const found = this.#find();
-      if (found !== "none") return found === "other";
-      return this.#isHolder !== undefined || fstatSync(this.#file.fd).nlink > 0;
+      return this.#file !== undefined && this.#find() !== "same";
     } catch {
       // The next write reports a disk error. Throwing it here would keep the journal from closing the file.
       return false;
@@ -129,13 +119,12 @@ export class DiskFile implements LockedStorage, StoredFile {
     await this.close();
     await createFolder(dirname(target));
     this.wasEmpty = false;
-    if (this.#isHolder?.() === false) throw new Error(lockLostMessage);
+    if (!this.#isHolder()) throw new Error(lockLostMessage);
     try {
-      this.#lock = new FileLock(target, this.#kind);
+      this.#lock = new FileLock(target);
     } catch (error) {
       explainOpenElsewhere(error);
     }
-    if (this.#isHolder === undefined) this.#lock.onRenewal = () => this.#listener?.check();
     try {
       this.#hasOpenedOther = this.#find() === "other";
       this.#known = undefined;

@@ -21,9 +21,9 @@ import { readHead } from "./read-head.js";
 
 const copiesFile = "hearsay.copies";
 
-/** Says whether a folder is a data directory, and where it reports conflicts. */
+/** Says whether this process may open the files of a folder, and where it reports conflicts. */
 export interface FolderOptions {
-  /** Set for the data directory of a peer: whether this process holds it. */
+  /** Whether this process holds the data directory. Default: it does not, and only lists the files. */
   readonly isHolder?: () => boolean;
   report(path: string, message: string): void;
 }
@@ -58,7 +58,7 @@ export class DiskFolder implements QueueFolder {
   }
 
   fileOf(queue: string): StoredFile {
-    return new DiskFile(this.pathOf(queue), this.#options.isHolder);
+    return new DiskFile(this.pathOf(queue), this.#options.isHolder ?? (() => false));
   }
 
   /** A file that is unreadable or was cut short must not weaken the guarantee, so it counts as 2. */

@@ -42,13 +42,11 @@ export class FileReading {
     const storage = this.#storage;
     this.#hangsAt = Number.POSITIVE_INFINITY;
     try {
-      await inTurn(this.#owner, storage.openInPieces === undefined, async (opened) => {
+      await inTurn(this.#owner, async () => {
         this.#progressed();
         const preview = await asLocked(storage)?.peek();
         if (preview !== undefined) await this.#using(preview, (file) => validate(file, this.#owner));
-        const content = await (storage.openInPieces?.() ?? storage.open());
-        if (!("chunks" in content)) opened(content.length);
-        await this.#using(content, use);
+        await this.#using(await (storage.openInPieces?.() ?? storage.open()), use);
       });
     } finally {
       this.#hangsAt = Number.NEGATIVE_INFINITY;

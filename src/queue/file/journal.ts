@@ -10,7 +10,6 @@ import { compareHistories, type History } from "../model/history.js";
 import { pageMaxBytes, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
-import type { QueueStorage } from "../types.js";
 import { Damage } from "./damage.js";
 import { type DeletedFile, isDispensable, keptFileMessage, unkeptFileMessage } from "./deleted-files.js";
 import { type FileBytes, inPieces } from "./file-bytes.js";
@@ -18,6 +17,7 @@ import { FileReading, type Restored } from "./file-reading.js";
 import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
 import { asLocked, goneMessage, type LockedStorage, lockLostMessage, type OwnStorage } from "./locked-storage.js";
 import { orderedSnapshot } from "./ordered-snapshot.js";
+import type { QueueStorage } from "./queue-folder.js";
 import type { Reader } from "./read-turns.js";
 import { type Compactable, SharedSlack, slackMaxBytes, slackMinBytes } from "./slack.js";
 import { UnsavedResults } from "./unsaved-results.js";
@@ -115,7 +115,6 @@ export class Journal implements Compactable {
     this.#damage = new Damage(storage, owner.report);
     this.#slack = SharedSlack.of(owner.schedule);
     this.#locked?.listen?.({
-      check: () => owner.schedule.soon(() => this.checkFile()),
       keptOther: (path) => {
         // If the journal was copying its file, it may have read bytes of the replacement, so it writes a new snapshot.
         this.#isCompactionDue = true;

@@ -43,10 +43,7 @@ function isHeldByThread(path: string, descriptor: unknown): boolean {
     : Date.now() - Number(mtimeMs) <= abandonedMs;
 }
 
-/** `shared`: the process holds the file's data directory, so the next holder need not wait for it. */
-export type LockKind = "shared";
-
-function contentOf(file: string): { readonly kind?: LockKind; readonly host?: string } | undefined {
+function contentOf(file: string): { readonly kind?: string; readonly host?: string } | undefined {
   try {
     return JSON.parse(readFileSync(`${file}.lock`, "utf8"));
   } catch {
@@ -54,9 +51,12 @@ function contentOf(file: string): { readonly kind?: LockKind; readonly host?: st
   }
 }
 
-/** The kind of a file's lock. Undefined if the lock is an ordinary one, or if there is no lock. */
-export function lockKindOf(file: string): LockKind | undefined {
-  return contentOf(file)?.kind;
+/**
+ * Whether a holder of the file's data directory has taken its lock. The next holder need not wait for such a lock,
+ * because the directory's own lock has decided between them. Release 1.2 also locked files outside data directories.
+ */
+export function isShared(file: string): boolean {
+  return contentOf(file)?.kind === "shared";
 }
 
 /**
@@ -121,33 +121,29 @@ export class FileLock {
   /** All locks share one timer. A process may have a hundred files, and a timer for each would keep waking it. */
   static readonly #held = new Set<FileLock>();
   static #timer: NodeJS.Timeout | undefined;
-  /** Called with each renewal, so that other checks of the file need no timer of their own. */
-  onRenewal: (() => void) | undefined;
   #isRenewing = false;
   readonly #path: string;
   /** The lock file stays open, so that no other file can get its inode. */
   readonly #descriptor: number;
   readonly #inode: bigint;
 
-  /** @throws Error if a running process has the file; the errors of Node.js */
-  constructor(file: string, kind?: LockKind) {
+  /** @throws Error if a running process has the file without holding its directory; the errors of Node.js */
+  constructor(file: string) {
     this.#path = `${file}.lock`;
-    const owner = kind === "shared" && lockKindOf(file) === kind ? undefined : runningOwnerOf(this.#path);
+    const owner = isShared(file) ? undefined : runningOwnerOf(this.#path);
     if (owner !== undefined)
-      throw new Error(
-        `process ${owner} already uses it, according to ${this.#path}; give each replica of each queue its own file`,
-      );
+      throw new Error(`process ${owner} already uses it, according to ${this.#path}: stop that process`);
     removeFile(this.#path);
     this.#descriptor = openSync(this.#path, "wx", 0o600);
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
-    this.#writeOwner(kind);
+    this.#writeOwner();
     FileLock.#held.add(this);
     FileLock.#renewLater();
   }
 
-  #writeOwner(kind: LockKind | undefined): void {
+  #writeOwner(): void {
     const owner = { pid: process.pid, host: hostName(), start: startOf(process.pid), descriptor: this.#descriptor };
-    const content = JSON.stringify({ ...owner, lockedAt: Date.now(), isRenewed: true, kind });
+    const content = JSON.stringify({ ...owner, lockedAt: Date.now(), isRenewed: true, kind: "shared" });
     try {
       writeSync(this.#descriptor, content);
     } catch {
@@ -200,7 +196,6 @@ export class FileLock {
     futimes(this.#descriptor, new Date(), new Date(), () => {
       this.#isRenewing = false;
       if (!FileLock.#held.has(this)) close(this.#descriptor, () => {});
-      else this.onRenewal?.();
     });
   }
 }

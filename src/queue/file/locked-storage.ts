@@ -1,9 +1,10 @@
 /** A file whose lock another process can take away. */
-import type { QueueStorage } from "../types.js";
+
 import type { DeletedFileKind } from "./deleted-files.js";
 import type { FileBytes } from "./file-bytes.js";
+import type { QueueStorage } from "./queue-folder.js";
 
-/** What the storages of this package may add to {@link QueueStorage}. */
+/** What a storage may add to {@link QueueStorage}. */
 export interface OwnStorage extends QueueStorage {
   /** Like `open`, without reading the file into memory. The caller closes the result. */
   openInPieces?(): Promise<FileBytes>;
@@ -17,16 +18,12 @@ export interface OwnStorage extends QueueStorage {
 
 /** What a real file tells its journal. */
 export interface FileListener {
-  /** Called every few seconds while the file is locked, unless the holder of a data directory checks it. */
-  check(): void;
   /** Called when `replace` has found a different file at the queue's path, and has preserved it as `path`. */
   keptOther(path: string): void;
 }
 
 /** What a real file adds to {@link QueueStorage}. Its `open` may be called again after the lock was lost. */
 export interface LockedStorage extends OwnStorage {
-  /** The file's real path, with all symbolic links resolved. */
-  readonly target?: string;
   /**
    * Reads the file without taking its lock.
    *
@@ -57,11 +54,6 @@ export const lockLostMessage = "another process has taken it over, or its lock f
 
 /** Why a write is refused after the path has stopped leading to the open file. */
 export const goneMessage = "it was moved, overwritten, deleted or replaced";
-
-/** The path by which two storages can be compared: symbolic links are resolved if the file is a real one. */
-export function placeOf(storage: QueueStorage | undefined): string | undefined {
-  return storage && (asLocked(storage)?.target ?? storage.path);
-}
 
 /** The storage with its lock. Undefined if it has no lock that another process could take. */
 export function asLocked(storage: QueueStorage): LockedStorage | undefined {

@@ -6,7 +6,7 @@ export function perProcess<Value>(create: (schedule: Schedule) => Value): (sched
   const values = new WeakMap<object, Value>();
   return (schedule) => {
     const { runner } = schedule;
-    const owner = runner.virtualLogs === undefined ? globalThis : runner;
+    const owner = runner.isVirtual ? runner : globalThis;
     if (!values.has(owner)) values.set(owner, create(schedule));
     return values.get(owner)!;
   };

@@ -161,7 +161,7 @@ export class HeapShare {
 
   /** The share of this thread, or that of a virtual peer. */
   static of({ runner }: Schedule): HeapShare {
-    const owner = runner.virtualLogs === undefined ? globalThis : runner;
+    const owner = runner.isVirtual ? runner : globalThis;
     if (!(shareKey in owner)) Object.defineProperty(owner, shareKey, { value: new HeapShare() });
     return Reflect.get(owner, shareKey);
   }

@@ -1,7 +1,6 @@
-/** A process has at most one replica of a queue, although a handle, a data directory and a factory may each want one. */
+/** A process has at most one replica of a queue, although a handle and several factories of BullMQ may each want one. */
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
-import { placeOf } from "../file/locked-storage.js";
 import type { Group } from "../group/group.js";
 import type { ReplicaSettings } from "../options.js";
 import type { Totals } from "../replication/term.js";
@@ -13,18 +12,18 @@ export type HostedReplica = Omit<Replica, "open" | "end">;
 /** Keeps a replica running. */
 export interface ReplicaHold {
   readonly replica: HostedReplica;
-  /** Ends the replica, unless another has replaced it. @throws HearsayError `storage` if jobs end with the replica */
+  /** Ends the replica, unless it has ended. @throws HearsayError `storage` if jobs end with the replica */
   release(): Promise<void>;
 }
 
-/** Creates, replaces and ends the replica of one queue in one process. */
+/** Creates and ends the replica of one queue in one process. */
 export class ReplicaSlot {
   readonly #peer: Peer;
   readonly #group: Group;
   readonly #totals: Totals;
   #replica: Replica | undefined;
-  /** The replica that is reading its file. If it is to replace another replica, `#replica` is still that other one. */
-  #starting: { readonly replica: Replica; readonly opened: Promise<void> } | undefined;
+  /** Set while the replica is reading its file. */
+  #opening: Promise<void> | undefined;
   #onTaken: (() => void) | undefined;
 
   constructor(peer: Peer, group: Group, totals: Totals) {
@@ -48,13 +47,13 @@ export class ReplicaSlot {
   }
 
   /**
-   * Makes this process a replica. If it runs a replica only for other processes, the new one replaces that and keeps
+   * Makes this process a replica. If it runs a replica only for other processes, the caller takes that one over, with
    * its jobs.
    *
-   * @param onTaken - marks the new replica as one that runs only for other processes, and is called when it is replaced
+   * @param onTaken - marks the new replica as one that runs only for other processes, and is called when it is taken over
    */
   async hold(settings: ReplicaSettings, onTaken?: () => void): Promise<ReplicaHold> {
-    while (this.#onTaken !== undefined && this.#starting !== undefined) await this.#starting.opened.catch(() => {});
+    while (this.#onTaken !== undefined && this.#opening !== undefined) await this.#opening.catch(() => {});
     const before = this.#replica;
     const giveWay = this.#onTaken;
     if (before !== undefined && giveWay === undefined) {
@@ -64,37 +63,29 @@ export class ReplicaSlot {
       );
     }
     this.#onTaken = onTaken;
-    const { storage } = settings;
-    if (before !== undefined && (storage === undefined || placeOf(storage) === placeOf(before.settings.storage))) {
+    if (before !== undefined) {
       giveWay!();
       before.configure(settings);
       return this.#holdOf(before);
     }
     const replica = new Replica(this.#group, settings, this.#totals);
-    const replace = (): Replica => {
-      this.#replica = replica;
-      giveWay!();
-      return before!;
-    };
-    this.#replica ??= replica;
+    this.#replica = replica;
     try {
-      this.#starting = { replica, opened: replica.open(before && replace) };
-      await this.#starting.opened;
+      this.#opening = replica.open();
+      await this.#opening;
     } catch (error) {
-      this.#replica = before;
-      this.#onTaken = giveWay;
+      this.#replica = this.#onTaken = undefined;
       throw error;
     } finally {
-      this.#starting = undefined;
+      this.#opening = undefined;
     }
     if (this.#peer.isDraining) this.#peer.onDrain(() => replica.handOver(this.#group.hooks.drainDeadline));
     return this.#holdOf(replica);
   }
 
-  /** Ends the replica, and any that is about to replace it. */
-  end(): Promise<unknown> | undefined {
-    const successor = this.#starting?.replica === this.#replica ? undefined : this.#starting?.replica;
-    return successor === undefined ? this.#replica?.end() : Promise.all([this.#replica?.end(), successor.end()]);
+  /** Ends the replica, whoever holds it. */
+  end(): Promise<void> | undefined {
+    return this.#replica?.end();
   }
 
   #holdOf(replica: Replica): ReplicaHold {
@@ -102,7 +93,7 @@ export class ReplicaSlot {
   }
 
   async #release(replica: Replica): Promise<void> {
-    while (this.#starting !== undefined) await this.#starting.opened.catch(() => {});
+    while (this.#opening !== undefined) await this.#opening.catch(() => {});
     if (this.#replica !== replica) return;
     const closing = this.#replica?.end();
     this.#replica = this.#onTaken = undefined;

@@ -58,6 +58,8 @@ test("a file that a running process has locked from outside the directory is ref
   writeFileSync(file, "");
   const lock = new FileLock(file);
   onTestFinished(() => lock.release());
+  // As release 1.2 locks the file of the option `file`.
+  writeFileSync(`${file}.lock`, readFileSync(`${file}.lock`, "utf8").replace(',"kind":"shared"', ""));
   symlinkSync(file, other.file);
   await expect(openQueue((await start(other.folder)).peer, "mail")).rejects.toThrow("already uses it");
 });

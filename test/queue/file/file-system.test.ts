@@ -29,7 +29,7 @@ vi.mock("node:fs", async (original) => {
 
 function temporaryDisk(...names: string[]): { folder: string; disk: DiskFile } {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "hearsay-queue-")));
-  const disk = new DiskFile(join(folder, ...names));
+  const disk = new DiskFile(join(folder, ...names), () => true);
   onTestFinished(() => disk.close().finally(() => rmSync(folder, { recursive: true })));
   return { folder, disk };
 }

@@ -5,11 +5,18 @@ import { openQueue } from "../../../src/queue/index.js";
 import { linkedPeers } from "../../support/api/loopback.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 
-/** Starts one peer of the current code and one of a release, in the same network. */
-export async function start(library: string) {
+/** Starts one peer of the current code and one of a release, in the same network, and each on its directory if it has one. */
+export async function start(library: string, directories: { current?: string; old?: string } = {}) {
   const common = { listen: { host: "127.0.0.1" }, secret: createSecret(), maxPauseMs: 60_000 };
-  const [peer] = await linkedPeers(1, common);
-  const oldPeer = closedAtEnd(await (await import(library)).createPeer({ ...common, peers: [peer.address] }));
+  const [peer] = await linkedPeers(1, { ...common, dataDir: directories.current });
+  const oldPeer = closedAtEnd(
+    await (await import(library)).createPeer({
+      ...common,
+      network: peer.network,
+      dataDir: directories.old,
+      peers: [peer.address],
+    }),
+  );
   const old = await import(join(dirname(library), "queue.js"));
   const warnings = [];
   peer.on("storage", (event) => warnings.push(event));

@@ -65,11 +65,13 @@ describe.each(Object.keys(releases))("files of release %s", (version) => {
   );
 
   test.skipIf(["0.2", "0.3", "0.4"].includes(version))("a queue opens with its jobs in every state", async () => {
-    const peer = await startTestPeer({ network: "hearsay", listen: { host: "127.0.0.1" } });
+    const dataDir = tempFolder();
+    cpSync(join(folder, "mail.queue"), join(dataDir, "mail.queue"));
+    const start = () => startTestPeer({ dataDir, network: "hearsay", listen: { host: "127.0.0.1" } });
+    const peer = await start();
     const troubles: string[] = [];
     peer.on("storage", ({ message }) => troubles.push(message));
-    const options = { copies: 1, file: join(folder, "mail.queue") };
-    const queue = await openQueue(peer, "mail", options);
+    const queue = await openQueue(peer, "mail");
     const { isPaused, counts } = await queue.status();
     // The job that was running is due again as soon as the leader finds that its worker is gone.
     expect([isPaused, counts.waiting + counts.running + counts.delayed, counts.failed]).toEqual([true, 5, 1]);
@@ -87,8 +89,8 @@ describe.each(Object.keys(releases))("files of release %s", (version) => {
       [everyByte.toString("latin1"), 1, { tenant: "ü" }],
       ["running", 2, {}],
     ]);
-    await queue.close();
-    expect(await (await openQueue(peer, "mail", options)).counts()).toEqual(rest);
+    await peer.close();
+    expect(await (await openQueue(await start(), "mail")).counts()).toEqual(rest);
     expect(troubles).toEqual([]);
   });
 

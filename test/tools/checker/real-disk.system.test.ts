@@ -11,7 +11,7 @@ test("a commit counts as synced and fails on a full disk, and a plain write is n
   const folder = await mkdtemp(join(tmpdir(), "hearsay-disk-"));
   const [directory, name] = [join(folder, "data"), "jobs.queue"];
   const path = join(directory, name);
-  const [file, disk] = [new DiskFile(path), new RealDisk(directory)];
+  const [file, disk] = [new DiskFile(path, () => true), new RealDisk(directory)];
   await file.open();
   await file.replace(Readable.from([new Uint8Array(10)]));
   const plain = await open(path, "a");

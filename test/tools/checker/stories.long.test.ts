@@ -62,7 +62,7 @@ describe("drawn stories", () => {
     { storage: "memory", isLazy: true },
     { storage: "memory", copies: 1 },
     { storage: "memory", copies: 2 },
-    { storage: "file" },
+    { isDedicated: true },
     { storage: "directory", isLazy: true },
     { storage: "directory", processesPerMachine: 2 },
     { storage: "directory", shutdown: "exit" },
@@ -155,7 +155,7 @@ describe("the verdict", () => {
     const actions = [...absence, stop("b"), kill("c"), ...others];
     expect(verdictAfter(actions, { message: "it waits for a majority" })).toBe("worse");
     expect(verdictAfter(actions, { kind: "missing jobs" })).toBe("worse");
-    expect(verdictAfter(actions, {}, [{ ...shop, storage: "file" }])).toBe("worse");
+    expect(verdictAfter(actions, {}, [{ ...shop, storage: "memory" }])).toBe("worse");
   });
 
   test("counts the directories of another service as voters only if the services have no names", () => {

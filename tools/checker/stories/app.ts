@@ -37,7 +37,6 @@ export class StoryApp {
   readonly peer: Peer;
   readonly #world: World;
   readonly #service: Service;
-  readonly #machine: string;
   readonly #program: Omit<Program, "opensQueues">;
   readonly #bullmq: (VirtualBullmq & { readonly factory: BackendFactory }) | undefined;
   readonly #queues = new Map<string, Promise<StoryQueue>>();
@@ -47,9 +46,9 @@ export class StoryApp {
     this.#program = program ?? { works: service.shutdown === "exit", shutdown: service.shutdown };
     this.#world = world;
     this.#service = service;
-    this.#machine = machine;
     this.peer = world.network.addPeer({
       ...(service.storage === "directory" && { dataDir: machine }),
+      ...(service.isDedicated && { observer: true }),
       ...(service.isNamed && { service: service.name }),
     });
     this.#bullmq = service.api === "bullmq" ? { ...this.#loadBullmq(), factory: this.#createFactory() } : undefined;
@@ -84,7 +83,7 @@ export class StoryApp {
   }
 
   async #openNative(name: string): Promise<StoryQueue> {
-    const options = this.#service.storage === "file" ? { file: `${this.#machine}/${name}.queue` } : {};
+    const options = this.#service.isDedicated ? { store: true } : {};
     const queue = await this.#world.library.openQueue(this.peer, name, options);
     if (this.#program.works) queue.work(() => {});
     return { add: () => queue.add("job", { delayMs }), count: () => queue.count("delayed") };

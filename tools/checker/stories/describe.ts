@@ -3,7 +3,6 @@ import type { Action, Fault, Service, Story } from "./story.js";
 
 const places: Readonly<Record<Service["storage"], string>> = {
   directory: "data directories",
-  file: "dedicated replicas with files",
   memory: "factories in memory",
   none: "no storage",
 };
@@ -35,6 +34,7 @@ export function describeServices({ services, chapters }: Story): string[] {
     const facts = [
       `${machines} ${machines === 1 ? "machine" : "machines"}`,
       processesPerMachine > 1 && `${processesPerMachine} processes on each`,
+      service.isDedicated && "dedicated replicas",
       places[storage],
       storage !== "memory" && storage !== "none" && (service.hasLastingDisks ? "lasting disks" : "throwaway disks"),
       copies !== undefined && `copies: ${copies}`,

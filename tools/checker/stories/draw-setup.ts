@@ -114,7 +114,7 @@ function withNeighbor(dice: Dice, first: Role, naming: "named" | "unnamed"): Set
 
 /** The application's pods may have a `dataDir` in their code, on no volume. */
 function dedicatedReplicas(dice: Dice, storage: "directory" | "none"): Setup {
-  const replicas: Service = { ...plain, name: "replica", storage: "file" };
+  const replicas: Service = { ...plain, name: "replica", isDedicated: true };
   const pods: Service = { ...plain, storage, hasLastingDisks: false };
   const setup = alone(dice, { service: replicas, machines: dice.pick([2, 3, 3]), isKeeper: true });
   return { ...setup, roles: [...setup.roles, { service: pods, machines: dice.pick([2, 3, 3]), isKeeper: false }] };

@@ -31,7 +31,7 @@ const canGrow = ({ setup }: Scene): boolean => !setup.isOneMachine;
 const canStopAll = ({ service, isKeeper }: Scene): boolean => !isKeeper || service.hasLastingDisks;
 const canHandOver = ({ old, isKeeper }: Scene): boolean => !isKeeper || old.length > 1;
 const canLoseDisk = (scene: Scene): boolean => !scene.isKeeper || (canHandOver(scene) && scene.service.copies !== 1);
-const sharesDirectories = ({ service }: Scene): boolean => service.storage === "directory";
+const sharesDirectories = ({ service }: Scene): boolean => service.storage === "directory" && !service.isDedicated;
 const machinesMin = ({ copies = 2 }: Service): number => copies;
 
 /** All operations. */

@@ -5,11 +5,10 @@ export interface Service {
   readonly name: string;
   /** Whether its peers get the name as their option `service`. */
   readonly isNamed: boolean;
-  /**
-   * Where it keeps jobs: in the peer's `dataDir`, in the `file` of a dedicated replica, in the memory of a
-   * factory of BullMQ, or nowhere.
-   */
-  readonly storage: "directory" | "file" | "memory" | "none";
+  /** Where it keeps jobs: in the peer's `dataDir`, in the memory of a factory of BullMQ, or nowhere. */
+  readonly storage: "directory" | "memory" | "none";
+  /** Whether its processes only store the queues, as `hearsay queue replica` does. */
+  readonly isDedicated?: boolean;
   readonly api: "native" | "bullmq";
   readonly copies?: 1 | 2;
   /** Whether a machine can return with its disk. Otherwise each start has an empty one. */

@@ -38,7 +38,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   const contacts = await readContacts(options);
   const { dataDir } = contacts;
   checkStorage(dataDir, options);
-  const folder = dataDir === undefined ? undefined : folderAt(dataDir);
+  const folder = dataDir === undefined ? undefined : new DiskFolder(dataDir, { report() {} });
   const listen = listenPlace(options);
   // A replica runs no application code, so `peer.owner()` must never elect it.
   const traits = { observer: true, history: "none" } as const;
@@ -86,8 +86,6 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   return exitFine;
 }
 
-const folderAt = (path: string): DiskFolder => new DiskFolder(path, { report() {} });
-
 function checkStorage(dataDir: string | undefined, options: ReplicaCommandOptions): void {
   if (dataDir === undefined) {
     if (options.memory) return;
@@ -99,10 +97,8 @@ function checkStorage(dataDir: string | undefined, options: ReplicaCommandOption
     throw usageFailure(`--memory conflicts with the data directory ${dataDir}: remove one of the two`);
   // Release 1.2 read that file for a folder that was no data directory. Without it, each replica would continue alone.
   const config = defaultConfig(options);
-  if (config === undefined || isDataDirectory(dataDir)) return;
-  if (folderAt(dataDir).queues().length > 0) {
-    throw usageFailure(
-      `${dataDir} becomes a data directory, to which ${config} applies only if you name it: add --config ${config}`,
-    );
-  }
+  if (config === undefined || options.dataDir === undefined || isDataDirectory(dataDir)) return;
+  throw usageFailure(
+    `${dataDir} becomes a data directory, to which ${config} applies only if you name it: add --config ${config}. To run without those seeds, set HEARSAY_DATA_DIR instead`,
+  );
 }
