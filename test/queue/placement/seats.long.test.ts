@@ -170,12 +170,12 @@ describe("two machines that once had a third", () => {
   });
 });
 
-describe("dedicated replicas with files", () => {
+describe("dedicated replicas", () => {
   test.each(["before", "after"])("keep the seats if they start %s three directories", async (order) => {
-    const { start, startFiles, drain, voters, status, add, count } = await machines("");
-    if (order === "before") await startFiles("xyz");
+    const { start, startDedicated, drain, voters, status, add, count } = await machines("");
+    if (order === "before") await startDedicated("xyz");
     await start("abc");
-    if (order === "after") await startFiles("xyz");
+    if (order === "after") await startDedicated("xyz");
     await add("a");
     expect([await voters("a"), (await status("a")).voting!.needsMajority]).toEqual(["xyz", true]);
     await drain("abc");
@@ -184,25 +184,15 @@ describe("dedicated replicas with files", () => {
   });
 
   test("take their seats back after a rolling restart", async () => {
-    const { start, startFiles, drain, voters } = await machines("");
-    await startFiles("xyz");
+    const { start, startDedicated, drain, voters } = await machines("");
+    await startDedicated("xyz");
     await start("abc");
     for (const name of "xyz") {
       await drain(name);
-      await startFiles(name);
+      await startDedicated(name);
     }
     expect(await voters("a")).toBe("xyz");
   });
-});
-
-test("the directories of hearsay queue replica take the seats from an application's older ones", async () => {
-  const { network, status } = await machines("abc");
-  const replicas = [..."xyz"].map((dataDir) => network.addPeer({ dataDir, observer: true }));
-  for (const peer of replicas) await network.until(openQueue(peer, "mail", { store: true }));
-  await network.advance(2_000);
-  expect((await status("a")).voting!.voters.map(({ address }) => address)).toEqual(
-    replicas.map(({ address }) => address),
-  );
 });
 
 test("directories that switch to store: false can leave the queue to replicas in memory", async () => {

@@ -215,9 +215,9 @@ test("an in-memory replica does not replace a directory as a voter", async () =>
 });
 
 test("directories that switch to store: false leave the queue to dedicated replicas without a command", async () => {
-  const { network, start, drain, add, count, peersOf } = await machines("abc");
+  const { network, start, startDedicated, drain, add, count, peersOf } = await machines("abc");
   await add("a");
-  for (const file of ["x", "y", "z"]) await network.until(openQueue(network.addPeer(), "mail", { file }));
+  await startDedicated("xyz");
   for (const name of "abc") {
     await drain(name);
     await start(name, { store: false });

@@ -35,9 +35,9 @@ export async function machines(names: string, options: QueueOptions = {}, latenc
       for (const name of some) await open(name, network.addPeer({ dataDir: name, service }), asked);
       await network.advance(2_000);
     },
-    /** Starts dedicated replicas, which have a file and no directory. */
-    async startFiles(some: string) {
-      for (const name of some) await open(name, network.addPeer({ dataDir: undefined }), { file: name });
+    /** Starts dedicated replicas, which open the queue as `hearsay queue replica` does. */
+    async startDedicated(some: string) {
+      for (const name of some) await open(name, network.addPeer({ dataDir: name, observer: true }), { store: true });
       await network.advance(2_000);
     },
     /** Starts a process that has the queue open, and stores nothing. */

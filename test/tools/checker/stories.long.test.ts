@@ -2,10 +2,11 @@
 import { describe, expect, test } from "vitest";
 import { createBackendFactory } from "../../../src/bullmq/index.js";
 import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { localQueues, openQueue } from "../../../src/queue/index.js";
+import { localQueues, openQueue, recoverQueue } from "../../../src/queue/index.js";
 import type { StoryLibrary } from "../../../tools/checker/stories/app.js";
 import { judge } from "../../../tools/checker/stories/comparison.js";
 import { drawStory } from "../../../tools/checker/stories/draw-story.js";
+import { hasLostMajority } from "../../../tools/checker/stories/lost-majority.js";
 import { play } from "../../../tools/checker/stories/play.js";
 import type { Action, Fault, Service, Story } from "../../../tools/checker/stories/story.js";
 
@@ -76,12 +77,17 @@ describe("drawn stories", () => {
 });
 
 describe("a played story", () => {
-  const library: StoryLibrary = { createTestNetwork, openQueue, localQueues, createBackendFactory };
+  const library: StoryLibrary = { createTestNetwork, openQueue, recoverQueue, localQueues, createBackendFactory };
   const first = [start("a"), start("b"), wait(20_000), check("a")];
   const eviction = storyOf([first, [stop("a"), start("c"), wait(20_000), check("c")]]);
 
   test("has no fault if the queue keeps its jobs", async () => {
     expect((await play(eviction, library)).fault).toBeUndefined();
+  });
+
+  test("recovers a queue that has lost one of two machines, and keeps its jobs", async () => {
+    const loss = storyOf([first, [kill("a"), start("c"), wait(20_000), check("c")]]);
+    expect(await play(loss, library)).toMatchObject({ fault: undefined, recoveries: [1] });
   });
 
   test("ends at a check that misses jobs", async () => {
@@ -114,53 +120,58 @@ describe("the verdict", () => {
     ["better", faultIn(1), faultIn(2)],
     ["better", faultIn(2), undefined],
   ])("is %s for the faults %j and %j", (verdict, base, changed) => {
-    expect(judge(storyOf([[], [], []]), { base, changed })).toBe(verdict);
+    const endings = { base: { fault: base, recoveries: [] }, changed: { fault: changed, recoveries: [] } };
+    expect(judge(storyOf([[], [], []]), endings)).toBe(verdict);
   });
 
-  const three = [start("a"), start("b"), start("c"), check("a")];
-  const absence = [stop("a"), wait(660_000)];
+  test.each([
+    ["recovered", { recoveries: [] }, {}],
+    ["same", { recoveries: [1] }, {}],
+    ["better", { recoveries: [], fault: faultIn(1) }, {}],
+    ["worse", { recoveries: [] }, { fault: faultIn(2) }],
+  ])("is %s for a recovery, if the base has %j and the story ends with %j", (verdict, base, ending) => {
+    expect(judge(storyOf([[], [], []]), { base, changed: { recoveries: [1], ...ending } })).toBe(verdict);
+  });
+});
+
+describe("a recovery", () => {
+  const two = [start("a"), start("b"), check("a")];
+  const three = [...two, start("c"), check("a")];
+  const shrunk = [...three, stop("a"), wait(660_000)];
   const others = [start("a2"), start("b2")];
-  const message = "it waits for its only voter, which stopped last";
-
-  /** The verdict if only the changed build fails, at a check after these actions. */
-  function verdictAfter(actions: Action[], fault: Partial<Fault> = {}, services = [shop]) {
-    const changed: Fault = { chapter: 1, action: actions.length, kind: "rejection", message, ...fault };
-    return judge(storyOf([three, [...actions, check("b2")]], services), { base: undefined, changed });
-  }
+  const isAccepted = (actions: Action[], services = [shop]) => hasLostMajority(storyOf([], services), actions, "mail");
 
   test.each<[string, Action[]]>([
-    ["crashes", [...absence, stop("b"), kill("c"), ...others]],
-    ["drains and does not return", [...absence, stop("b"), stop("c"), ...others]],
-    ["drains together with the second", [...absence, stop("b", "c"), ...others]],
-  ])("excuses a wait for the last voter after a hand-over, if that voter %s", (_, actions) => {
-    expect(verdictAfter(actions)).toBe("excused");
+    ["one of two machines is killed", [...two, kill("a"), start("c")]],
+    ["both machines stop", [...two, stop("a", "b"), start("a2"), start("c")]],
+    ["the last voter crashes after a hand-over", [...shrunk, stop("b"), kill("c"), ...others]],
+    ["the last voter drains after a hand-over", [...shrunk, stop("b"), stop("c"), ...others]],
+  ])("is accepted if %s for good", (_, actions) => {
+    expect(isAccepted(actions)).toBe(true);
   });
 
   test.each<[string, Action[]]>([
+    ["one of two machines drains", [...two, stop("a"), start("c")]],
+    ["one of two machines is killed and returns", [...two, kill("a"), start("a2")]],
+    ["a killed directory has kept a process", [...two, start("a1"), kill("a")]],
+    ["one of three machines is killed", [...three, kill("a"), start("d")]],
     [
-      "the first voter was missing for less than ten minutes",
-      [stop("a"), wait(590_000), stop("b"), kill("c"), ...others],
+      "a third was missing for less than ten minutes",
+      [...three, stop("a"), wait(590_000), stop("b"), kill("c"), ...others],
     ],
-    ["the first voter was replaced", [...absence, start("d"), stop("b"), kill("c"), ...others]],
-    ["the second voter crashed", [...absence, kill("b"), kill("c"), ...others]],
-    ["the second directory kept a process", [...absence, start("b1"), stop("b"), kill("c"), ...others]],
-    ["the last voter still runs", [...absence, stop("b"), ...others]],
-    ["the last voter has returned", [...absence, stop("b"), kill("c"), ...others, start("c2")]],
-    ["the queue has had several voters since", [...absence, stop("b"), ...others, check("c"), kill("c")]],
-  ])("excuses nothing, whatever the error says, if %s", (_, actions) => {
-    expect(verdictAfter(actions)).toBe("worse");
+    ["the third was replaced", [...shrunk, start("d"), stop("b"), kill("c"), ...others]],
+    ["the queue has worked since", [...two, kill("a"), start("c"), check("c")]],
+  ])("is refused if %s", (_, actions) => {
+    expect(isAccepted(actions)).toBe(false);
   });
 
-  test("excuses no other fault after a hand-over, and none without data directories", () => {
-    const actions = [...absence, stop("b"), kill("c"), ...others];
-    expect(verdictAfter(actions, { message: "it waits for a majority" })).toBe("worse");
-    expect(verdictAfter(actions, { kind: "missing jobs" })).toBe("worse");
-    expect(verdictAfter(actions, {}, [{ ...shop, storage: "memory" }])).toBe("worse");
+  test("is refused without data directories", () => {
+    expect(isAccepted([...two, kill("a")], [{ ...shop, storage: "memory" }])).toBe(false);
   });
 
   test("counts the directories of another service as voters only if the services have no names", () => {
-    const actions = [start("w", "web"), ...absence, stop("b"), kill("c"), ...others];
+    const actions = [start("w", "web"), ...two, kill("a")];
     const both = (isNamed: boolean) => [shop, { ...shop, name: "web", queues: [] }].map((one) => ({ ...one, isNamed }));
-    expect([true, false].map((isNamed) => verdictAfter(actions, {}, both(isNamed)))).toEqual(["excused", "worse"]);
+    expect([true, false].map((isNamed) => isAccepted(actions, both(isNamed)))).toEqual([true, false]);
   });
 });

@@ -11,7 +11,7 @@ test("a drain that empties its file is worse than the last release, and the prin
   const { code, stdout, stderr } = await runChecker(...oneStory(8), "--plant", "emptied-on-drain");
   expect(stdout, stderr).toMatch(/^story 8 is worse on the working tree\n/);
   expect(stdout).toMatch(/ finishes\n +the working tree fails in chapter \d, check \w+ in \S+: missing jobs/);
-  expect(stdout).toContain("finishes 1, and the working tree finishes 0: 0 better, 1 worse, 0 excused");
+  expect(stdout).toContain("finishes 1, and the working tree finishes 0: 0 better, 1 worse, 0 with a recovery");
   expect(code).toBe(1);
 
   const replay = await runChecker(...stdout.match(/npm run check -- (.*)/)![1].split(" "));

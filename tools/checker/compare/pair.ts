@@ -31,6 +31,7 @@ export const publicApi: Needs = {
   exports: [
     "createTestNetwork",
     { name: "openQueue", file: "index.ts" },
+    { name: "recoverQueue", file: "recover-queue.ts" },
     "localQueues",
     "createBackendFactory",
     { name: "retireDirectory", file: "retire-directory.ts" },

@@ -3,7 +3,13 @@ import type { BackendFactory, Worker } from "bullmq";
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
 import type { Peer } from "../../../src/api/peer.js";
 import type { createBackendFactory } from "../../../src/bullmq/index.js";
-import type { localQueues, openQueue, reinstateDirectory, retireDirectory } from "../../../src/queue/index.js";
+import type {
+  localQueues,
+  openQueue,
+  recoverQueue,
+  reinstateDirectory,
+  retireDirectory,
+} from "../../../src/queue/index.js";
 import type { createTestNetwork, TestNetwork } from "../../../src/sim/test-network.js";
 import { loadBullmq, type VirtualBullmq } from "../bullmq/virtual-bullmq.js";
 import type { Program, Service } from "./story.js";
@@ -12,6 +18,7 @@ import type { Program, Service } from "./story.js";
 export interface StoryLibrary {
   readonly createTestNetwork: typeof createTestNetwork;
   readonly openQueue: typeof openQueue;
+  readonly recoverQueue: typeof recoverQueue;
   readonly localQueues: typeof localQueues;
   readonly createBackendFactory: typeof createBackendFactory;
   readonly retireDirectory: typeof retireDirectory;
@@ -74,6 +81,14 @@ export class StoryApp {
 
   async reinstate(): Promise<void> {
     await this.#world.library.reinstateDirectory(this.peer);
+  }
+
+  /** Does what `hearsay queue recover` does. */
+  async recover(name: string): Promise<void> {
+    const { openQueue, recoverQueue } = this.#world.library;
+    const queue = await openQueue(this.peer, this.#bullmq ? `bull:${name}` : name);
+    await recoverQueue(queue);
+    await queue.close();
   }
 
   kill(): void {

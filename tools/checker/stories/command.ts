@@ -15,20 +15,20 @@ export async function runStories(options: Options, folder: string): Promise<bool
   const pair = await openPair(options, folder, publicApi);
   const { names } = pair;
   const finished = { base: 0, changed: 0 };
-  const seeds: Record<Verdict, number[]> = { same: [], better: [], worse: [], excused: [] };
+  const seeds: Record<Verdict, number[]> = { same: [], better: [], worse: [], recovered: [] };
   await inParallel(options.threads, Array(runs).keys(), async (run) => {
     const randomSeed = firstSeed + run;
     const compared = await compareStory(drawStory(randomSeed), pair);
     for (const side of ["base", "changed"] as const) if (compared[side].fault === undefined) finished[side]++;
     seeds[compared.verdict].push(randomSeed);
-    if (!verbose && compared.verdict !== "worse" && compared.verdict !== "excused") return;
+    if (!verbose && compared.verdict !== "worse" && compared.verdict !== "recovered") return;
     const event = eventOf(compared, replayOf({ ...options, compare: names.base }, randomSeed), verbose);
     console.log(json ? JSON.stringify(event) : [...linesOfStory(event, names)].join("\n"));
   });
   await pair.close();
   for (const list of Object.values(seeds)) list.sort((one, other) => one - other);
-  const { better, worse, excused } = seeds;
-  const totals: Totals = { stories: runs, finished, better, worse, excused };
+  const { better, worse, recovered } = seeds;
+  const totals: Totals = { stories: runs, finished, better, worse, recovered };
   console.log(json ? JSON.stringify({ event: "comparison", ...names, ...totals }) : lineOfTotals(totals, names));
   return worse.length === 0;
 }

@@ -9,7 +9,7 @@ export interface Totals {
   readonly finished: Sides<number>;
   readonly better: readonly number[];
   readonly worse: readonly number[];
-  readonly excused: readonly number[];
+  readonly recovered: readonly number[];
 }
 
 /** A line of `--json` for one story. */
@@ -46,7 +46,7 @@ export function* linesOfStory(story: StoryEvent, names: Sides<string>): Iterable
   const { event, randomSeed, services, chapters, faults, replay, logs } = story;
   const sides = ["base", "changed"] as const;
   if (logs !== undefined) for (const side of sides) yield* [`story ${randomSeed} on ${names[side]}`, ...logs[side], ""];
-  const verdicts = { same: "no worse", better: "better", worse: "worse", excused: "worse by the price of a hand-over" };
+  const verdicts = { same: "no worse", better: "better", worse: "worse", recovered: "worse by a recovery" };
   yield `story ${randomSeed} is ${verdicts[event]} on ${names.changed}`;
   for (const service of services) yield `    ${service}`;
   for (const [index, title] of chapters.entries()) yield `    ${index + 1}. ${title}`;
@@ -55,8 +55,8 @@ export function* linesOfStory(story: StoryEvent, names: Sides<string>): Iterable
 }
 
 /** The last line of the human-readable output. */
-export function lineOfTotals({ stories, finished, better, worse, excused }: Totals, names: Sides<string>): string {
+export function lineOfTotals({ stories, finished, better, worse, recovered }: Totals, names: Sides<string>): string {
   const counts = `${names.base} finishes ${finished.base}, and ${names.changed} finishes ${finished.changed}`;
-  const verdicts = `${better.length} better, ${worse.length} worse, ${excused.length} excused as the price of a hand-over`;
+  const verdicts = `${better.length} better, ${worse.length} worse, ${recovered.length} with a recovery after the loss of a majority`;
   return `of ${stories} ${stories === 1 ? "story" : "stories"}, ${counts}: ${verdicts}`;
 }

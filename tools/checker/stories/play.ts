@@ -2,7 +2,8 @@
 import { setImmediate } from "node:timers/promises";
 import { StoryApp, type StoryLibrary, type World } from "./app.js";
 import { describeAction } from "./describe.js";
-import type { Action, Ending, Fault, Program, Story } from "./story.js";
+import { hasLostMajority } from "./lost-majority.js";
+import type { Action, Ending, Fault, Program, Service, Story } from "./story.js";
 
 /** Far longer than every default timeout, so that a call which takes this long hangs. */
 const hangMs = 200_000;
@@ -19,17 +20,30 @@ class WrongCount extends Error {
 
 /** Plays the story in a test network of its own. */
 export async function play(story: Story, library: StoryLibrary): Promise<Ending> {
-  const { randomSeed, isOneMachine } = story;
-  const seeds = isOneMachine ? 0 : 1;
-  const network = await library.createTestNetwork({ peers: 0, seeds, randomSeed, latencyMs: [1, 5] });
+  const { randomSeed } = story;
+  const network = await library.createTestNetwork({ ...contactsOf(story), randomSeed, latencyMs: [1, 5] });
   const player = new Player(story, { library, network });
-  const ending = { fault: await player.play(), log: [...player.log] };
+  const ending = { fault: await player.play(), recoveries: player.recoveries, log: [...player.log] };
   await player.close();
   return ending;
 }
 
+/**
+ * How the machines find each other. With a seed, fewer than three directories would found no deployment. So those have
+ * fixed addresses, and join through a peer that does nothing else.
+ */
+function contactsOf({ isOneMachine, services, chapters }: Story): { peers: number; seeds: number } {
+  if (isOneMachine) return { peers: 0, seeds: 0 };
+  const starts = chapters[0]!.actions.filter((action) => action.do === "start");
+  const isSmall = ({ name, storage }: Service): boolean =>
+    storage === "directory" &&
+    new Set(starts.filter(({ service }) => service === name).map(({ machine }) => machine)).size < 3;
+  return services.some(isSmall) ? { peers: 1, seeds: 0 } : { peers: 0, seeds: 1 };
+}
+
 class Player {
   readonly log: string[] = [];
+  readonly recoveries: number[] = [];
   readonly #story: Story;
   readonly #world: World;
   readonly #startedAt: number;
@@ -51,6 +65,7 @@ class Player {
         try {
           if (action.do === "stop" || action.do === "kill" || action.do === "check") this.#noteReplicas();
           this.#note(describeAction(action));
+          if (action.do === "check") await this.#recoverIfLost(chapter, index, action.process, action.queue);
           await this.#perform(action);
           await setImmediate();
         } catch (error) {
@@ -99,6 +114,22 @@ class Player {
       app.peer.on(type, ({ message }) => this.#note(`  ${process} reports: ${message}`));
     if (program?.opensQueues ?? !service.isLazy)
       await this.#until(Promise.all(service.queues.map((queue) => app.open(queue))));
+  }
+
+  /** Recovers a queue if the story has taken its majority for good, and a read fails with that advice. */
+  async #recoverIfLost(chapter: number, index: number, process: string, name: string): Promise<void> {
+    const { chapters } = this.#story;
+    const earlier = chapters.slice(0, chapter).flatMap(({ actions }) => actions);
+    if (!hasLostMajority(this.#story, [...earlier, ...chapters[chapter]!.actions.slice(0, index)], name)) return;
+    const app = this.#apps.get(process)!;
+    try {
+      await this.#until(app.open(name).then((queue) => queue.count()));
+    } catch (error) {
+      if (!String(error).includes("hearsay queue recover")) throw error;
+      this.#note(`recover ${name} in ${process}`);
+      this.recoveries.push(chapter);
+      await this.#until(app.recover(name));
+    }
   }
 
   async #check(app: StoryApp, name: string): Promise<void> {

@@ -74,6 +74,8 @@ export interface Fault {
 export interface Ending {
   /** Undefined if the story was finished. */
   readonly fault: Fault | undefined;
+  /** The chapters in which the operator has recovered a queue. See `lost-majority.ts`. */
+  readonly recoveries: readonly number[];
   /** The actions, the warnings and the voters, each with its virtual time. */
   readonly log: readonly string[];
 }
