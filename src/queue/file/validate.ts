@@ -4,6 +4,7 @@ import { contentBytes } from "../model/records.js";
 import { shellWord } from "../model/shell-word.js";
 import { largePartsOf, Store } from "../model/store.js";
 import type { FileBytes } from "./file-bytes.js";
+import { isCatalog } from "../model/catalog-entry.js";
 import { type FileIdentity, whyForeign } from "./format.js";
 import { recordsInPage } from "./load.js";
 import { readHead } from "./read-head.js";
@@ -27,6 +28,8 @@ export function mustOwn(file: FileIdentity, { name, network, adoptFrom }: FileOw
   if (why !== undefined) throw new Error(why);
   const origin = file.network;
   if (origin === undefined || origin === network || origin === adoptFrom) return;
+  // A catalog has no jobs, and no application could pass `adoptFrom` for it. It follows its directory's network.
+  if (isCatalog(name)) return;
   const quoted = JSON.stringify(origin);
   throw new Error(
     `it belongs to the network ${quoted}, not to ${JSON.stringify(network)}. If that network was renamed, pass adoptFrom: ${quoted}, or run hearsay queue replica ${shellWord(name)} --adopt-from ${shellWord(origin)} once on its directory (see docs/operate/one-machine.md#renaming-the-network)`,

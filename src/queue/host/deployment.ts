@@ -10,7 +10,7 @@ import { majorityOf, type Voter } from "../consensus/voter-list.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import type { Condition } from "../group/condition.js";
 import type { Consent, Deployment, Founder } from "../group/founding.js";
-import { mergedOptions, type QueueRequest, type ReplicaOptions, type Requests } from "../group/storage-requests.js";
+import type { QueueRequest, ReplicaOptions, Requests } from "../group/storage-requests.js";
 import { catalogNameOf, entriesIn, entryIn, entryText, isCatalog, parseEntry } from "../model/catalog-entry.js";
 import { covers } from "../model/deletion.js";
 import type { QueueRecord } from "../model/records.js";
@@ -74,15 +74,12 @@ export class DirectoryDeployment implements Deployment {
    * and survives as many failures as any of them.
    *
    * @param requests - those of the directory's processes, for all queues
-   * @param before - the options that the catalog has had so far
    */
-  optionsOf(catalog: string, requests: readonly QueueRequest[], before: ReplicaOptions): ReplicaOptions {
-    const adoptFrom = mergedOptions(requests).adoptFrom ?? before.adoptFrom;
-    if (catalog !== this.ownCatalog) return { adoptFrom };
+  optionsOf(catalog: string, requests: readonly QueueRequest[]): ReplicaOptions {
+    if (catalog !== this.ownCatalog) return {};
     const [service] = this.#parts.hooks.serviceNames;
     const copies = this.#entries.founded.reduce((most, [, { voters }]) => Math.max(most, voters.copies), 0);
     return {
-      adoptFrom,
       openedBy: service === undefined ? undefined : [service],
       isDedicated: requests.some(({ isDedicated }) => isDedicated) || undefined,
       ...(copies > 1 && { copies, asksForCopies: true }),

@@ -312,7 +312,7 @@ export class DirectoryStorage implements StoragePolicy {
       maxJobs: limit("maxJobs"),
       maxBytes: limit("maxBytes"),
       adoptFrom: local.adoptFrom ?? all.adoptFrom ?? before.adoptFrom,
-      ...(isCatalog(queue) && this.#deployment.optionsOf(queue, this.#localRequests, before)),
+      ...(isCatalog(queue) && this.#deployment.optionsOf(queue, this.#localRequests)),
     };
   }
 

@@ -1,4 +1,5 @@
 /** A first start on real sockets, where a peer's addresses need not be those that the others name. */
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { serveAdmin } from "../../../src/admin/index.js";
@@ -20,7 +21,7 @@ async function machines(count: number, host = "127.0.0.1") {
     peer.on("queue-trouble", () => {});
     return peer;
   }
-  return { ports, peers, start };
+  return { root, ports, peers, start };
 }
 
 test.each([
@@ -49,6 +50,20 @@ test("the readiness probe names the address that a first start waits for, until 
   await start(2, undefined);
   await queue.add("first", patient);
   await expect.poll(probe).toMatch(/^200/);
+});
+
+test("the catalog follows a network that is renamed", async () => {
+  const { root, start } = await machines(2);
+  for (const network of ["old", "new"]) {
+    const peers = await Promise.all(["a", "b"].map((name, index) => start(index, name, { network })));
+    await (await openQueue(peers[0], `queue-of-${network}`)).add("first", patient);
+    await Promise.all(peers.map((peer) => peer.close()));
+    for (const name of ["a", "b"]) {
+      rmSync(join(root, name, "queue-of-old.queue"), { force: true });
+      writeFileSync(join(root, name, "hearsay.json"), JSON.stringify({ format: 1, network: "new" }));
+    }
+    expect(readdirSync(join(root, "a"))).toContain("hearsay%2fcatalog.queue");
+  }
 });
 
 test("an address counts as answered if another process of its directory holds the files", async () => {
