@@ -5,6 +5,7 @@ import type { Peer } from "../api/peer.js";
 import { counted } from "../observe/format.js";
 import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.js";
 import {
+  describeFoundingWait,
   describeShortage,
   ownServicesOf,
   runningReplicasIn,
@@ -39,14 +40,15 @@ export function toleranceText({ failuresTolerated }: VotingStatus): string {
   return failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure");
 }
 
-/** Says that a queue waits for its voters, and what this peer's operator can do. Undefined if it does not wait. */
+/** Says that a queue waits for its voters or for its founding, and what this peer's operator can do. Undefined if it does not wait. */
 export function lostMajorityText(status: QueueStatus, peer: Peer): string | undefined {
-  const { name, voting } = status;
+  const { name, voting, founding } = status;
   const shortage = voterShortageOf(voting);
-  if (shortage === undefined) return undefined;
   const own = ownServicesOf(Reflect.get(peer, extensionKey));
-  const { text, remedy } = describeShortage(name, shortage, runningReplicasIn(status), own);
-  return `the queue ${JSON.stringify(name)} ${text}: ${remedy}`;
+  const wait = founding
+    ? describeFoundingWait(name, founding)
+    : shortage && describeShortage(name, shortage, runningReplicasIn(status), own);
+  return wait && `the queue ${JSON.stringify(name)} ${wait.text}: ${wait.remedy}`;
 }
 
 /**

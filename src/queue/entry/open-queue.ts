@@ -39,7 +39,7 @@ export async function openQueue<Value = unknown, Result = unknown>(
   if (hooks.maxPayloadBytes < payloadMinBytes)
     throw new HearsayError("bad-option", `queues need a maxPayloadBytes of at least ${payloadMinBytes}`);
   checkName(name);
-  if (isCatalog(name) && role !== "visitor")
+  if (isCatalog(name))
     throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for the catalog of queues`);
   const settings = replicaSettingsOf(options);
   const defaults = defaultsOf(options);

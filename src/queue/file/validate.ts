@@ -1,10 +1,10 @@
 /** Which files a replica refuses. All functions throw an `Error` that says why. */
 import type { Schedule } from "../../api/scheduling/schedule.js";
+import { isCatalog } from "../model/catalog-entry.js";
 import { contentBytes } from "../model/records.js";
 import { shellWord } from "../model/shell-word.js";
 import { largePartsOf, Store } from "../model/store.js";
 import type { FileBytes } from "./file-bytes.js";
-import { isCatalog } from "../model/catalog-entry.js";
 import { type FileIdentity, whyForeign } from "./format.js";
 import { recordsInPage } from "./load.js";
 import { readHead } from "./read-head.js";

@@ -45,10 +45,9 @@ export class CatalogUpkeep {
   /**
    * The entries with which the directory's first copy of a catalog begins. Each election merges them, so no catalog is
    * founded without the queues of its founders. Their time is 0, so that they lose to any entry that it has already.
-   *
-   * @param unreadable - the queues whose files could not be opened
    */
-  firstRecords({ entries }: Store, unreadable: readonly string[]): QueueRecord[] {
+  firstRecords({ entries }: Store): QueueRecord[] {
+    const unreadable = this.#queues.unreadable?.filter((queue) => !isCatalog(queue)) ?? [];
     const logs = [...this.founded, ...unreadable.map((queue) => [queue, unknownLog] as const)];
     return logs
       .filter(([queue]) => entries.record("label", labelOf(queue)) === undefined)

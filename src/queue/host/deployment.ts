@@ -7,7 +7,6 @@
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { majorityOf, type Voter } from "../consensus/voter-list.js";
-import type { QueueFolder } from "../file/queue-folder.js";
 import type { Condition } from "../group/condition.js";
 import type { Consent, Deployment, Founder } from "../group/founding.js";
 import type { QueueRequest, ReplicaOptions, Requests } from "../group/storage-requests.js";
@@ -32,7 +31,6 @@ export interface DeploymentParts {
   readonly peer: Peer;
   readonly hooks: ExtensionHooks;
   readonly requests: Requests;
-  readonly folder: QueueFolder;
   queues(): StoredQueues;
   /** A condition that is notified when the requests change, and ends with the peer. */
   changes(): Condition;
@@ -146,11 +144,8 @@ export class DirectoryDeployment implements Deployment {
   }
 
   async #firstEntries(store: Store): Promise<readonly QueueRecord[]> {
-    const { folder, changes } = this.#parts;
-    const closed = (): string[] =>
-      folder.queues().filter((queue) => !isCatalog(queue) && this.#queues.get(queue)?.replica === undefined);
-    await changes().until(() => closed().every((queue) => this.#queues.get(queue)?.retryAt !== undefined));
-    return this.#entries.firstRecords(store, closed());
+    await this.#parts.changes().until(() => this.#queues.unreadable !== undefined);
+    return this.#entries.firstRecords(store);
   }
 
   #hasEntries(catalog: string): boolean {

@@ -115,7 +115,6 @@ export class DirectoryStorage implements StoragePolicy {
       peer,
       hooks,
       requests,
-      folder,
       queues: () => this.#queues,
       changes: () => this.#holder.changes,
     });

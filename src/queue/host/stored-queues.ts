@@ -65,6 +65,12 @@ export class StoredQueues {
     return [...this.#queues].flatMap(([name, { replica }]) => (replica === undefined ? [] : [[name, replica]]));
   }
 
+  /** The queues whose files could not be opened. Undefined until each file has been tried. */
+  get unreadable(): string[] | undefined {
+    const closed = [...this.#kept].filter((name) => this.#queues.get(name)?.replica === undefined);
+    return closed.every((name) => this.#queues.get(name)?.retryAt !== undefined) ? closed : undefined;
+  }
+
   /** The deletions of a queue that the folder has tombstones of. */
   deletionsOf(name: string): Deletion[] {
     return this.#deletions.obliterations.tombstones.deletionsOf(name);

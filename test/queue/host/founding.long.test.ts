@@ -4,7 +4,9 @@ import { createTestNetwork, type TestNetworkOptions } from "../../../src/index.j
 import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
 import { deleteQueue, listQueues, localQueues, openQueue, type Queue, recoverQueue } from "../../../src/queue/index.js";
 import { entriesIn } from "../../../src/queue/model/catalog-entry.js";
+import { lostMajorityText } from "../../../src/queue-admin/voters.js";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.js";
+import { sleep } from "../support/world.js";
 
 const catalog = "hearsay/catalog";
 const later = { delayMs: 86_400_000 };
@@ -74,6 +76,8 @@ describe("a first start", () => {
       missingCopies: 1,
       founding: { cause: "unanswered", addresses: [address] },
     });
+    // `hearsay queue status` prints this, and `export` refuses with it instead of writing an empty backup.
+    expect(lostMajorityText(await until(queue.status()), network.peers[1]!)).toContain(text);
     start("a");
     await until(queue.add("first"));
     expect((await until(queue.status())).founding).toBeUndefined();
@@ -87,6 +91,21 @@ describe("a first start", () => {
     await until(queue.add("first"));
     await until((await open(peers[1]!, "other")).add("first"));
     expect((await until(queue.status())).voting).toMatchObject({ needsMajority: true, voters: [{}, {}] });
+  });
+
+  test.each([
+    ["waits", ["a", "b"], true],
+    ["waits, and has no queue", ["a", "b"], false],
+    ["is over, and has no queue", ["a", "b", "c"], false],
+  ])("that %s holds up no drain, and causes no warning", async (_name, dataDir, hasQueue) => {
+    const { network, peers, open, until } = await deployment({ dataDir, seeds: 1 });
+    const warnings: unknown[] = [];
+    for (const peer of peers) peer.on("storage", (event) => warnings.push(event));
+    if (hasQueue) await open(peers[0]!);
+    await network.advance(30_000);
+    for (const peer of peers) await network.until(peer.drain(), { limitMs: 1_000 });
+    await until(network.close());
+    expect(warnings).toEqual([]);
   });
 
   test("in a partition founds nothing on either side", async () => {
@@ -211,6 +230,16 @@ describe("a directory with queues and no catalog", () => {
     await until((await open(added, "other")).add("first"));
     expect(entriesAt(added)).toEqual(["mail", "other"]);
     expect((await until((await open(added)).get({ key: "42" })))?.text()).toBe("reminder");
+  });
+
+  test("is awaited by new machines while it reads a large file", async () => {
+    const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    const disk = diskOf(network, "a");
+    disk.restore(await loneDisk());
+    const first = start("a");
+    disk.volume.beforeCall = (call, queue) => (queue === "mail" && call === "open" ? sleep(first, 20_000) : undefined);
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
   });
 
   test("keeps new machines from founding a queue whose file it can't read", async () => {
