@@ -53,8 +53,15 @@ class ModelStory extends Story {
 
   /** Kills the first process of a slot. Its successor starts a second later, and knows these others. */
   restarts(time, slot, ...known) {
+    return this.losesDisk(time, slot, undefined, ...known);
+  }
+
+  /** The same, with a fault of its disk. */
+  losesDisk(time, slot, disk, ...known) {
     const [at, peer] = [1_000 * (time + 1), ++this.#processes];
-    this.add(at - 1_000, slot + 1, { event: "ending", how: "crash" }).add(at - 1_000, slot + 1, { event: "exited" });
+    this.add(at - 1_000, slot + 1, { event: "ending", how: "crash", disk }).add(at - 1_000, slot + 1, {
+      event: "exited",
+    });
     this.add(at, peer, { event: "spawned", slot }).add(at, peer, { event: "started", name: `p${peer}` });
     for (const other of known) this.add(at, peer, { event: "join", subject: `p${other}` });
     return this.add(at, peer, { event: "ready" });
@@ -260,8 +267,26 @@ test("only one of two calls of unschedule finds the schedule, which is then not 
 describe("the single-server guarantee", () => {
   const always = [[0, Number.POSITIVE_INFINITY]];
 
-  test("applies to three files through outages and crashes", () => {
-    expect(new ModelStory().freezes(20, 0, 10).restarts(22, 1, 3).restarts(22, 2).periodsS).toEqual(always);
+  test.each([2, 3, 4, 5])("applies to %i directories through outages and crashes", (count) => {
+    const story = new ModelStory(Array(count).fill(directory));
+    expect(story.freezes(20, 0, 10).restarts(22, 0).restarts(22, 1).periodsS).toEqual(always);
+  });
+
+  test.each([
+    ["wiped", Number.POSITIVE_INFINITY],
+    ["stale", 22],
+  ])("applies to directories although a disk is %s during an outage, until %d s", (disk, toS) => {
+    expect(new ModelStory().freezes(20, 0, 10).losesDisk(22, 1, disk).periodsS[0]).toEqual([0, toS]);
+  });
+
+  test("is suspended from the loss of a majority until its recovery", () => {
+    const story = new ModelStory([directory, directory]).losesDisk(22, 1, "wiped");
+    expect(story.periodsS).toEqual(always);
+    story.does([59, 60], { kind: "recover" });
+    expect(story.periodsS).toEqual([
+      [0, 22],
+      [60, Number.POSITIVE_INFINITY],
+    ]);
   });
 
   test("is suspended if a replica loses its data while another is unreachable", () => {
@@ -273,8 +298,8 @@ describe("the single-server guarantee", () => {
     ]);
   });
 
-  test("is suspended for four replicas by an outage, or by two crashes at once", () => {
-    const four = () => new ModelStory([directory, directory, directory, directory]);
+  test("is suspended for four replicas in memory by an outage, or by two crashes at once", () => {
+    const four = () => new ModelStory([memory, memory, memory, memory]);
     const firstEnd = (story) => story.periodsS[0][1];
     expect(firstEnd(four().freezes(20, 0, 10))).toBe(20);
     expect(firstEnd(four().restarts(20, 0, 3))).toBe(Number.POSITIVE_INFINITY);
@@ -292,25 +317,27 @@ describe("the single-server guarantee", () => {
   });
 
   test.each([
-    [2, true],
-    [3, false],
-  ])("lets a leader of %i replicas show an unconfirmed job during an outage: %s", (count, isValid) => {
-    const story = new ModelStory(Array(count).fill(directory)).freezes(20, 1, 20);
+    [2, memory, true],
+    [3, memory, false],
+    [2, directory, false],
+  ])("lets a leader of %i replicas in %o show an unconfirmed job during an outage: %s", (count, slot, isValid) => {
+    const story = new ModelStory(Array(count).fill(slot)).freezes(20, 1, 20);
     expect(story.gets(25, "a", story.adds([21, 41], "a")).gets(30).isValid).toBe(isValid);
   });
 
   test.each([
-    [[], true],
-    [[2, 3], false],
-  ])("excuses a stale read if a replica has started knowing %o: %s", (known, isValid) => {
-    const story = new ModelStory().restarts(25, 0, ...known);
+    [memory, [], true],
+    [memory, [2, 3], false],
+    [directory, [], false],
+  ])("excuses a stale read if a replica in %o has started knowing %o: %s", (slot, known, isValid) => {
+    const story = new ModelStory([slot, slot, slot]).restarts(25, 0, ...known);
     story.adds(20, "a");
     expect(story.gets(40).isValid).toBe(isValid);
   });
 });
 
-describe("when five replicas split", () => {
-  const split = () => new ModelStory([directory, directory, directory, directory, directory]).freezes(60, 0, 30);
+describe("when five replicas in memory split", () => {
+  const split = () => new ModelStory([memory, memory, memory, memory, memory]).freezes(60, 0, 30);
 
   test.each([
     [20, true],

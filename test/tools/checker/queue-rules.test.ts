@@ -174,11 +174,12 @@ test.each([
 });
 
 test.each([
-  [{ do: "full-disk" }, true],
-  [{ do: "clock", byMs: hourMs }, true],
-  [{ do: "freeze" }, false],
-])("a due job waits next to an idle worker during %o (violation: %s)", (fault, isWrong) => {
-  const story = heldByAll([directory, directory], 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
+  [3, { do: "full-disk" }, true],
+  [2, { do: "full-disk" }, false],
+  [2, { do: "clock", byMs: hourMs }, true],
+  [2, { do: "freeze" }, false],
+])("a due job of %i directories waits next to an idle worker during %o (violation: %s)", (count, fault, isWrong) => {
+  const story = heldByAll(Array(count).fill(directory), 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
   expect(story.runs(40_000, 1, 1, 40_010).violates(dueJobsStart)).toBe(isWrong);
 });
 

@@ -5,8 +5,10 @@ import { Admission } from "../../../src/queue/leader/admission.js";
 import { areOnlyCrashedLeft } from "../../../src/queue/leader/last-copy.js";
 import type { Plan } from "../../../tools/checker/common/plan.js";
 import { withContacts } from "../../../tools/checker/queues/draw-contacts.js";
+import { drawFoundingPlan } from "../../../tools/checker/queues/draw-foundings.js";
 import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
+import { recoveryOf } from "../../../tools/checker/queues/volumes.js";
 import { seededRuns } from "../../support/seeded.js";
 
 vi.mock("../../../src/queue/leader/last-copy.js", { spy: true });
@@ -28,6 +30,19 @@ seededRuns("random plans keep the queue's guarantees, and determine their runs",
   const [one, other] = [await simulateQueue(plan), await simulateQueue(JSON.parse(JSON.stringify(plan)))];
   expect(one.violations).toEqual([]);
   expect(other.history.lines).toEqual(one.history.lines);
+});
+
+seededRuns("directories that could found a queue again lose no call, and need no excuse", 7, async (randomSeed) => {
+  const report = await simulateQueue(drawFoundingPlan(randomSeed));
+  expect(report).toMatchObject({ violations: [], jobs: { atRisk: 0 } });
+  expect(report.coverage.checked).toBe(report.coverage.confirmed);
+});
+
+test("two directories wait after the loss of one disk, and their recovery loses no job", async () => {
+  const wipe = { atMs: 3_000, slot: 1, do: "crash", downMs: 100, disk: "wiped" };
+  const report = await simulateQueue(planOf("directory", calls(2_000, { kind: "add", delayMs: 20_000 }), wipe));
+  expect(report).toMatchObject({ violations: [], jobs: { atRisk: 0 } });
+  expect(recoveryOf(report.history)).toBeDefined();
 });
 
 test.each([

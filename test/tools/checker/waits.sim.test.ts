@@ -20,7 +20,7 @@ test.each(names)("fresh seeds of %s wait for their jobs, and those that tests na
   expect([waitsFrom(1).includes(true), waitsFrom(1_000_000).includes(true)]).toEqual([false, true]);
 });
 
-test.each(names.flatMap((name) => [1, 3, 5, 8].map((randomSeed) => [name, randomSeed] as const)))(
+test.each(names.flatMap((name) => [1, 3, 4, 8].map((randomSeed) => [name, randomSeed] as const)))(
   "each wait ends as its job did in %s, seed %i",
   async (name, randomSeed) => {
     const { violations, history } = await simulate[name](randomSeed);

@@ -5,16 +5,20 @@ import type { Plan } from "../common/plan.js";
 export const foundersMin = 3;
 
 /**
- * Seeds stay if enough directories start at first. Otherwise the first replicas name each other in `peers`, and all
- * other processes name every replica. A replica with its own `queue` options comes later, in a rollout.
+ * Seeds stay if enough directories start at first, and too few are empty later to look like a new deployment. Otherwise
+ * the first replicas name each other in `peers`, and all other processes name every replica. A replica with its own
+ * `queue` options comes later, in a rollout.
  */
 export function withContacts(plan: Plan): Plan {
-  const { slots, seeds } = plan;
+  const { slots, seeds, steps } = plan;
   const replicas = [...slots.keys()].filter((slot) => slots[slot]!.store !== undefined);
   const first = replicas.filter((slot) => slots[slot]!.queue === undefined);
   const directoriesIn = (some: readonly number[]): number =>
     some.filter((slot) => slots[slot]!.store === "directory").length;
-  if (directoriesIn(replicas) === 0 || (seeds > 0 && directoriesIn(first) >= foundersMin)) return plan;
+  const mayBeEmpty = (slot: number): boolean =>
+    !first.includes(slot) || steps.some((step) => step.slot === slot && "disk" in step && step.disk !== "power-loss");
+  const suitsSeeds = directoriesIn(first) >= foundersMin && directoriesIn(replicas.filter(mayBeEmpty)) < foundersMin;
+  if (directoriesIn(replicas) === 0 || (seeds > 0 && suitsSeeds)) return plan;
   return {
     ...plan,
     seeds: 0,

@@ -6,22 +6,34 @@ import { isDamaged, isDeletedWith, recoveryOf } from "./volumes.js";
 
 const never = Number.POSITIVE_INFINITY;
 
-/** The numbers of the slots that store the queue. Empty unless one of them has a data directory. */
+/** The numbers of the slots that may vote. Next to a data directory, a replica in memory only keeps a copy. */
 function votingSlotsOf({ plan: { slots } }: History): number[] {
-  if (slots.every(({ store }) => store !== "directory")) return [];
-  return [...slots.keys()].filter((slot) => slots[slot]!.store !== undefined);
+  return [...slots.keys()].filter((slot) => slots[slot]!.store === "directory");
 }
 
-/** The slots that lacked a running replica at some moment between two times. */
+/** Whether a process has the contacts that it needs to meet the others. */
+function hasContacts({ slot, spawned }: ProcessRecord): boolean {
+  return spawned.at >= (slot.aloneUntilMs ?? 0);
+}
+
+/**
+ * The slots that could not vote at some moment between two times. A replica must run, have contacts, and be able to
+ * store its votes. With `copies: 1`, it leads without them.
+ */
 function absentSlots(history: History, fromMs: number, toMs: number): number[] {
-  const steady = steadyReplicas(history, fromMs, toMs).map(({ spawned }) => spawned.slot);
-  return votingSlotsOf(history).filter((slot) => !steady.includes(slot));
+  const steady = steadyReplicas(history, fromMs, toMs).filter(hasContacts);
+  const fullDisks = copiesOf(history).max > 1 ? history.outages.filter(({ outage }) => outage.do === "full-disk") : [];
+  return votingSlotsOf(history).filter(
+    (slot) =>
+      !steady.some(({ spawned }) => spawned.slot === slot) ||
+      hadOutage({ outages: fullDisks.filter(({ outage }) => outage.slot === slot) }, fromMs, toMs),
+  );
 }
 
-/** How many replicas may be absent from a queue that has had all of them. */
+/** How many directories may be absent from a queue that has had all of them. */
 function toleratedOf(history: History): number {
   const { min, max } = copiesOf(history);
-  return Math.min(min - 1, votingSlotsOf(history).length - max);
+  return Math.max(0, Math.min(min - 1, votingSlotsOf(history).length - max));
 }
 
 /**
@@ -29,19 +41,16 @@ function toleratedOf(history: History): number {
  * that a majority of the voters was left.
  */
 export function firstFatalLossOf(history: History): LineOf<"ending"> | undefined {
-  if (votingSlotsOf(history).length === 0) return undefined;
   // Zeros at the end of a file may also stand for confirmed calls, so its replica must give up its vote.
   const isGone = (process: ProcessRecord): boolean =>
-    process.slot.store === "memory" ||
-    process.ending!.disk === "zero-filled" ||
-    isDamaged(process) ||
-    isDeletedWith(history, process);
+    process.ending!.disk === "zero-filled" || isDamaged(process) || isDeletedWith(history, process);
   const isFatal = ({ ending, exited }: ProcessRecord): boolean => {
     const [fromMs, toMs] = [ending!.at - repairMs, (exited ?? history.last).at];
     return absentSlots(history, fromMs, toMs).length > toleratedOf(history) || hadOutage(history, fromMs, toMs);
   };
   return history.processes
-    .filter((one) => one.slot.store && isBefore(one.ending, history.phases.shutdown) && isGone(one) && isFatal(one))
+    .filter((one) => one.slot.store === "directory" && isBefore(one.ending, history.phases.shutdown))
+    .filter((one) => isGone(one) && isFatal(one))
     .map(({ ending }) => ending!)
     .sort((one, other) => one.index - other.index)[0];
 }
@@ -53,9 +62,13 @@ export function mayLackMajority(history: History, fromMs: number, toMs: number):
   const absent = absentSlots(history, fromMs, toMs);
   if (absent.length === 0) return false;
   // A replica that drains may pass its vote on, so the queue may need one that has left while another was absent.
-  const lastEndOf = (slot: number): number =>
-    replicasOf(history).findLast(({ spawned, ready }) => spawned.slot === slot && (ready?.at ?? never) <= fromMs)
-      ?.ending?.at ?? 0;
+  // A slot that has never run counts from the start, because a first start waits for all directories.
+  const lastEndOf = (slot: number): number => {
+    const last = replicasOf(history)
+      .filter(hasContacts)
+      .findLast(({ spawned, ready }) => spawned.slot === slot && (ready?.at ?? never) <= fromMs);
+    return last === undefined ? 0 : (last.ending?.at ?? fromMs);
+  };
   const sinceMs = Math.min(fromMs, ...absent.map(lastEndOf)) - repairMs;
   return absentSlots(history, sinceMs, toMs).length > toleratedOf(history);
 }

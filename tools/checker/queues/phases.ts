@@ -28,14 +28,16 @@ import { type Coverage, coverageOf, likeASingleServer } from "./model/single-ser
 import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
 import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
 import { dueJobsStart } from "./stalls.js";
+import { isProtected } from "./volumes.js";
 import { waitsAreTrue, waitsEnd } from "./waits.js";
 
 /** A call may have removed the job, a full queue evicted it, or a fault lost or failed it. */
-function mayBeGone(history: History, _add: CallRecord, { at }: LineOf): boolean {
+function mayBeGone(history: History, _add: CallRecord, line: LineOf): boolean {
+  const claimsLoss = line.event === "waited" && line.code === "gone";
   return (
     callsOf(history, "remove").length > 0 ||
     callsOf(history, "add").length >= maxJobsOf(history) ||
-    wasDisturbed(history, 0, at)
+    (wasDisturbed(history, 0, line.at) && !(claimsLoss && isProtected(history)))
   );
 }
 

@@ -20,7 +20,8 @@ const never = Number.POSITIVE_INFINITY;
 
 /**
  * A due job does not wait next to an idle worker. A full disk, a wrong clock and a worker in a declared pause excuse
- * nothing, except for the jobs in that worker's own slots. Neither does the drain of the last replica.
+ * nothing, except for the jobs in that worker's own slots, and while full disks take the voters' majority away. Neither
+ * does the drain of the last replica.
  */
 export function* dueJobsStart(history: History): Iterable<Violation> {
   const { slots } = history.plan;
@@ -29,11 +30,17 @@ export function* dueJobsStart(history: History): Iterable<Violation> {
     history,
     (line) => ["full-disk", "clock"].includes(line.outage.do) || pauses.includes(line),
   );
-  const stalls = jobsOf(history).flatMap((job) => stallOf(strict, job, pauses) ?? []);
+  const lacksMajority = (fromMs: number, toMs: number): boolean => mayLackMajority(history, fromMs, toMs);
+  const stalls = jobsOf(history).flatMap((job) => stallOf(strict, job, pauses, lacksMajority) ?? []);
   yield* stalls.slice(pauses.reduce((sum, { outage }) => sum + slots[outage.slot]!.concurrency, 0));
 }
 
-function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outage">[]): Violation | undefined {
+function stallOf(
+  history: History,
+  job: JobRecord,
+  pauses: readonly LineOf<"outage">[],
+  lacksMajority: (fromMs: number, toMs: number) => boolean,
+): Violation | undefined {
   const { name, id, adds, runs, removes, displacers } = job;
   const dueMs = dueByMs(history, job);
   if (dueMs === undefined || removes.length + displacers.length > 0) return undefined;
@@ -53,7 +60,7 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
       (one) => isUp(one) && !isPaused(one) && takesJobs(history, one, toMs) && isIdle(one, fromMs, toMs),
     );
     if (toMs >= end.at || worker === undefined || replicas.length < copiesOf(history).max) continue;
-    if (mayLackMajority(history, fromMs, toMs)) continue;
+    if (lacksMajority(fromMs, toMs)) continue;
     const isHeld = copiesOfJob(history, id).some(
       ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
     );

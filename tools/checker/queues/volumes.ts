@@ -62,9 +62,7 @@ export function isProtected(history: History): boolean {
     plan.slots[slot]!.peers ?? [...plan.slots.keys()].slice(0, plan.contacts);
   const isFounder = (slot: number): boolean =>
     founders(slot).every((one) => wiped.includes(one) || !plan.slots[one]!.store);
-  const newcomers = processes.filter(({ slot }) => slot.store && slot.queue).map(({ spawned }) => spawned.slot);
-  if (plan.seeds === 0) return !wiped.some(isFounder);
-  return new Set([...wiped, ...newcomers]).size < foundersMin;
+  return plan.seeds === 0 ? !wiped.some(isFounder) : new Set(wiped).size < foundersMin;
 }
 
 /** The end of the operator's recovery, if the queue has needed one. */

@@ -55,7 +55,7 @@ if ("seed" in settings) {
   process.send!("listening");
 } else {
   const { number, plan } = settings;
-  const slot = plan.slots[settings.slot]!;
+  let slot = plan.slots[settings.slot]!;
   const history = new HistoryFile(settings.history, settings.startedAt);
   const host: Host = {
     number,
@@ -77,7 +77,14 @@ if ("seed" in settings) {
   const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);
   const { dataDir } = settings.peer;
   if (dataDir) await watchSyncs(dataDir, slot.syncMs ?? 0, isFull);
-  const peer = await createPeer({ ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) });
+  const options = { ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) };
+  const peer = await createPeer(options).catch((error) => {
+    if (slot.volume === undefined || error.code !== "wrong-network") throw error;
+    // The directory of another network is refused, as it should be. The process stays as a plain bystander.
+    const { volume, ...bystander } = slot;
+    slot = bystander;
+    return createPeer({ ...options, dataDir: undefined });
+  });
   // The disk fills up only after the start, so that the identity file can be written.
   isOpen = true;
   app = queues
