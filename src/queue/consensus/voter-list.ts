@@ -9,7 +9,10 @@
  * memory, and for `copies: 1`, where the leader is the only voter.
  */
 
-/** Where a copy is kept. A `temporary` one is in memory, or in a file that is going out of use. */
+/**
+ * Where a copy is kept. A `temporary` one is in memory, or in a file that is going out of use. Only release 1.2 and its
+ * stored lists have the kind `file`, for a file outside a data directory.
+ */
 export type CopyKind = "directory" | "file" | "temporary";
 
 /** One copy in the list. */

@@ -113,6 +113,6 @@ export function firstBinding(seating: Seating, voters: readonly Voter[]): Member
 }
 
 function isLasting(seating: Seating, voter: Voter): boolean {
-  const { isAvailable, isFilled, isDedicated } = nomineeOf(seating, voter)!;
-  return isAvailable && isFilled && voter.kind !== "lent" && (isDedicated || voter.kind === "directory");
+  const { isAvailable, isFilled } = nomineeOf(seating, voter)!;
+  return isAvailable && isFilled && voter.kind === "directory";
 }

@@ -35,12 +35,10 @@ function rulesFor({ list, nominees }: Seating, chosen: readonly Voter[]): Rule[]
   return [
     // Dedicated replicas have been given disks for this queue, whereas an application's directory may end with its pod.
     prefer((one) => stays(one) && one.isDedicated),
-    // Directories make the list binding. But a queue that has none of its own must not come to depend on others.
+    // A directory comes back with its jobs. But a queue that has none of its own must not come to depend on others.
     prefer((one) => stays(one) && isDirectory(one) && needsDirectories),
     // A directory that offers its seat may yet keep running, unlike one that drains.
     prefer((one) => one.isAvailable && isDirectory(one) && needsDirectories),
-    // A file comes back with its jobs, so it keeps its seat from replicas in memory, even while it is away.
-    prefer(({ voter }) => voter.kind === "file"),
     prefer((one) => one.isAvailable),
     prefer((one) => !isDirectory(one)),
     // A voter that is leaving still helps to confirm the changes, unlike an absent one.
@@ -70,12 +68,10 @@ export function bestOf(pool: readonly Nominee[], seating: Seating, chosen: reado
 }
 
 /**
- * Whether a replica can take a seat. In a binding list, its disk must be meant to last: a short-lived replica in memory
- * would make the list open.
+ * Whether a replica can take a seat. A binding list waits for its voters, and a copy in memory never returns.
  */
 function canTakeSeat(one: Nominee, { list }: Seating): boolean {
-  if (!one.isAvailable || !isBinding(list)) return one.isAvailable;
-  return isDirectory(one) || one.isDedicated;
+  return one.isAvailable && (isDirectory(one) || !isBinding(list));
 }
 
 /**

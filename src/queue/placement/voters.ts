@@ -4,7 +4,7 @@ import type { ReachableReplica, Replication } from "../replication/replication.j
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
 import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
-import { has, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
+import { has, isDirectory, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
 import { firstBinding, nextMembership, withLastVotesPassed } from "./voter-changes.js";
 import { wantedVoters } from "./voter-plan.js";
 
@@ -168,8 +168,7 @@ export class Voters {
   }
 
   #want(voters: readonly Voter[], { nominees }: Seating): void {
-    const lasting = nominees.filter(({ voter, isDedicated }) => isDedicated || voter.kind === "directory");
-    this.#wanted = lasting.map(({ voter }) => voter).filter((voter) => has(voters, voter));
+    this.#wanted = nominees.filter((one) => isDirectory(one) && has(voters, one.voter)).map(({ voter }) => voter);
   }
 
   /**

@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { createBackendFactory } from "../../../src/bullmq/index.js";
 import { createTestNetwork } from "../../../src/index.js";
-import { localQueues, openQueue } from "../../../src/queue/index.js";
+import { localQueues, openQueue, recoverQueue } from "../../../src/queue/index.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { play } from "../../../tools/checker/stories/play.js";
 import { virtualWorld } from "../../bullmq/virtual-world.js";
@@ -55,54 +55,17 @@ const stop = (process: string) => ({ do: "stop", processes: [process] });
 const wait = (forMs: number) => ({ do: "wait", forMs });
 const check = (process: string) => ({ do: "check", process, queue: "mail" });
 
-/** Plays a story that works until its last chapter, which only checks the queue in that process. */
-async function faultAtEnd(services, actions, process: string) {
-  const chapters = [
-    { title: "the operations", actions },
-    { title: "the check", actions: [check(process)] },
-  ];
-  const library = { createTestNetwork, openQueue, localQueues, createBackendFactory };
-  const { fault } = await play({ randomSeed: 1, isOneMachine: false, services, chapters }, library);
-  expect(fault).toMatchObject({ chapter: 1, kind: "rejection" });
-  return fault!.message;
-}
-
-// The free seat must not go to the other service, whose disks may be thrown away.
-test("a named service that loses one of three machines and evicts another waits, despite another service", async () => {
-  const named = { ...directories, isNamed: true, api: "native", shutdown: "drain" };
-  const services = [
-    { ...named, name: "shop", queues: ["mail"] },
-    { ...named, name: "web", queues: ["thumbnails"] },
-  ];
-  const actions = [
-    ...["shop-1", "shop-2", "shop-3", "web-1"].map(start),
-    wait(20_000),
-    { do: "kill", processes: ["shop-1"] },
-    wait(20_000),
-    check("shop-2"),
-    stop("shop-2"),
-    start("shop-4"),
-    wait(20_000),
-  ];
-  expect(await faultAtEnd(services, actions, "shop-3")).toContain("waits for a majority of its 3 voters");
-});
-
-// Passing the votes on keeps a deployment that has shrunk to two machines running.
+// Passing the votes on keeps a deployment of two machines running, also one that has had a third.
 test("machines that close their workers more than ten minutes apart need the one that stopped last", async () => {
   const services = [
     { ...directories, name: "shop", isNamed: false, api: "bullmq", shutdown: "exit", queues: ["mail"] },
   ];
-  const actions = [
-    ...["shop-1", "shop-2", "shop-3"].map(start),
-    wait(20_000),
-    check("shop-1"),
-    stop("shop-1"),
-    wait(660_000),
-    stop("shop-2"),
-    wait(300),
-    stop("shop-3"),
-    ...["shop-1", "shop-2"].map(start),
-    wait(20_000),
+  const shutdown = [stop("shop-1"), wait(660_000), stop("shop-2"), wait(300), stop("shop-3")];
+  const chapters = [
+    { title: "start", actions: [...["shop-1", "shop-2", "shop-3"].map(start), wait(20_000), check("shop-1")] },
+    { title: "stop and start", actions: [...shutdown, start("shop-1"), start("shop-2"), wait(20_000), check("shop-1")] },
   ];
-  expect(await faultAtEnd(services, actions, "shop-1")).toContain("which stopped last");
+  const library = { createTestNetwork, openQueue, recoverQueue, localQueues, createBackendFactory };
+  const { fault, recoveries } = await play({ randomSeed: 1, isOneMachine: false, services, chapters }, library);
+  expect([fault, recoveries]).toEqual([undefined, [1]]);
 });

@@ -200,7 +200,6 @@ async function replace(deployment: Deployment, old: Machine): Promise<void> {
   await deployment.boot(added);
   await expectService(deployment, added);
   await deployment.wait(readyMs);
-  added[0]!.isNew = false;
   deployment.remove([old]);
   await deployment.stop([old], "drain");
 }

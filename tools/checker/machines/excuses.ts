@@ -6,8 +6,7 @@
  *   `comeback`, those are only the jobs since the last returning voter began to stop. After `refound`, they don't
  *   include the jobs that the new machines have accepted.
  * - The order is excused if voters return after a recovery.
- * - The order is excused if two new machines can found the queue again, because they are cut off before they know its
- *   leader, or start while no other runs.
+ * - The order is excused if new machines are given only each other's addresses, and so found a second deployment.
  */
 import type { Period } from "../queues/model/periods.js";
 

@@ -53,10 +53,9 @@ function intercept({ cluster, leaders }: Deployment, side: readonly Machine[]): 
 
 /** Begins a fault. @returns a function that ends it */
 export function strike(deployment: Deployment, how: Fault["do"], struck: readonly Machine[]): () => Promise<void> {
-  const { cluster, machines } = deployment;
+  const { cluster } = deployment;
   deployment.note(`fault: ${how} of the machines [${struck.map(({ slot }) => slot)}]`);
   if (how !== "drain") deployment.excuse("repeats", "of a fault");
-  if (machines.filter(({ isNew }) => isNew).length > 1) deployment.excuse("order", "new machines may found the queue");
   if (how === "power-loss" || how === "drain") {
     for (const machine of struck) deployment.signal(machine, how);
     return async () => {

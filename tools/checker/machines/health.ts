@@ -53,7 +53,6 @@ export async function expectHealth(deployment: Deployment): Promise<void> {
   // No status shows the end of a merge.
   await deployment.wait(excuses.isOpen("order") ? repairMs : 1_000);
   await deployment.expect("voters are maintained", () => problemOf(deployment, voters));
-  for (const machine of machines) machine.isNew = false;
   excuses.endAll(cluster.now);
   checkNeighbors(deployment);
   deployment.healthy = { voters, atMs: cluster.now };

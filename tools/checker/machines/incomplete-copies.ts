@@ -3,7 +3,7 @@ import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-direc
 import { inTurn, readyMs, recover } from "./changes.js";
 import type { Deployment } from "./deployment.js";
 import { strike } from "./faults.js";
-import { aloneMs, expectSilence, expectWait } from "./health.js";
+import { expectSilence, expectWait } from "./health.js";
 import { monthMs } from "./load.js";
 import type { Machine } from "./machine.js";
 import type { OperationOf } from "./plan.js";
@@ -26,12 +26,8 @@ export async function halfFill(deployment: Deployment, operation: OperationOf<"h
   deployment.note(`the new machines have stored ${added.map(({ storedBytes }) => storedBytes)} of ${fullBytes} bytes`);
   strike(deployment, "power-loss", [...deployment.machines, ...neighbors]);
   await deployment.wait(readyMs);
-  const mostBytes = Math.max(...added.map(({ storedBytes }) => storedBytes));
-  const mayFound = added.length > 1 && mostBytes < ballast.bytes;
-  if (mayFound) deployment.excuse("order", "the new machines have lost all that they had got");
   await deployment.boot(added);
-  if (mayFound) await deployment.wait(aloneMs);
-  else await expectSilence(deployment);
+  await expectSilence(deployment);
   await deployment.boot([...old, ...neighbors], operation.gapMs);
 }
 

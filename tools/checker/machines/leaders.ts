@@ -30,8 +30,7 @@ export class Leaders {
   /** Records a line for each change. */
   observe(): void {
     for (const machine of this.#cluster.machines) {
-      const { leader, status } = machine.local ?? {};
-      if (leader !== undefined && status === undefined) machine.isNew = false;
+      const { status } = machine.local ?? {};
       if (status === undefined) {
         this.#seen.delete(machine);
         continue;

@@ -33,8 +33,6 @@ export class Machine {
   volume: VirtualVolume;
   /** The application's latest process. */
   process: MachineProcess | undefined;
-  /** Whether no process on this disk has yet known a leader of the queue. */
-  isNew = true;
   /** How many chunks of a file have been synced. */
   readonly #synced = new WeakMap<Inode, number>();
 
@@ -82,7 +80,6 @@ export class Machine {
 
   loseDisk(): void {
     this.volume = new VirtualVolume(this.volume.path, this.volume.syncMs);
-    this.isNew = true;
   }
 
   /** Flips a bit in the first half of each file. In the last write, that would look like a power loss. */
@@ -98,6 +95,5 @@ export class Machine {
   copyFrom(other: Machine): void {
     const { processes: _processes, sockets: _sockets, fileLocks: _fileLocks, ...stored } = other.volume;
     Object.assign(this.volume, structuredClone(stored));
-    this.isNew = other.isNew;
   }
 }
