@@ -163,7 +163,7 @@ const seatBugs = {
         '{ type: "voters", list: store.voters }, { type: "history"',
         '{ type: "history"',
       ),
-      edit("replication/replication", " || isHalfFilled(copy.store)) return false;", ") return false;"),
+      edit("replication/replication", " || isHalfFilled(copy.store) ||", " ||"),
     ],
     "a minority waits",
   ),

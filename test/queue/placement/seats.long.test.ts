@@ -308,7 +308,7 @@ describe("only complete copies of voters count:", () => {
   });
 
   test("three empty machines that have founded the queue again do not end a surviving voter's wait", async () => {
-    const { network, start, crash, add, count, at } = await machines("abc");
+    const { network, start, crash, add, count, at } = await machines("abc", {}, [1, 2], 1);
     await add("a");
     await network.advance(1_000);
     await crash("abc");
@@ -325,7 +325,7 @@ describe("only complete copies of voters count:", () => {
   });
 
   test("a disk that had passed its seat on adds its jobs to a later founding, with a warning", async () => {
-    const { start, drain, add, count, warnings } = await machines("abc");
+    const { start, drain, add, count, warnings } = await machines("abc", {}, [1, 2], 1);
     await add("a");
     await start("def");
     for (const names of ["abc", "def"]) await drain(names);

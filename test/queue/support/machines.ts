@@ -2,11 +2,20 @@
 import { createTestNetwork } from "../../../src/index.js";
 import { openQueue, type Queue, type QueueOptions } from "../../../src/queue/index.js";
 
-/** Starts these machines, each with the queue "mail" open. */
-export async function machines(names: string, options: QueueOptions = {}, latencyMs: [number, number] = [1, 2]) {
+/**
+ * Starts these machines, each with the queue "mail" open.
+ *
+ * @param seeds - with one, three empty machines that reach no other found the queue again
+ */
+export async function machines(
+  names: string,
+  options: QueueOptions = {},
+  latencyMs: [number, number] = [1, 2],
+  seeds = 0,
+) {
   // Later machines join through a peer without a queue. With a seed, fewer than three would found no deployment.
   const first = names === "" ? { peers: 1 } : { dataDir: [...names] };
-  const network = await createTestNetwork({ ...first, latencyMs });
+  const network = await createTestNetwork({ ...first, latencyMs, seeds });
   const running = new Map();
   const byAddress = new Map<string, string>();
   const namesByPeer = new Map<string, string>();

@@ -63,7 +63,10 @@ test("machines that close their workers more than ten minutes apart need the one
   const shutdown = [stop("shop-1"), wait(660_000), stop("shop-2"), wait(300), stop("shop-3")];
   const chapters = [
     { title: "start", actions: [...["shop-1", "shop-2", "shop-3"].map(start), wait(20_000), check("shop-1")] },
-    { title: "stop and start", actions: [...shutdown, start("shop-1"), start("shop-2"), wait(20_000), check("shop-1")] },
+    {
+      title: "stop and start",
+      actions: [...shutdown, start("shop-1"), start("shop-2"), wait(20_000), check("shop-1")],
+    },
   ];
   const library = { createTestNetwork, openQueue, recoverQueue, localQueues, createBackendFactory };
   const { fault, recoveries } = await play({ randomSeed: 1, isOneMachine: false, services, chapters }, library);

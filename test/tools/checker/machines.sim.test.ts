@@ -19,12 +19,15 @@ test("a queue whose reads find nothing violates the model, and has lost its dela
   expect(new Set(violations.map(({ promise }) => promise))).toEqual(new Set(["like a single server", "no job lost"]));
 });
 
-test.each([0, 3_000])("a partition %i ms after the start of a third machine does not suspend the model", async (afterMs) => {
-  const faults = [{ do: "partition", roles: ["leader"], afterMs, forMs: 8_000 }] as const;
-  const grow = { do: "grow", to: 3, first: "before", role: "leader", gapMs: 0, faults } as const;
-  const { violations, history } = await simulateMachines({ ...plan, machines: 2, operations: [grow] });
-  expect([violations, excusesIn(history)]).toEqual([[], ["repeats"]]);
-});
+test.each([0, 3_000])(
+  "a partition %i ms after the start of a third machine does not suspend the model",
+  async (afterMs) => {
+    const faults = [{ do: "partition", roles: ["leader"], afterMs, forMs: 8_000 }] as const;
+    const grow = { do: "grow", to: 3, first: "before", role: "leader", gapMs: 0, faults } as const;
+    const { violations, history } = await simulateMachines({ ...plan, machines: 2, operations: [grow] });
+    expect([violations, excusesIn(history)]).toEqual([[], ["repeats"]]);
+  },
+);
 
 const common = { role: "leader", gapMs: 50 } as const;
 const evict = { do: "evict", ...common, third: "drain", rounds: 2, keepsDisk: false, aim: "drain" } as const;
