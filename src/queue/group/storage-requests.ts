@@ -40,6 +40,8 @@ export interface QueueRequest extends ReplicaOptions {
   /** The service of a process that has the queue open. */
   readonly service?: string | undefined;
   readonly isBullmq?: boolean | undefined;
+  /** Whether the process has opened the queue with a replica in its own memory. */
+  readonly isInMemory?: boolean | undefined;
   /** Set if the process stores the queue by itself. `erased`: the queue has been obliterated, and is still empty. */
   readonly stored?: "serving" | "erased" | undefined;
   /** Whether the process, or an earlier one on its folder, has deleted its copy of the obliterated queue. */
@@ -193,6 +195,7 @@ export class Requests {
       use,
       service: first("service"),
       isDedicated: first("isDedicated"),
+      isInMemory: first("isInMemory"),
       isBullmq: first("isBullmq"),
       stored: first("stored"),
       isDeleted: first("stored") ? undefined : first("isDeleted"),

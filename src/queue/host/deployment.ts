@@ -115,7 +115,8 @@ export class DirectoryDeployment implements Deployment {
     const { queue, changes } = founder;
     const hasVoted = ({ id }: { id: string }): boolean => founder.directories.some(({ member }) => member.id === id);
     const own = this.#catalog(this.ownCatalog);
-    if (own.isAvailable) await changes.until(() => own.group?.replicas.every(hasVoted) ?? true, gatherMs);
+    const hasOwn = (): boolean => !own.isAvailable || (own.group?.replicas.every(hasVoted) ?? true);
+    await changes.until(() => hasOwn() && !this.#lacksOpener(founder), gatherMs);
     if (changes.isEnded) return {};
     const catalog = this.#catalogOf(founder.list?.voters);
     const before = catalog.store && entryIn(catalog.store, queue);
@@ -136,6 +137,22 @@ export class DirectoryDeployment implements Deployment {
     );
     if (isEntered === undefined) return { wait: this.#waitFor(catalog) ?? { cause: "no-majority", addresses: [] } };
     return isEntered ? { list } : {};
+  }
+
+  /**
+   * Whether a process that has opened the queue stores it too, and its replica is still unknown. Its request can arrive
+   * first, and the directories of another service would then make themselves the voters.
+   */
+  #lacksOpener({ queue, directories }: Founder): boolean {
+    const { byQueue, processes } = this.#parts.requests;
+    const hasVoted = (service: string | undefined): boolean =>
+      directories.some(({ member: { replica } }) =>
+        service === undefined ? replica.standing === "opened" : replica.services?.includes(service),
+      );
+    return (byQueue.get(queue) ?? []).some(
+      ({ id, use, service, isInMemory }) =>
+        use === "wanted" && (isInMemory || (processes.some((one) => one.id === id) && !hasVoted(service))),
+    );
   }
 
   #waitFor({ group }: Catalog): FoundingWait | undefined {

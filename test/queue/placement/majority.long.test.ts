@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { createTestNetwork, type Peer } from "../../../src/index.js";
 import { isBinding, type VoterList } from "../../../src/queue/consensus/voter-list.js";
 import { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
-import { openQueue, recoverQueue } from "../../../src/queue/index.js";
+import { openQueue, type QueueOptions, recoverQueue } from "../../../src/queue/index.js";
 import type { TestPeerOptions } from "../../../src/sim/test-network.js";
 import { type StartPeer, startKey, VirtualPeer } from "../../../src/sim/virtual-peer.js";
 import { machines } from "../support/machines.js";
@@ -132,6 +132,26 @@ describe("a lone directory", () => {
       await network.advance(60_000);
       expect((await network.until(c.queue.counts())).waiting).toBe(1);
     });
+  });
+});
+
+describe.each([1, 2, 3, 4])("a process that opens a new queue as it joins another service (seed %i)", (randomSeed) => {
+  async function statusAfter(peerOptions: TestPeerOptions, options: QueueOptions) {
+    const network = await createTestNetwork({ dataDir: ["x", "y", "z"], latencyMs: [1, 2], randomSeed });
+    await network.advance(2_000);
+    const peer = network.addPeer(peerOptions);
+    const queue = await network.until(openQueue(peer, "mail", options));
+    await network.advance(5_000);
+    return { peer, voting: (await network.until(queue.status())).voting! };
+  }
+
+  test("is its only voter, if it has a name and a directory", async () => {
+    const { peer, voting } = await statusAfter({ dataDir: "a", service: "mail" }, {});
+    expect(voting.voters.map(({ address }) => address)).toEqual([peer.address]);
+  });
+
+  test("does not come to depend on that service, if it keeps the queue in memory", async () => {
+    expect((await statusAfter({}, { store: true })).voting.needsMajority).toBe(false);
   });
 });
 
