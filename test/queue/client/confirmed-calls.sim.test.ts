@@ -207,8 +207,7 @@ test("removals that can't be confirmed cause no repeated rewrites of the file", 
   await network.advance(1_000);
   network.crash(other.peer);
   let rewrites = 0;
-  const { replace } = disk;
-  disk.replace = (chunks) => (++rewrites > 3 ? Promise.reject(new Error("again")) : replace.call(disk, chunks));
+  disk.beforeCall = (call) => call === "replace" && ++rewrites > 3 && Promise.reject(new Error("again"));
   await network.advance(120_000);
   expect([await until(app.queue.count("completed")), rewrites]).toEqual([0, 0]);
 });

@@ -125,7 +125,7 @@ test("a file with a job above a lowered payload limit is refused, and stays as i
   const { content } = disk;
   const after = await queueWorld({ config: small });
   await expect(after.replica({ copies: 1, disk })).rejects.toThrow("raise maxPayloadBytes by 15424");
-  expect(disk.content).toBe(content);
+  expect(disk.content).toEqual(content);
 });
 
 test.each([

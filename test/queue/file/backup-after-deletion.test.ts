@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Peer } from "../../../src/index.js";
 import { deleteQueue, openQueue } from "../../../src/queue/index.js";
-import { numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { diskWith, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
 
 /** Three replicas of a queue with five jobs. */
 async function filled(copies = 3) {
@@ -45,7 +45,7 @@ test.each([
   expect(warnings()).toEqual(restored.map(() => expect.stringMatching(/with 5 jobs was set aside.*--new-ids$/)));
 
   const other = await queueWorld();
-  const disk = Object.assign(new TestDisk(), { content: disks[restored.at(-1)!]!.aside! });
+  const disk = diskWith(disks[restored.at(-1)!]!.aside!);
   const { queue } = await other.replica({ disk });
   expect((await other.network.until(queue.status())).counts.waiting).toBe(5);
 });
@@ -95,11 +95,11 @@ async function missedByFirst() {
 
 test.each([
   ["fails", [1, 0], () => Promise.reject(new Error("unsupported")), [/could not be set aside first: unsupported/]],
-  ["is slow", [1, 0], (peer: Peer) => sleep(peer, 40_000).then(() => "kept"), [/was set aside as kept/]],
+  ["is slow", [1, 0], (peer: Peer) => sleep(peer, 40_000), [/was set aside as disk-1\/mail.queue/]],
   ["hangs in the leader", [0, 1, 2], () => new Promise<string>(() => {}), []],
 ])("the queue continues if setting a file aside %s", async (_title, order, setAside, expected) => {
   const { network, disks, start, add, warnings, waiting } = await missedByFirst();
-  disks[0]!.setAside = () => setAside(network.peers[0]!);
+  disks[0]!.beforeCall = (call) => call === "set-aside" && setAside(network.peers[0]!);
   for (const index of order) await start(index);
   await network.advance(60_000);
   await add(["later"]);

@@ -147,7 +147,10 @@ test("without its first sector, a file still keeps its pause, and is still refus
   network.crash(other);
   await replica({ copies: 1, disk });
   const status = await network.until(client.status());
-  expect(status).toMatchObject({ isPaused: true, replicas: [{ damagedFiles: ["mail.queue.damaged"] }] });
+  expect(status).toMatchObject({
+    isPaused: true,
+    replicas: [{ damagedFiles: [`${disk.volume.path}/mail.queue.damaged`] }],
+  });
   expect(status.counts.waiting).toBeGreaterThan(750);
 });
 
@@ -157,7 +160,7 @@ test("a replica reports a damaged file whose network is unknown, and the status 
   await replica({ disk: diskWith(fileOf("shop", ...jobsOf(50).map((job) => blockOf([job], marker))).fill(0, 0, 512)) });
   expect(events[0]!.message).toContain("check that it belongs to this queue and this network");
   const { replicas } = await network.until(client.status());
-  expect(replicas.map(({ damagedFiles }) => damagedFiles)).toEqual([undefined, ["mail.queue.damaged"]]);
+  expect(replicas.map(({ damagedFiles }) => damagedFiles)).toEqual([undefined, ["disk-1/mail.queue.damaged"]]);
 });
 
 test("a large block of release 0.7 is read completely, and is split", async () => {
@@ -172,6 +175,7 @@ test("a large block of release 0.7 is read completely, and is split", async () =
   const disk = diskWith(fileOf(network.peers[0]!.network, block));
   await replica({ copies: 1, disk });
   expect((await counts()).waiting).toBe(600);
-  disk.content[300_000]! ^= 1;
-  expect((await readContent(disk.content)).payloads.length).toBeGreaterThan(590);
+  const { content } = disk;
+  content[300_000]! ^= 1;
+  expect((await readContent(content)).payloads.length).toBeGreaterThan(590);
 });

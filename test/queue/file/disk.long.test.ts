@@ -1,4 +1,5 @@
 import {
+  copyFileSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -62,6 +63,22 @@ test("a file that a running process has locked from outside the directory is ref
   writeFileSync(`${file}.lock`, readFileSync(`${file}.lock`, "utf8").replace(',"kind":"shared"', ""));
   symlinkSync(file, other.file);
   await expect(openQueue((await start(other.folder)).peer, "mail")).rejects.toThrow("already uses it");
+});
+
+test("a process that refuses a file does not take the lock that another container has on it", async () => {
+  const { folder, file } = temporaryFile();
+  const { peer: writer } = await start(folder);
+  await (await openQueue(writer, "mail")).add("x".repeat(40_000));
+  await writer.close();
+  const paths = [file, join(folder, "renamed.queue")];
+  copyFileSync(file, paths[1]!);
+  const lock = JSON.stringify({ pid: 1, host: "another-host" });
+  for (const path of paths) writeFileSync(`${path}.lock`, lock);
+  const peer = closedAtEnd(await createPeer({ dataDir: folder, config: { maxPayloadBytes: 32_768 } }));
+  peer.on("storage", () => {});
+  await expect(openQueue(peer, "renamed")).rejects.toThrow("holds the queue");
+  await expect(openQueue(peer, "mail")).rejects.toThrow("raise maxPayload");
+  expect(paths.map((path) => readFileSync(`${path}.lock`, "utf8"))).toEqual([lock, lock]);
 });
 
 test("damaged and deleted files are reported and written again", async () => {

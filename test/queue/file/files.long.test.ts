@@ -14,10 +14,10 @@ test.each([0, 1])("add waits for the disk of replica %i, and a burst shares one 
   const { network, replica, add, runs } = await queueWorld();
   const disks = [new TestDisk(), new TestDisk()];
   const all = [await replica({ disk: disks[0] }), await replica({ disk: disks[1] })];
-  Object.assign(disks[slow]!, { appends: 0, stall: () => sleep(all[slow]!.peer, 500) });
+  Object.assign(disks[slow]!, { commits: 0, stall: () => sleep(all[slow]!.peer, 500) });
   await add(numbers(100));
   for (const { peer } of all) network.crash(peer);
-  expect(disks[slow]!.appends).toBe(1);
+  expect(disks[slow]!.commits).toBe(1);
   (await replica({ copies: 1, disk: diskWith(disks[slow]!.content) })).work();
   await network.advance(5_000);
   expect(runs).toEqual(numbers(100));
@@ -44,7 +44,8 @@ test("a write that fails while the replica closes is tried once more", async () 
   const disk = new TestDisk();
   const first = await replica({ copies: 1, disk });
   await add(["a"]);
-  disk.append = async () => {
+  disk.beforeCall = async (call) => {
+    if (call !== "append") return;
     await sleep(network.peers[0]!, 100);
     disk.content = Buffer.alloc(0);
     throw new Error("it was deleted or replaced");
@@ -89,7 +90,7 @@ test("a full disk accepts nothing, loses nothing, and is used again when it has 
   const second = await replica({ copies: 1, disk });
   second.work();
   await network.advance(3_000);
-  expect([runs, second.local().fileError]).toEqual([["a"], "cannot write mail.queue: the disk is full"]);
+  expect([runs, second.local().fileError]).toEqual([["a"], "cannot write disk-1/mail.queue: the disk is full"]);
   disk.isFull = false;
   await add(["c"], { delayMs: 600_000 });
   network.crash(second.peer);
@@ -109,11 +110,12 @@ test("a damaged file is set aside, reported, and refilled", async () => {
   const [first, second] = [await replica({ disk }), await replica()];
   for (const payload of ["first", "second", "third"]) await add([payload]);
   network.crash(first.peer);
-  disk.content[disk.content.indexOf("second")] = 0;
   const { content } = disk;
+  content[content.indexOf("second")] = 0;
+  disk.content = content;
   const third = await replica({ disk });
   await add(["fourth"]);
-  expect(disk.aside).toBe(content);
+  expect(disk.aside).toEqual(content);
   expect(events).toMatchObject([
     { code: "file-damaged", message: expect.stringMatching(/damaged.* 2 jobs were recovered/) },
     { code: "queue-recovered", message: expect.stringContaining("without 1 of its 2 voters") },
@@ -266,7 +268,7 @@ test("the file of another queue or of a later release is refused, and stays as i
   ] as const) {
     const disk = diskWith(content);
     await expect(network.until(openQueue(addPeerOn(network, { [name]: disk }), name))).rejects.toThrow(why);
-    expect(disk.content).toBe(content);
+    expect(disk.content).toEqual(content);
   }
 });
 

@@ -69,7 +69,7 @@ test("a step of the clock while a replica waits for its file does not overwrite 
   const peer = addPeerOn(network, { mail: disk });
   let stepMs = 0;
   Object.assign(scheduleOf(peer).runner, { monotonicMs: () => network.now - stepMs });
-  disk.open = () => sleep(peer, 2_000).then(() => disk.content);
+  disk.beforeCall = (call) => call === "open" && sleep(peer, 2_000);
   const opening = openQueue(peer, "mail", { copies: 1 });
   await network.advance(500);
   stepMs = 100;

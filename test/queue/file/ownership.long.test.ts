@@ -1,13 +1,23 @@
 /** A file belongs to one queue of one network, and to one process at a time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { blockOf, headOf, networkBlockOf, networkOf, newMarker } from "../../../src/queue/file/format.js";
-import { openQueue } from "../../../src/queue/index.js";
+import type { LockedStorage } from "../../../src/queue/file/locked-storage.js";
 import { doubtfulError, type QueueRecord, type StateRecord } from "../../../src/queue/model/records.js";
 import { readContent } from "../support/file-content.js";
-import { addPeerOn, diskWith, empty, numbers, queueWorld, TestDisk } from "../support/world.js";
+import { diskWith, empty, numbers, queueWorld, TestDisk } from "../support/world.js";
 
-/** A file that programs outside its data directory also open. Each of them takes the lock from whoever has it. */
-const contestedDisk = () => Object.assign(new TestDisk(), { isOwnerForeign: true });
+/**
+ * Lets a program outside the directory take the lock of a replica's file, as a replica of release 1.2 with its own file
+ * can. @returns a function that releases the lock
+ */
+function takeLock({ volume }: TestDisk): () => void {
+  const spy = vi.spyOn(volume.fileLocks.get("mail") as LockedStorage, "isFree").mockReturnValue(false);
+  volume.fileLocks.set("mail", {});
+  return () => {
+    spy.mockRestore();
+    volume.fileLocks.delete("mail");
+  };
+}
 
 function contentOf(records: readonly QueueRecord[]): Buffer<ArrayBuffer> {
   const marker = newMarker();
@@ -27,7 +37,7 @@ test("the file of another network is refused until it is adopted, and then belon
   const { content } = disk;
   await expect(replica({ disk })).rejects.toThrow('pass adoptFrom: "staging"');
   await expect(replica({ disk, adoptFrom: "other" })).rejects.toMatchObject({ code: "storage" });
-  expect(disk.content).toBe(content);
+  expect(disk.content).toEqual(content);
   const { peer } = await replica({ disk, adoptFrom: "staging" });
   expect(await network.until(client.status())).toMatchObject({ isPaused: true });
   expect(networkOf(disk.content)).toBe(peer.network);
@@ -39,27 +49,13 @@ test.each(["a", "ü".repeat(127)])("the block with the network's name has no rec
   expect((await readContent(content)).records).toEqual([{ type: "pause", version: 1, isPaused: true }]);
 });
 
-test("a process that refuses a file does not take its lock", async () => {
-  const disk = contestedDisk();
-  const { replica, add, events } = await queueWorld();
-  await replica({ copies: 1, disk });
-  await add(["x".repeat(40_000)]);
-  const { network } = await queueWorld({ config: { maxPayloadBytes: 32_768 } });
-  const peer = addPeerOn(network, { renamed: disk, mail: disk });
-  const open = (name: string) => network.until(openQueue(peer, name));
-  await expect(open("renamed")).rejects.toThrow("holds the queue");
-  await expect(open("mail")).rejects.toThrow("raise maxPayload");
-  await add(["next"]);
-  expect(events).toEqual([]);
-});
-
 test.each(["its own", "a separate"])("a replica that loses its file gives %s worker no more jobs", async (which) => {
-  const disk = contestedDisk();
+  const disk = new TestDisk();
   const { network, replica, start, add, runs, events } = await queueWorld();
   const old = await replica({ copies: 1, disk });
   (which === "its own" ? old : await start()).work();
   await add(numbers(20), { delayMs: 5_000 });
-  disk.owner = {};
+  takeLock(disk);
   await network.advance(20_000);
   await network.until(old.peer.drain());
   expect(runs).toEqual([]);
@@ -67,13 +63,15 @@ test.each(["its own", "a separate"])("a replica that loses its file gives %s wor
 });
 
 test("a replica retakes a free lock, and keeps what the other process has added and finished", async () => {
-  const disk = contestedDisk();
+  const disk = new TestDisk();
   const { network, replica, add, runs, counts } = await queueWorld();
   const old = await replica({ copies: 1, disk });
   await add(["finished"]);
   await add(["delayed"], { delayMs: 1e9 });
   const other = await queueWorld({ randomSeed: 2 });
-  const usurper = await other.replica({ copies: 1, disk });
+  const releaseLock = takeLock(disk);
+  const taken = diskWith(disk.content);
+  const usurper = await other.replica({ copies: 1, disk: taken });
   const stop = usurper.work();
   await other.network.until(() => other.runs.length > 0);
   stop();
@@ -82,17 +80,19 @@ test("a replica retakes a free lock, and keeps what the other process has added 
   old.work();
   await network.advance(5_000);
   await other.network.until(usurper.peer.drain());
+  disk.content = taken.content;
+  releaseLock();
   await add(["after"]);
   await network.advance(500);
   expect([runs.sort(), await counts()]).toEqual([["added", "after"], { ...empty, delayed: 1 }]);
 });
 
 test("a replica whose file and lock are deleted writes its jobs again", async () => {
-  const disk = contestedDisk();
+  const disk = new TestDisk();
   const { network, replica, add, counts } = await queueWorld();
   const { peer } = await replica({ copies: 1, disk });
   await add(["a"]);
-  disk.owner = undefined;
+  disk.volume.fileLocks.delete("mail");
   disk.content = Buffer.alloc(0);
   await add(["b"]);
   network.crash(peer);
@@ -138,7 +138,7 @@ test.each([
 ])(
   "a replica that retakes its lock merges a doubtful job of release 0.5 with %s in the %s",
   async (_, place, version, afterMs, ran) => {
-    const disk = contestedDisk();
+    const disk = new TestDisk();
     const { network, replica, runs, doubtful } = await queueWorld();
     const key = { producer: "aaaa-1-1", seq: 1 };
     const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
@@ -152,7 +152,7 @@ test.each([
     disk.content = place === "file" ? doubt : waiting;
     const { work } = await replica({ copies: 1, disk });
     await network.advance(1_000);
-    disk.owner = undefined;
+    disk.volume.fileLocks.delete("mail");
     disk.content = place === "file" ? waiting : doubt;
     work();
     await network.advance(5_000);

@@ -2,11 +2,11 @@
 import { describe, expect, test } from "vitest";
 import { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { horizonFor, unitedFoundings } from "../../../src/queue/recovery/foundings.js";
-import { empty, hooksOf, queueWorld, TestDisk } from "../support/world.js";
+import { diskWith, empty, hooksOf, queueWorld, TestDisk } from "../support/world.js";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
-const copyOf = ({ content }: TestDisk) => Object.assign(new TestDisk(), { content });
+const copyOf = ({ content }: TestDisk) => diskWith(content);
 
 describe.each(["leads", "follows"])("if the old machine %s", (role) => {
   async function twoSides() {
