@@ -102,16 +102,16 @@ describe("a blue-green rollout", () => {
 
 test("an empty leader fetches each job once, although three replicas offer it together", async () => {
   const { network, replica, start, add, received, transfer, counts } = await countingWorld();
-  const files = numbers(3).map(() => new TestDisk());
+  const disks = numbers(3).map(() => new TestDisk());
   const old = [];
-  for (const file of files) old.push(await start({ file }));
+  for (const disk of disks) old.push(await start({ disk }));
   await add(largeJobs(40), later);
   await network.advance(500);
   for (const { peer } of old) network.crash(peer);
   await network.advance(10_000);
   const { peer } = await replica();
   transfer.pageMs = 500;
-  for (const file of files) await start({ file });
+  for (const disk of disks) await start({ disk });
   expect([await counts(), received.get(peer.id)]).toEqual([{ ...empty, delayed: 40 }, 40]);
 });
 
@@ -226,7 +226,7 @@ describe("the last replica without a file", () => {
 
   test("neither runs nor reports the jobs that are in the file of a replica that has drained", async () => {
     const { network, replica, add, runs, events } = await queueWorld();
-    const [app, dedicated] = [await replica(), await replica({ file: "mail" })];
+    const [app, dedicated] = [await replica(), await replica({ dataDir: "mail" })];
     await add(["a"]);
     await network.until(dedicated.peer.drain());
     app.work();
@@ -236,13 +236,13 @@ describe("the last replica without a file", () => {
 
   test("starts no job at a separate worker once its follower has left with the jobs in a file", async () => {
     const { network, replica, start, add, runs } = await queueWorld();
-    const file = new TestDisk();
-    const all = [await replica({ copies: 1 }), await replica({ copies: 1, file })];
+    const disk = new TestDisk();
+    const all = [await replica({ copies: 1 }), await replica({ copies: 1, disk })];
     await add(numbers(40));
     (await start()).work(300, 2);
     await network.advance(100);
     await network.until(Promise.all(all.map(({ peer }) => peer.drain())));
-    await replica({ copies: 1, file });
+    await replica({ copies: 1, disk });
     await network.advance(20_000);
     expect(runs.sort()).toEqual(numbers(40).sort());
   });
@@ -269,14 +269,14 @@ test.each([
   ["follower", 2],
 ])("a %s that drains as one of %i replicas with files keeps the jobs in its own file", async (role, count) => {
   const { network, replica, add } = await queueWorld();
-  const files = numbers(count).map(() => new TestDisk());
+  const disks = numbers(count).map(() => new TestDisk());
   const all = [];
-  for (const file of files) all.push(await replica({ file }));
+  for (const disk of disks) all.push(await replica({ disk }));
   await add(["a"], later);
   const index = role === "leader" ? 0 : 1;
   await network.until(all[index]!.peer.drain());
   const alone = await queueWorld();
-  expect((await alone.replica({ file: files[index] })).local().storedJobs).toBe(1);
+  expect((await alone.replica({ disk: disks[index] })).local().storedJobs).toBe(1);
 });
 
 describe("a file that was handed over", () => {
@@ -284,17 +284,17 @@ describe("a file that was handed over", () => {
   async function handedOver() {
     const world = await queueWorld();
     const { network, replica, add } = world;
-    const files = [new TestDisk(), new TestDisk()];
+    const disks = [new TestDisk(), new TestDisk()];
     const [first, second] = [
-      await replica({ file: files[0], copies: 1 }),
-      await replica({ file: files[1], copies: 1 }),
+      await replica({ disk: disks[0], copies: 1 }),
+      await replica({ disk: disks[1], copies: 1 }),
     ];
     await add(["finished"]);
     await network.until(first.peer.drain());
     second.work();
     await network.advance(1_000);
     await network.until(second.peer.drain());
-    return { ...world, restart: (index, skewMs = 0) => replica({ file: files[index], copies: 1 }, skewMs) };
+    return { ...world, restart: (index, skewMs = 0) => replica({ disk: disks[index], copies: 1 }, skewMs) };
   }
 
   test("repeats no job if it starts a few seconds before its successor", async () => {
@@ -318,11 +318,11 @@ describe("a file that was handed over", () => {
     ["could not confirm a job alone", new TestDisk()],
   ])("does not wait for a successor that %s", async (_why, other) => {
     const { network, replica, add } = await queueWorld();
-    const file = new TestDisk();
-    const stopped = [await replica({ file }), await replica(other && { file: other })];
+    const disk = new TestDisk();
+    const stopped = [await replica({ disk }), await replica(other && { disk: other })];
     await add(["old"]);
     for (const { peer } of stopped) await network.until(peer.drain().catch(() => {}));
-    const [{ queue }] = [await replica({ file }), await replica()];
+    const [{ queue }] = [await replica({ disk }), await replica()];
     await network.until(queue.add("new", { waitMs: 3_000 }));
     expect(await network.until(queue.count("waiting"))).toBe(2);
   });
@@ -354,9 +354,9 @@ describe("a file that was handed over", () => {
 
   test("brings back no job that its two successors have finished and forgotten, after 40 terms", async () => {
     const { network, replica, add, runs, counts, doubtful } = await queueWorld();
-    const [old, ...files] = [new TestDisk(), new TestDisk(), new TestDisk()];
-    const start = (skewMs: number) => Promise.all(files.map((file) => replica({ file }, skewMs)));
-    const [first, successors] = [await replica({ file: old }), await start(0)];
+    const [old, ...disks] = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const start = (skewMs: number) => Promise.all(disks.map((disk) => replica({ disk }, skewMs)));
+    const [first, successors] = [await replica({ disk: old }), await start(0)];
     await add(["finished"]);
     await network.until(first.peer.drain());
     successors[0]!.work();
@@ -364,35 +364,35 @@ describe("a file that was handed over", () => {
     await network.until(Promise.all(successors.map(({ peer }) => peer.drain())));
     await age(network, () => start(laterMs), 40);
     await start(laterMs);
-    (await replica({ file: old }, laterMs)).work();
+    (await replica({ disk: old }, laterMs)).work();
     await network.advance(15_000);
     expect([runs, await counts(), await doubtful()]).toEqual([["finished"], empty, []]);
   });
 
   test("keeps, after 40 terms, a job that the one remaining voter has missed", async () => {
     const { network, replica, add, doubtful } = await queueWorld();
-    const [old, ...files] = [new TestDisk(), new TestDisk(), new TestDisk()];
-    const drained = [await replica({ file: new TestDisk() }), await replica({ file: old })];
-    const absent = await replica({ file: files[0] });
+    const [old, ...disks] = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const drained = [await replica({ disk: new TestDisk() }), await replica({ disk: old })];
+    const absent = await replica({ disk: disks[0] });
     await add(["known"], later);
     await network.advance(2_000);
     network.crash(absent.peer);
     await network.advance(10_000);
     await add(["missed"], later);
     for (const { peer } of drained) await network.until(peer.drain());
-    const start = (skewMs: number) => Promise.all(files.map((file) => replica({ file }, skewMs)));
+    const start = (skewMs: number) => Promise.all(disks.map((disk) => replica({ disk }, skewMs)));
     await age(network, () => start(laterMs), 20);
     await age(network, () => start(2 * laterMs), 20);
     await start(2 * laterMs);
-    await replica({ file: old }, 2 * laterMs);
+    await replica({ disk: old }, 2 * laterMs);
     await network.advance(15_000);
     expect(await doubtful()).toEqual(["missed"]);
   });
 
   test("keeps a job that an even older file has never had, however many terms that file has led since", async () => {
     const { network, replica, add, doubtful } = await queueWorld();
-    const files = [new TestDisk(), new TestDisk(), new TestDisk()];
-    const start = (index: number, skewMs = 0) => replica({ file: files[index], copies: 1 }, skewMs);
+    const disks = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const start = (index: number, skewMs = 0) => replica({ disk: disks[index], copies: 1 }, skewMs);
     const [oldest, older, last] = [await start(0), await start(1), await start(2)];
     await add(["known"], later);
     await network.until(oldest.peer.drain());
