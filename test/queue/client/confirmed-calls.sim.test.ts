@@ -209,7 +209,10 @@ test("removals that can't be confirmed cause no repeated rewrites of the file", 
   let rewrites = 0;
   disk.beforeCall = (call) => call === "replace" && ++rewrites > 3 && Promise.reject(new Error("again"));
   await network.advance(120_000);
-  expect([await until(app.queue.count("completed")), rewrites]).toEqual([0, 0]);
+  expect(rewrites).toBe(0);
+  disk.beforeCall = () => {};
+  await start("B");
+  expect(await until(app.queue.count("completed"))).toBe(0);
 });
 
 describe("a leader without enough replicas", () => {

@@ -46,6 +46,8 @@ test("pages and new jobs fit the member with the lowest payload limit", async ()
   await using second = await createPeer({ ...place, dataDir: tempFolder(), peers: [first.address], config: small });
   const queue = await openQueue(first, "mail", { copies: 2 });
   await openQueue(second, "mail", { copies: 2 });
+  // A page can fit only the members that its sender knows.
+  await expect.poll(async () => (await queue.status()).replicas).toHaveLength(2);
   await Promise.all(numbers(100).map(() => queue.add("x".repeat(1_000))));
   await expect(queue.add("x".repeat(40_000))).rejects.toMatchObject({ code: "too-large" });
 });

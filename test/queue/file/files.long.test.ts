@@ -11,7 +11,7 @@ const isEmptied = async ({ content }: TestDisk) =>
   (await readContent(content)).records.some(({ type }) => type === "clear");
 
 test.each([0, 1])("add waits for the disk of replica %i, and a burst shares one write", async (slow) => {
-  const { network, replica, add, runs } = await queueWorld();
+  const { network, client, replica, add, runs } = await queueWorld();
   const disks = [new TestDisk(), new TestDisk()];
   const all = [await replica({ disk: disks[0] }), await replica({ disk: disks[1] })];
   Object.assign(disks[slow]!, { commits: 0, stall: () => sleep(all[slow]!.peer, 500) });
@@ -19,6 +19,7 @@ test.each([0, 1])("add waits for the disk of replica %i, and a burst shares one 
   for (const { peer } of all) network.crash(peer);
   expect(disks[slow]!.commits).toBe(1);
   (await replica({ copies: 1, disk: diskWith(disks[slow]!.content) })).work();
+  await network.until(recoverQueue(client, { copies: 1 }));
   await network.advance(5_000);
   expect(runs).toEqual(numbers(100));
 });
@@ -105,23 +106,25 @@ test("a full disk accepts nothing, loses nothing, and is used again when it has 
 });
 
 test("a damaged file is set aside, reported, and refilled", async () => {
-  const { network, replica, add, events, counts } = await queueWorld();
+  const { network, client, replica, add, events, counts } = await queueWorld();
   const disk = new TestDisk();
-  const [first, second] = [await replica({ disk }), await replica()];
+  const [first, second] = [await replica({ disk }), await replica({ dataDir: "other" })];
   for (const payload of ["first", "second", "third"]) await add([payload]);
   network.crash(first.peer);
   const { content } = disk;
   content[content.indexOf("second")] = 0;
   disk.content = content;
   const third = await replica({ disk });
+  // A damaged file may have lost its votes, so it is no longer one of the two voters.
+  expect((await network.until(recoverQueue(client))).missing).toHaveLength(1);
   await add(["fourth"]);
   expect(disk.aside).toEqual(content);
   expect(events).toMatchObject([
     { code: "file-damaged", message: expect.stringMatching(/damaged.* 2 jobs were recovered/) },
-    { code: "queue-recovered", message: expect.stringContaining("without 1 of its 2 voters") },
   ]);
   for (const { peer } of [second, third]) network.crash(peer);
   await replica({ copies: 1, disk });
+  await network.until(recoverQueue(client, { copies: 1 }));
   expect(await counts()).toEqual({ ...empty, waiting: 4 });
 });
 
@@ -187,11 +190,12 @@ test.each([
   },
 );
 
-test("the full disk of the only follower does not stop the jobs of a leader without a file", async () => {
+test("the full disk of the only follower does not stop the jobs of a leader in memory", async () => {
   const { network, replica, add, runs } = await queueWorld();
   const disk = new TestDisk();
   (await replica()).work();
-  await replica({ disk });
+  // This machine does not open the queue, so its directory keeps a copy, but is no voter to wait for.
+  addPeerOn(network, { mail: disk });
   await add(numbers(50), { delayMs: 1_000 });
   disk.isFull = true;
   await network.advance(5_000);

@@ -16,7 +16,8 @@ async function workedOff(areFull: boolean[], keepsCompleted = false) {
   for (const [index, disk] of disks.entries()) disk.isFull = areFull[index]!;
   await world.network.advance(10_000);
   const unsaved = () => [...new Set(world.events.flatMap((event) => event.unsaved?.jobIds ?? []))].sort();
-  return { ...world, disks, peers: replicas.map(({ peer }) => peer), ids: ids.sort(), unsaved };
+  const finished = ids.filter((_, index) => world.runs.includes(String(index))).sort();
+  return { ...world, finished, disks, peers: replicas.map(({ peer }) => peer), ids: ids.sort(), unsaved };
 }
 
 test.each([false, true])("a sole replica's drain rejects, naming unsaved jobs (retained: %s)", async (keeps) => {
@@ -39,12 +40,14 @@ test.each(
     { order, areFull: [false, true] },
   ]),
 )("two replicas report results only if neither could save them: $areFull, $order", async ({ order, areFull }) => {
-  const { network, peers, ids, unsaved } = await workedOff(areFull);
+  // Without a majority that can write, no further job starts, but the four that were running finish.
+  const { network, peers, finished, unsaved } = await workedOff(areFull);
+  expect(finished).toHaveLength(4);
   const drains = [];
   for (const peer of order === "follower first" ? peers.reverse() : peers) {
     drains.push(peer.drain().catch((error) => error.message));
     if (order !== "together") await network.until(drains.at(-1)!);
   }
   const errors = (await network.until(Promise.all(drains))).join();
-  expect([errors.includes("results"), unsaved()]).toEqual(areFull.includes(false) ? [false, []] : [true, ids]);
+  expect([errors.includes("results"), unsaved()]).toEqual(areFull.includes(false) ? [false, []] : [true, finished]);
 });

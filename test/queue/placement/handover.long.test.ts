@@ -1,7 +1,7 @@
 /** Replicas that leave: what they send, how long they stay, and what they report as lost. */
 import { describe, expect, test } from "vitest";
 import { AnswerError, createTestNetwork, type Peer } from "../../../src/index.js";
-import { openQueue } from "../../../src/queue/index.js";
+import { openQueue, recoverQueue } from "../../../src/queue/index.js";
 import { decodeMessage, type Reply, type Request } from "../../../src/queue/protocol/messages.js";
 import { transition } from "../../../src/queue/replication/replica-life-cycle.js";
 import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
@@ -313,16 +313,25 @@ describe("a file that was handed over", () => {
     expect([(await counts()).waiting, events.map(({ code }) => code)]).toEqual([2, ["queue-recovered"]]);
   });
 
-  test.each([
-    ["was in memory", undefined],
-    ["could not confirm a job alone", new TestDisk()],
-  ])("does not wait for a successor that %s", async (_why, other) => {
+  test("does not wait for a successor that was in memory", async () => {
     const { network, replica, add } = await queueWorld();
     const disk = new TestDisk();
-    const stopped = [await replica({ disk }), await replica(other && { disk: other })];
+    const stopped = [await replica({ disk }), await replica()];
     await add(["old"]);
     for (const { peer } of stopped) await network.until(peer.drain().catch(() => {}));
     const [{ queue }] = [await replica({ disk }), await replica()];
+    await network.until(queue.add("new", { waitMs: 3_000 }));
+    expect(await network.until(queue.count("waiting"))).toBe(2);
+  });
+
+  test("waits for the other of two directories until a recovery, and then has its jobs", async () => {
+    const { network, replica, add } = await queueWorld();
+    const stopped = [await replica({ dataDir: "a" }), await replica({ dataDir: "b" })];
+    await add(["old"]);
+    for (const { peer } of stopped) await network.until(peer.drain());
+    const [{ queue }] = [await replica({ dataDir: "a" }), await replica()];
+    await expect(network.until(queue.count("waiting"))).rejects.toThrow("which stopped last");
+    await network.until(recoverQueue(queue));
     await network.until(queue.add("new", { waitMs: 3_000 }));
     expect(await network.until(queue.count("waiting"))).toBe(2);
   });
@@ -381,6 +390,10 @@ describe("a file that was handed over", () => {
     await add(["missed"], later);
     for (const { peer } of drained) await network.until(peer.drain());
     const start = (skewMs: number) => Promise.all(disks.map((disk) => replica({ disk }, skewMs)));
+    const recovered = await start(laterMs);
+    await network.until(recoverQueue(recovered[0]!.queue));
+    await network.advance(5_000);
+    await network.until(Promise.all(recovered.map(({ peer }) => peer.drain())));
     await age(network, () => start(laterMs), 20);
     await age(network, () => start(2 * laterMs), 20);
     await start(2 * laterMs);

@@ -155,6 +155,8 @@ test("a worker whose jobs finish after the last replica has gone reports their r
   await network.until(Promise.all([a.peer.drain(), b.peer.drain()]));
   await expect(network.until(worker.peer.drain())).rejects.toMatchObject({ code: "storage" });
   expect(events).toMatchObject([
+    { code: "majority-lost" },
+    { code: "majority-lost" },
     { message: expect.stringContaining(slow!), unsaved: { queue: "mail", jobIds: [slow] } },
   ]);
 });
