@@ -125,7 +125,7 @@ describe("a directory is one copy", () => {
   });
 
   test("a holder that closes in a deleted directory writes its jobs before a newcomer takes over", async () => {
-    const world = new DirectoryWorld(1, 100);
+    const world = new DirectoryWorld(1, { syncMs: 100 });
     const first = await producer(world, "a");
     world.disturb(first, "delete");
     const closing = first.peer.close();

@@ -12,7 +12,7 @@ import { hooksOf, listed, sleep } from "../support/world.js";
 
 /** Starts machines in turn, so that the first leads and a fourth is a standby. The queue has a job and a schedule. */
 async function machines(count: number, options: QueueOptions = {}) {
-  const world = new DirectoryWorld(5);
+  const world = new DirectoryWorld(5, { founders: Math.min(count, 3) });
   const processes: DirectoryProcess[] = [];
   const handles = [];
   for (let index = 0; index < count; index++) {

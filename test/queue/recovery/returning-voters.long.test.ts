@@ -1,6 +1,6 @@
 /** What a merge keeps of a voter's copy when that returns after a long time. */
 import { expect, test } from "vitest";
-import { localQueues } from "../../../src/queue/index.js";
+import { localQueues, recoverQueue } from "../../../src/queue/index.js";
 import { machines } from "../support/machines.js";
 
 test.each([
@@ -12,6 +12,8 @@ test.each([
   await network.advance(1_000);
   await crash("abc");
   await start("def");
+  // The new machines would wait for the old ones, so it takes a mistaken operator to found the queue again.
+  await network.until(recoverQueue(at("d")));
   if (hasJob) await add("d");
   await start("c");
   await start("a");

@@ -34,17 +34,24 @@ export class DirectoryWorld {
   readonly #started = new Set<Peer>();
   #outages: readonly Outage[] = [];
 
-  /** @param syncMs - how long a sync takes on each disk */
-  constructor(machines = 1, syncMs = 1) {
+  /** How many machines the deployment has so far. A process names them all, and a first start waits for them. */
+  #named: number;
+
+  /**
+   * @param syncMs - how long a sync takes on each disk
+   * @param founders - how many of the machines found the deployment. The others are added later, or never
+   */
+  constructor(machines = 1, { syncMs = 1, founders = machines } = {}) {
     const slots = Array.from({ length: machines * processesMax }, (_none, slot) => ({
       concurrency: 0,
       directory: slot % machines,
     }));
     const directories = Array.from({ length: machines }, () => syncMs);
-    const contacts = machines === 1 ? 0 : machines;
+    this.#named = founders;
+    const named = () => (machines === 1 ? 0 : this.#named);
     this.#unusedSlots = [...slots.keys()];
     this.#cluster = new DirectoryCluster(
-      { randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts, directories, slots, steps: [] },
+      { randomSeed: 1, latencyMaxMs: 1, seeds: 0, get contacts() { return named(); }, directories, slots, steps: [] },
       (peer) => {
         this.#started.add(peer);
         return { execute() {} };
@@ -61,6 +68,7 @@ export class DirectoryWorld {
     const cluster = this.#cluster;
     const index = this.#unusedSlots.findIndex((slot) => slot % cluster.volumes.length === directory);
     const slot = this.#unusedSlots.splice(index, 1)[0]!;
+    this.#named = Math.max(this.#named, directory + 1);
     cluster.spawn(slot, slot);
     const { number, virtual } = cluster.hosts.at(-1)!;
     const { peer } = virtual;

@@ -1,15 +1,17 @@
 /** Reaches the stores of a test's replicas. */
 import { onTestFinished } from "vitest";
+import { catalogNameOf } from "../../../src/queue/model/catalog-entry.js";
+import type { Replica } from "../../../src/queue/replica/replica.js";
 import { HeapShare } from "../../../src/queue/model/heap-share.js";
 import type { Store } from "../../../src/queue/model/store.js";
 
-/** A list that gets the store of each replica that starts from now on. */
+/** A list that gets the store of each replica that starts from now on, except those of catalogs. */
 export function watchStores(): Store[] {
   const stores: Store[] = [];
   const { enter } = HeapShare.prototype;
   onTestFinished(() => void Object.assign(HeapShare.prototype, { enter }));
   HeapShare.prototype.enter = function (tenant) {
-    stores.push(tenant.store);
+    if (!(tenant as Replica).settings.storage?.path.includes(catalogNameOf([]))) stores.push(tenant.store);
     enter.call(this, tenant);
   };
   return stores;
