@@ -97,7 +97,8 @@ test("a full disk accepts nothing, loses nothing, and is used again when it has 
   network.crash(second.peer);
   await replica({ copies: 1, disk });
   expect(await counts()).toEqual({ ...empty, delayed: 1 });
-  expect(events.map(({ message }) => /full|incomplete|again/.exec(message)?.[0])).toEqual([
+  const ofMail = events.filter(({ path }) => path.endsWith("/mail.queue"));
+  expect(ofMail.map(({ message }) => /full|incomplete|again/.exec(message)?.[0])).toEqual([
     "full",
     "incomplete",
     "full",

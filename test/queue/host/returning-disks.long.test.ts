@@ -10,8 +10,13 @@ import type { QueueOptions } from "../../../src/queue/types.js";
 import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
 import { hooksOf, listed, sleep } from "../support/world.js";
 
-/** Starts machines in turn, so that the first leads and a fourth is a standby. The queue has a job and a schedule. */
-async function machines(count: number, options: QueueOptions = {}) {
+/**
+ * Starts machines in turn, so that the first leads and a fourth is a standby. The queue has a job and a schedule.
+ *
+ * @param isSplit - whether the first machine is cut off before the queue is closed. An option lasts only while a process
+ *   asks for it, so two machines in reach of each other would otherwise go back to two copies, and need a majority
+ */
+async function machines(count: number, options: QueueOptions = {}, isSplit = false) {
   const world = new DirectoryWorld(5, { founders: Math.min(count, 3) });
   const processes: DirectoryProcess[] = [];
   const handles = [];
@@ -22,6 +27,12 @@ async function machines(count: number, options: QueueOptions = {}) {
   }
   await world.until(handles[0].add("old"));
   await world.until(handles[0].schedule("old", "run", { everyMs: 1e9 }));
+  const heals = [];
+  if (isSplit) {
+    await world.advance(1_000);
+    heals.push(world.disturb(processes[0]!, "partition"));
+    await world.advance(40_000);
+  }
   for (const handle of handles) await world.until(handle.close());
   await world.advance(1_000);
   const obliterate = async (process: DirectoryProcess) =>
@@ -37,7 +48,7 @@ async function machines(count: number, options: QueueOptions = {}) {
     return (await world.until(Promise.all([...lists, mail.schedules()]))).flat();
   }
   const files = () => [0, 1, 2, 3].flatMap((directory) => world.files(directory));
-  return { world, processes, obliterate, add, content, files };
+  return { world, processes, obliterate, add, content, files, heals };
 }
 
 test.each([
@@ -158,9 +169,7 @@ describe("a job that the other side of a partition has accepted after the deleti
 
   /** The first machine accepts the job. @param clockAheadMs - the error of the clock of a machine that deletes its file */
   async function deleteBehindPartition(clockAheadMs = 0) {
-    const { world, processes, obliterate, add, content, files } = await machines(2, { copies: 1 });
-    const heals = [world.disturb(processes[0]!, "partition")];
-    await world.advance(40_000);
+    const { world, processes, obliterate, add, content, files, heals } = await machines(2, { copies: 1 }, true);
     // A third machine makes up the number of replicas. An outage affects only the processes that exist when it begins.
     const starting = world.start(2);
     heals.push(world.disturb(processes[0]!, "partition"));
@@ -185,9 +194,7 @@ describe("a job that the other side of a partition has accepted after the deleti
   });
 
   test("if the files are deleted only after it was accepted, because the queue was still open", async () => {
-    const { world, processes, add, content, files } = await machines(2, { copies: 1 });
-    const heals = [world.disturb(processes[0]!, "partition")];
-    await world.advance(40_000);
+    const { world, processes, add, content, files, heals } = await machines(2, { copies: 1 }, true);
     const starting = world.start(2);
     heals.push(world.disturb(processes[0]!, "partition"));
     const user = await (await starting).open("mail", { copies: 1 });

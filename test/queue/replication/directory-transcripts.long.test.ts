@@ -16,7 +16,7 @@ async function scene(names: string) {
 
 test("three machines found a queue, whose first list is binding", async () => {
   const { network, start, voters, status, note, matches } = await scene("A");
-  note("B starts. Two copies elect A, and are its first voters");
+  note("B starts. The catalog confirms A and B as the first voters, and A stands again under that list");
   await start("B");
   note("C starts, is filled, and gets the third seat");
   await start("C");

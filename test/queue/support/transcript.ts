@@ -1,6 +1,10 @@
-/** Records the requests between the processes of a queue, without times, and with short names for IDs and terms. */
+/**
+ * Records the requests between the processes of a queue, without times, and with short names for IDs and terms. Those
+ * of the catalog are left out.
+ */
 import { expect, onTestFinished, vi } from "vitest";
 import { Group } from "../../../src/queue/group/group.js";
+import { isCatalog } from "../../../src/queue/model/catalog-entry.js";
 import { idOf, processOf } from "../../../src/queue/model/records.js";
 
 /** Gives each distinct value the next number. */
@@ -65,7 +69,7 @@ export function transcribe(namesByPeer: ReadonlyMap<string, string>) {
     // This extra step must not let virtual time pass.
     this.schedule.slices.markActive();
     const from = namesByPeer.get(processOf(this.self).id);
-    if (isOn && to !== undefined && request.op !== "hello")
+    if (isOn && to !== undefined && request.op !== "hello" && !isCatalog(this.queue))
       write(`${`${from} → ${namesByPeer.get(to.id)}`.padEnd(9)} ${requestText(request)}  ⇒  ${replyText(reply)}`);
     return reply;
   });
