@@ -16,6 +16,7 @@ import { smallNetworkMax } from "../model/members.js";
 import type { CopyControl } from "../model/message.js";
 import type { CopyRules } from "../plumtree/plumtree.js";
 import { sample } from "../random.js";
+import { lateMinMs } from "../session/loss-detector.js";
 import type { CallCopies, NudgedSession } from "../session/nudger.js";
 import type { SessionContext } from "../session/session.js";
 import { CopyBudget } from "./copy-budget.js";
@@ -29,8 +30,10 @@ const overheadBytes = 350;
 const ageMaxMs = 1_000;
 /** How many of the last batches are copied when an alarm begins. */
 const recentMax = 4;
-/** A late call is copied through this many peers at each nudge. */
+/** A late call is copied through this many peers at each nudge. More would hold up each other's connections. */
 const relaysPerNudge = 3;
+/** How long the ack of a call may take beyond the round trip. A request and its reply may each wait several times. */
+const callMarginMs = 12;
 /** A process that was blocked or starved within this time sends no copies, because they would add to its load. */
 const responsiveMinMs = 2_000;
 const none: readonly Neighbor[] = [];
@@ -130,11 +133,25 @@ export class Copies implements CopyRules, CallCopies {
     for (const id of this.#recent.splice(0)) this.passOn(now, id, this.#io.neighbors);
   }
 
+  /**
+   * Loss inflates a session's own estimate of the round trip, often beyond TCP's timeout. The shortest round trips to
+   * the neighbors don't rise, and few peers are farther away than all neighbors. So the farthest one sets the limit.
+   */
+  callWaitMs(now: number, { process, reliableOut }: NudgedSession): number | undefined {
+    if (!this.#copiesCalls(now)) return undefined;
+    const { delays, neighbors } = this.#io;
+    const tripsMs = neighbors.flatMap(({ contact }) => delays.minRttMs(contact.id) ?? []);
+    // A new neighbor's only sample may include TCP's timeout.
+    const doubtfulMs = Math.min(...tripsMs) + lateMinMs;
+    const farthestMs = Math.max(0, ...tripsMs.filter((ms) => ms < doubtfulMs));
+    const rttMs = delays.minRttMs(process.id) ?? reliableOut.minRtt.rttMs(now) ?? farthestMs;
+    return callMarginMs + Math.ceil(Math.min(rttMs, farthestMs));
+  }
+
   /** Sends the unacknowledged frames of a session's reliable lane through random relays. */
   copyCalls(now: number, { link, reliableOut }: NudgedSession): void {
-    const { links, members, self } = this.#sources;
-    // In a larger network, most relays would first have to dial the receiver.
-    if (members.present > smallNetworkMax || !this.isOn(now)) return;
+    if (!this.#copiesCalls(now)) return;
+    const { links, self } = this.#sources;
     const others = this.#connections().filter((other) => other !== link && !other.isCongested);
     let relays = sample(this.#io.random, others, relaysPerNudge);
     for (const frame of reliableOut.unacked(now)) {
@@ -149,6 +166,11 @@ export class Copies implements CopyRules, CallCopies {
   /** Whether this peer sends copies. If only the budget is missing, this starts its trial. */
   isOn(now: number): boolean {
     return this.#alarm.isOn(now) && this.#sources.links.responsiveMs >= responsiveMinMs && this.#budget.hasRoom(now);
+  }
+
+  /** In a larger network, most relays would first have to dial the receiver. */
+  #copiesCalls(now: number): boolean {
+    return this.#sources.members.present <= smallNetworkMax && this.isOn(now);
   }
 
   #isWanted(now: number, { payloadBytes }: Batch): boolean {

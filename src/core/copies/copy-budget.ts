@@ -10,6 +10,10 @@
  * A late ack on one connection can't tell a queue from a lost packet. But all connections share the uplink's queue,
  * whereas each loses its own packets. So a *sample* sends probes on several connections, and one prompt ack is enough.
  * A machine that is short of CPU time delays all acks too, and so sends no copies either.
+ *
+ * Under heavy loss, all probes of a sample are often held up. A pause would then withhold the copies where they help
+ * most. So a sample shows a queue only if most of its acks come late, but before TCP could have repeated a packet.
+ * Otherwise it is *silent*, and is repeated. A very long queue is silent too, so only two repeats follow in a row.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -44,14 +48,18 @@ const waveGapMs = 15;
 
 /** A check follows this many bytes of copies: as many as a trial has shown to pass at once. */
 const provenBytes = 8 * packetBytes;
+/** Copies go on while samples are silent, but only up to this many bytes since the last prompt one. */
+const unprovenMaxBytes = 2 * provenBytes;
 /** Limits the CPU time for copies too. In a denser stream, each packet reveals the loss of the one before. */
 const bytesPerSecondMax = 65_536;
 /** How long a prompt sample counts. The next one is due after half of this time. */
 const validMs = 30_000;
-/** The pause after a late sample doubles with each failure. It starts short, because loss alone can cause the first. */
-const pauseMinMs = 1_000;
+/** This many silent samples in a row count as a queue. */
+const silencesMax = 3;
+/** The pause after a queue starts short, because a brief burst can cause one. It grows with each failed trial. */
+const pauseMinMs = 500;
 const pauseMaxMs = 64_000;
-/** How long a publisher's trial waits for its next publish: see {@link CopyBudget.onPublished}. */
+/** Until this long after a publish, a trial waits for the next one: see {@link CopyBudget.onPublished}. */
 const publishWaitMs = 2_000;
 /** Padding leaves the uplink to a publish for this long, so that the repeats of lost packets don't queue behind it. */
 const repairMs = 100;
@@ -68,12 +76,17 @@ export interface BudgetSources {
 
 type Io = Pick<ComponentContext<never>, "delays" | "timers">;
 
-/** A sample that waits for a prompt ack. */
+/** A sample that has no result yet. */
 interface Sample {
   /** In the order of their probes. */
   readonly connections: readonly PooledConnection[];
   readonly promptUntil: number;
+  /** A later ack may have waited for TCP's timeout. */
+  readonly endsAt: number;
+  /** The unproven bytes that went ahead of it. */
+  readonly aheadBytes: number;
   wavesSent: number;
+  lateAcks: number;
 }
 
 /**
@@ -90,19 +103,19 @@ export class CopyBudget {
   readonly #io: Io;
   /** Runs from when a sample is planned until it has a result. */
   readonly #timer: Timer;
-  readonly #rate = new TokenBucket(bytesPerSecondMax, 2 * provenBytes);
+  readonly #rate = new TokenBucket(bytesPerSecondMax, unprovenMaxBytes);
   #sample: Sample | undefined;
-  /** The number of the last sample, when it began, and how many of its acks were late. */
+  /** The number of the last sample. */
   #nonce = 0;
-  #startedAt = longAgo;
-  #lateAcks = 0;
   /** The step of the planned or running sample. */
   #step = glance;
   #roomUntil = longAgo;
-  /** The bytes of the copies since the last sample. */
-  #spentBytes = 0;
-  /** The trials that have failed in a row. Those that have sent padding or found a queue count several times. */
-  #failures = 0;
+  /** The bytes of the copies since the last prompt sample. */
+  #unprovenBytes = 0;
+  /** The silent samples since the last prompt one. */
+  #silences = 0;
+  /** How often the pause has doubled since the last successful trial. */
+  #doublings = 0;
   #pausedUntil = longAgo;
   #publishedAt = longAgo;
 
@@ -114,22 +127,23 @@ export class CopyBudget {
 
   /** Whether the last trial has failed. */
   get isUplinkFull(): boolean {
-    return this.#failures > 0;
+    return this.#doublings > 0;
   }
 
   /** Whether copies may be sent. The caller wants to send some, so this plans a sample or a trial if one is due. */
   hasRoom(now: number): boolean {
     const hasRoom = now < this.#roomUntil;
     if (this.#timer.isOn || now < this.#pausedUntil) return hasRoom;
-    if (!hasRoom) this.#plan(now - this.#publishedAt < validMs ? now + publishWaitMs : now, glance);
-    else if (this.#spentBytes >= provenBytes || this.#roomUntil - now < validMs / 2) this.#plan(now, check);
+    if (!hasRoom) this.#planTrial(now);
+    else if (this.#unprovenBytes >= provenBytes || this.#roomUntil - now < validMs / 2) this.#plan(now, check);
     return hasRoom;
   }
 
   /** Takes a permit to send this many bytes. */
   take(now: number, bytes: number): boolean {
-    if (!this.hasRoom(now) || !this.#rate.take(now, bytes)) return false;
-    this.#spentBytes += bytes;
+    if (!this.hasRoom(now) || this.#unprovenBytes + bytes > unprovenMaxBytes) return false;
+    if (!this.#rate.take(now, bytes)) return false;
+    this.#unprovenBytes += bytes;
     return true;
   }
 
@@ -143,32 +157,52 @@ export class CopyBudget {
   }
 
   onAck(now: number, nonce: number): void {
-    if (nonce !== this.#nonce) return;
-    if (now > (this.#sample?.promptUntil ?? longAgo)) {
-      this.#onLateAck(now);
-      return;
-    }
-    this.#sample = undefined;
-    this.#timer.clear();
+    const sample = this.#sample;
+    if (nonce !== this.#nonce || sample === undefined) return;
+    if (now <= sample.promptUntil) this.#onPrompt(now, sample);
+    else if (++sample.lateAcks > (probesPerWave * sample.wavesSent) / 2) this.#onQueue(now);
+  }
+
+  #onPrompt(now: number, { aheadBytes }: Sample): void {
+    this.#unprovenBytes -= aheadBytes;
+    this.#endSample();
+    this.#silences = 0;
     const next = this.#step === check ? undefined : trial[trial.indexOf(this.#step) + 1];
     if (next !== undefined) {
       this.#plan(this.#step === glance ? Math.max(now, this.#publishedAt + repairMs) : now, next);
       return;
     }
     this.#roomUntil = now + validMs;
-    this.#failures = 0;
+    this.#doublings = 0;
     if (this.#step !== check) this.#sources.onRoom(now);
   }
 
-  /** Acks that are late, but too early for TCP's timeout, show a queue instead of a loss. That won't pass as soon. */
-  #onLateAck(now: number): void {
-    if (this.#step !== glance || now - this.#startedAt >= lateMinMs || ++this.#lateAcks !== 2) return;
-    this.#failures += 2;
-    this.#pause(now);
+  #onQueue(now: number): void {
+    this.#endSample();
+    this.#roomUntil = longAgo;
+    // A trial that gets as far as padding has delayed the application's frames, so the next one waits longer.
+    if (this.#step !== check) this.#doublings += this.#step === glance ? 2 : 4;
+    this.#pausedUntil = now + backoffMs(this.#doublings, pauseMinMs, pauseMaxMs);
   }
 
-  #pause(now: number): void {
-    this.#pausedUntil = now + backoffMs(this.#failures, pauseMinMs, pauseMaxMs);
+  #onSilence(now: number): void {
+    if (++this.#silences >= silencesMax) {
+      this.#onQueue(now);
+      return;
+    }
+    this.#endSample();
+    if (this.#step === glance) this.#planTrial(now);
+    // A queue that copies have caused may be gone by now, and another check would find room. Padding brings it back.
+    else this.#plan(now, this.#step === check ? trial[1]! : this.#step);
+  }
+
+  #endSample(): void {
+    this.#sample = undefined;
+    this.#timer.clear();
+  }
+
+  #planTrial(now: number): void {
+    this.#plan(Math.max(now, this.#publishedAt + publishWaitMs), glance);
   }
 
   #plan(at: number, step: Step): void {
@@ -177,18 +211,14 @@ export class CopyBudget {
   }
 
   #timeout(now: number): void {
-    if (this.#sample === undefined) this.#start(now);
-    else if (this.#sample.wavesSent < this.#step.waves) this.#sendWave(now, this.#sample);
-    else {
-      this.#sample = undefined;
-      this.#roomUntil = longAgo;
-      if (this.#step !== check) this.#failures += this.#step === glance ? 1 : 2;
-      this.#pause(now);
-    }
+    const sample = this.#sample;
+    if (sample === undefined) this.#start(now);
+    else if (sample.wavesSent < this.#step.waves) this.#sendWave(now, sample);
+    else this.#onSilence(now);
   }
 
   #start(now: number): void {
-    const { packets, waves, targetMs } = this.#step;
+    const { packets, targetMs } = this.#step;
     const partners = this.#sources.partners();
     // Frames to the same host don't pass the uplink, so their acks would always be prompt.
     const remote = partners.filter(({ hello }) => !isSameHost(hello.self.address, this.#sources.self.address));
@@ -202,15 +232,20 @@ export class CopyBudget {
       return;
     }
     const farness = (one: PooledConnection) => Number(rttOf(one) > shortestMs + targetMs / 2);
-    const chosen = candidates.toSorted((one, other) => farness(one) - farness(other)).slice(0, waves * probesPerWave);
+    const connections = candidates.toSorted((one, other) => farness(one) - farness(other));
+    const backAt = now + Math.ceil(shortestMs);
     this.#nonce++;
-    this.#startedAt = now;
-    this.#lateAcks = 0;
-    this.#spentBytes = 0;
-    this.#sample = { connections: chosen, promptUntil: now + Math.ceil(shortestMs) + targetMs, wavesSent: 0 };
+    this.#sample = {
+      connections,
+      promptUntil: backAt + targetMs,
+      endsAt: backAt + lateMinMs,
+      aheadBytes: this.#unprovenBytes,
+      wavesSent: 0,
+      lateAcks: 0,
+    };
     // TCP sends few packets at a time on a lossy connection, so the burst is spread. The first probes take other ones.
     for (let packet = 1; packet <= packets; packet++)
-      this.#sources.links.sendOnConnection(chosen.at(-packet % chosen.length)!, {
+      this.#sources.links.sendOnConnection(connections.at(-packet % connections.length)!, {
         type: "padding",
         bytes: packetBytes,
       });
@@ -219,13 +254,13 @@ export class CopyBudget {
   }
 
   #sendWave(now: number, sample: Sample): void {
-    const { connections, promptUntil } = sample;
+    const { connections, endsAt } = sample;
     const first = probesPerWave * sample.wavesSent++;
     // With few connections, some get several probes. The later one makes TCP repeat the earlier one if that was lost.
     for (let place = first; place < first + probesPerWave; place++) {
       const connection = connections[place % connections.length]!;
       this.#sources.links.sendOnConnection(connection, { type: "uplink-probe", nonce: this.#nonce });
     }
-    this.#timer.set(sample.wavesSent < this.#step.waves ? now + waveGapMs : promptUntil + 1);
+    this.#timer.set(sample.wavesSent < this.#step.waves ? now + waveGapMs : endsAt);
   }
 }

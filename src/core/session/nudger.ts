@@ -47,6 +47,8 @@ export interface NudgedSession {
 export interface CallCopies {
   /** Whether copies are being sent. */
   isOn(now: number): boolean;
+  /** How long a call waits for its ack until it is first copied. Undefined if calls are not copied. */
+  callWaitMs(now: number, session: NudgedSession): number | undefined;
   /** Called at each nudge for an unacknowledged frame of the reliable lane. */
   copyCalls(now: number, session: NudgedSession): void;
 }
@@ -100,7 +102,7 @@ export class Nudger {
   /** A frame of the reliable lane is being written on the session's own connection. Its receiver acks it unasked. */
   wroteDirect(now: number, session: NudgedSession, publishedAt: number): void {
     this.detector.wrote(now, publishedAt);
-    if (this.#watchesCalls(now)) this.#startWait(now, session);
+    if (this.#watchesCalls(now)) this.#startWait(now, session, this.#copies?.callWaitMs(now, session));
   }
 
   /** A broadcast is being written. `stampedAt` includes its age. @returns whether it must request a prompt ack */
@@ -127,8 +129,8 @@ export class Nudger {
     return this.#isAllowed(now) && broadcastOut.isSubscriber;
   }
 
-  #startWait(now: number, session: NudgedSession): void {
-    const firstMs = this.#waits.get(session)?.firstMs ?? this.#firstWaitMs(now, session);
+  #startWait(now: number, session: NudgedSession, callWaitMs?: number): void {
+    const firstMs = callWaitMs ?? this.#waits.get(session)?.firstMs ?? this.#firstWaitMs(now, session);
     this.#waits.set(session, { firstMs, dueAt: now + firstMs, nudges: 0 });
     this.#timer.setBy(now + firstMs);
   }

@@ -64,24 +64,25 @@ test.each([20_000, 30_000, 150_000])("an uplink of %i bytes per second never get
   expect(started().play(150, { bytesPerS }).copied).toBe(0);
 });
 
-test("an uplink with a queue gets no padding, and three probes per minute, until it has room again", () => {
+test("an uplink with a queue gets no padding, and soon only three probes per minute, until it has room again", () => {
   const { budget, play } = started();
   const { padding, probedAt } = play(150, { extraMs: () => 25 });
-  expect(probedAt.map((at) => Math.round(at / 1_000))).toEqual([0, 8, 72, 136].flatMap((at) => [at, at, at]));
+  expect(probedAt.map((at) => Math.round(at / 1_000))).toEqual([0, 2, 10, 42, 106].flatMap((at) => [at, at, at]));
   expect([padding, budget.isUplinkFull]).toEqual([0, true]);
   expect(play(60).copied).toBeGreaterThan(0);
   expect(budget.isUplinkFull).toBe(false);
 });
 
-test("a trial whose probes were lost is repeated sooner", () => {
-  const { probedAt } = started().play(20, { extraMs: () => 210 });
-  expect([...new Set(probedAt.map((at) => Math.round(at / 1_000)))]).toEqual([0, 2, 6, 14]);
+test("a silent sample is repeated twice, and then counts as a queue", () => {
+  const { probedAt, padding } = started().play(20, { extraMs: () => 210 });
+  expect([...new Set(probedAt.map((at) => Math.floor(at / 100) / 10))]).toEqual([0, 0.1, 0.3, 2.5, 10.7]);
+  expect(padding).toBe(0);
 });
 
 test("a narrow uplink without a queue gets one packet of padding per minute", () => {
   const { padding, paddedAt } = started().play(150, { bytesPerS: 20_000 });
-  expect([...paddedAt].map((at) => Math.round(at / 1_000))).toEqual([0, 4, 20, 84, 148]);
-  expect(padding).toBe(5 * 1_024);
+  expect([...paddedAt].map((at) => Math.round(at / 1_000))).toEqual([0, 8, 72, 136]);
+  expect(padding).toBe(4 * 1_024);
 });
 
 test("when the uplink becomes narrow, the next sample ends the copies", () => {
@@ -91,12 +92,30 @@ test("when the uplink becomes narrow, the next sample ends the copies", () => {
   expect(play(100, { bytesPerS: 20_000 }).copied).toBe(0);
 });
 
-test("a single late sample interrupts the copies for a second", () => {
+test("a brief queue interrupts the copies for half a second", () => {
   const { play } = started();
   play(10);
-  play(0.3, { extraMs: () => lost });
-  expect(play(0.7).copied).toBe(0);
+  play(0.3, { extraMs: () => 60 });
+  expect(play(0.3).copied).toBe(0);
   expect(play(0.5).copied).toBeGreaterThan(0);
+});
+
+test.each([
+  ["all probes are lost", () => lost],
+  ["a few probes are repeated early", (place: number) => (place < 3 ? 60 : lost)],
+])("if %s, the copies go on, and padding proves the room again", (_, extraMs) => {
+  const { play } = started();
+  const everyMs = 50;
+  play(10, { everyMs });
+  while (play(0.001, { everyMs, extraMs }).probedAt.length === 0);
+  expect(play(0.1, { everyMs, extraMs }).copied).toBe(1_000);
+  expect(play(1, { everyMs })).toMatchObject({ copied: 10_000, padding: 15 * 1_024 });
+});
+
+test("without a prompt sample, at most 16 KiB of copies follow", () => {
+  const { play } = started();
+  play(10);
+  expect(play(10, { extraMs: () => lost }).copied).toBeLessThanOrEqual(16_384);
 });
 
 test("lost probes don't count as a queue while one connection answers", () => {
@@ -143,6 +162,12 @@ test("a publisher's trial begins right behind its next publish, or after 2 s, an
   const { probedAt, paddedAt } = started().play(3, { publishMs: 1_000, bytesPerS: 20_000 });
   expect([probedAt[0], ...paddedAt]).toEqual([1_002, 1_100]);
   expect(started().play(3, { publishMs: 3_000 }).probedAt[0]).toBe(2_001);
+});
+
+test("a trial does not wait for a publisher that has been silent for 2 s", () => {
+  const { budget, play } = started();
+  budget.onPublished(-2_000);
+  expect(play(1).probedAt[0]).toBeLessThan(10);
 });
 
 test("with one other peer, there is no trial", () => {
