@@ -1,10 +1,11 @@
 /** The plain folders that `write-folders.ts` has let each release write open whole as data directories. */
-import { cpSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import type { PeerOptions } from "../../src/index.js";
+import { createTestNetwork, json, type PeerOptions } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
+import { diskOf } from "../../src/sim/data-directory/virtual-disk.js";
 import { startTestPeer } from "../support/api/loopback.js";
-import { tempFolder } from "../support/cleanup.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { secret } from "./contents.js";
 import { expectOrders } from "./expected-queues.js";
 
@@ -44,3 +45,34 @@ describe.each(["0.9", "1.0", "1.1", "1.2"])("the plain folders of release %s", (
     expect(await queue.get("last")).toMatchObject({ key: "last" });
   });
 });
+
+describe.each([1, 2])(
+  "with %i copies, new directories wait for a dormant copy that release 1.2 announces",
+  (copies) => {
+    async function world() {
+      const network = closedAtEnd(await createTestNetwork({ peers: 0, seeds: 1, latencyMs: [1, 3] }));
+      const announcements = network.addPeer().presence("\u0001hearsay/storage");
+      announcements.track("queue/bull:orders", json({ dormantIn: 1 }));
+      const peers = ["a", "b", "c"].map((dataDir) => network.addPeer({ dataDir }));
+      await network.advance(5_000);
+      const queue = await network.until(openQueue(peers[0]!, "bull:orders", { copies, adoptFrom: "shop" }));
+      const reading = queue.get("failed-job");
+      await network.advance(2_000);
+      announcements.untrack("queue/bull:orders");
+      return { network, reading };
+    }
+
+    test("and answer with its jobs", async () => {
+      const { network, reading } = await world();
+      const file = readFileSync(`test/released/1.2/folders/dormant-${copies}/bull%3aorders.queue`);
+      diskOf(network, "holder").write("bull:orders", file);
+      network.addPeer({ dataDir: "holder" }).on("storage", () => {});
+      expect(await network.until(reading)).toMatchObject({ state: "failed" });
+    });
+
+    test("and continue if it is deleted instead", async () => {
+      const { network, reading } = await world();
+      expect(await network.until(reading)).toBeUndefined();
+    });
+  },
+);

@@ -46,6 +46,8 @@ export interface QueueRequest extends ReplicaOptions {
   readonly stored?: "serving" | "erased" | undefined;
   /** Whether the process, or an earlier one on its folder, has deleted its copy of the obliterated queue. */
   readonly isDeleted?: boolean | undefined;
+  /** Set by a factory of release 1.2 that has a closed file of the queue, and opens it once the queue has a replica. */
+  readonly dormantIn?: number | undefined;
   /** Why the process can't store the queue. */
   readonly error?: string | undefined;
 }

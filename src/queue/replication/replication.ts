@@ -45,6 +45,8 @@ export class Replication implements Followers, LinkOwner {
   readonly bootClocks: BootClocks;
   readonly adoptions: number = 0;
   readonly #term: Term;
+  /** See {@link #awaitsDormantCopy}. By `schedule.now`. */
+  readonly #dormantUntil: number;
   readonly #safeFollower: () => ReplicaLink | undefined;
   readonly #firstList: () => Membership | undefined;
   readonly #twins = new Twins();
@@ -87,7 +89,9 @@ export class Replication implements Followers, LinkOwner {
     this.bootClocks = new BootClocks(term, this.consensus);
     store.renewIfCleared(copy.now);
     if (store.isCleared) void this.#reportIfStillEmpty();
-    const waitMs = copy.successorWait.leftMs(group.schedule.now);
+    const dormantMs = store.voters.lineage === "" && term.settings.hasDormantCopy?.() ? startTogetherMs : 0;
+    this.#dormantUntil = group.schedule.now + dormantMs;
+    const waitMs = Math.max(dormantMs, copy.successorWait.leftMs(group.schedule.now));
     if (waitMs > 0) void term.changes.until(() => false, waitMs).then(() => term.changes.isEnded || term.changed());
   }
 
@@ -98,7 +102,17 @@ export class Replication implements Followers, LinkOwner {
 
   /** Whether the leader has merged the state of all replicas. */
   get isReconciled(): boolean {
-    return !this.links.some((link) => link.isAwaited);
+    return !this.links.some((link) => link.isAwaited) && !this.#awaitsDormantCopy;
+  }
+
+  /**
+   * During an upgrade, the only file of a queue may be closed in a factory of release 1.2, which opens it when it sees
+   * this replica. The queue would look empty until then. The wait is bounded, because the factory may instead find its
+   * file obsolete, and delete it.
+   */
+  get #awaitsDormantCopy(): boolean {
+    const { copy, group } = this.#term;
+    return copy.store.voters.lineage === "" && group.schedule.now < this.#dormantUntil;
   }
 
   /**
