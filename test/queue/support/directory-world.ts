@@ -51,7 +51,17 @@ export class DirectoryWorld {
     const named = () => (machines === 1 ? 0 : this.#named);
     this.#unusedSlots = [...slots.keys()];
     this.#cluster = new DirectoryCluster(
-      { randomSeed: 1, latencyMaxMs: 1, seeds: 0, get contacts() { return named(); }, directories, slots, steps: [] },
+      {
+        randomSeed: 1,
+        latencyMaxMs: 1,
+        seeds: 0,
+        get contacts() {
+          return named();
+        },
+        directories,
+        slots,
+        steps: [],
+      },
       (peer) => {
         this.#started.add(peer);
         return { execute() {} };

@@ -1,9 +1,9 @@
 /** Reaches the stores of a test's replicas. */
 import { onTestFinished } from "vitest";
 import { catalogNameOf } from "../../../src/queue/model/catalog-entry.js";
-import type { Replica } from "../../../src/queue/replica/replica.js";
 import { HeapShare } from "../../../src/queue/model/heap-share.js";
 import type { Store } from "../../../src/queue/model/store.js";
+import type { Replica } from "../../../src/queue/replica/replica.js";
 
 /** A list that gets the store of each replica that starts from now on, except those of catalogs. */
 export function watchStores(): Store[] {
