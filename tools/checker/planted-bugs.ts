@@ -325,7 +325,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "doubt-as-failure": {
     ...queueBug(
       "no job repeated",
-      54,
+      1029,
       "model/transitions",
       'phase: to === "parked" ? "waiting" : to,',
       'phase: to === "parked" ? "waiting" : to === "doubtful" ? "failed" : to,',
