@@ -1,7 +1,7 @@
 /** Queues in one or two data directories, which need a majority of their voters like those in three. */
 import { describe, expect, test } from "vitest";
 import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { isBinding, type VoterList } from "../../../src/queue/consensus/voter-list.js";
+import { isBinding, type Voter, type VoterList } from "../../../src/queue/consensus/voter-list.js";
 import { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
 import { openQueue, type QueueOptions, recoverQueue } from "../../../src/queue/index.js";
 import type { TestPeerOptions } from "../../../src/sim/test-network.js";
@@ -9,12 +9,13 @@ import { type StartPeer, startKey, VirtualPeer } from "../../../src/sim/virtual-
 import { machines } from "../support/machines.js";
 import { hooksOf } from "../support/world.js";
 
-/** The list that a process's replica has now. */
-function listAt(peer: Peer): VoterList | undefined {
+function replicaAt(peer: Peer) {
   const endpoint = Endpoint.acquire(peer, hooksOf(peer), "mail");
   void endpoint.release();
-  return endpoint.slot.replica?.store.voters;
+  return endpoint.slot.replica;
 }
+
+const listAt = (peer: Peer): VoterList | undefined => replicaAt(peer)?.store.voters;
 
 const isConfirmed = (call: Promise<unknown>): Promise<boolean> =>
   call.then(
@@ -152,6 +153,48 @@ describe.each([1, 2, 3, 4])("a process that opens a new queue as it joins anothe
 
   test("does not come to depend on that service, if it keeps the queue in memory", async () => {
     expect((await statusAfter({}, { store: true })).voting.needsMajority).toBe(false);
+  });
+});
+
+describe("a list that release 1.2 has stored", () => {
+  /** Restarts the machines "ab" of a named service, and "x" of another, with this list in their files. */
+  async function restartedWith(change: (list: VoterList, lent: Voter) => VoterList) {
+    const world = await machines("");
+    await world.startOthers("x", "web");
+    await world.start("ab", {}, "mail");
+    await world.add("a");
+    await world.network.advance(1_000);
+    const [a, , x] = world.peersOf("abx").map((peer) => replicaAt(peer)!);
+    const lent: Voter = { id: x.store.vote.copyId!, kind: "lent", address: world.peersOf("x")[0].address };
+    const list = change({ ...a.store.voters, index: a.store.voters.index + 1 }, lent);
+    const written = world.peersOf("abx").map((peer) => {
+      const { copy } = replicaAt(peer)!;
+      copy.apply({ type: "voters", list });
+      return copy.flush();
+    });
+    await world.network.until(() => written.every((isWritten) => isWritten()));
+    expect(listAt(world.peersOf("b")[0])).toEqual(list);
+    await world.crash("abx");
+    await world.startOthers("x", "web");
+    await world.start("ab", {}, "mail");
+    return world;
+  }
+
+  test.each<[string, (list: VoterList, lent: Voter) => VoterList]>([
+    ["without a mark", (list) => ({ ...list, mark: undefined })],
+    [
+      "with files",
+      (list) => ({ ...list, mark: undefined, voters: list.voters.map((one) => ({ ...one, kind: "file" })) }),
+    ],
+    [
+      "with a provisional mark and a lent voter",
+      (list, lent) => ({ ...list, voters: [...list.voters, lent], mark: { provisionalSince: list.since } }),
+    ],
+  ])("%s keeps its jobs, and comes to need both directories", async (_, change) => {
+    const { crash, voters, count } = await restartedWith(change);
+    expect([await voters("a"), await count("a")]).toEqual(["ab", 1]);
+    await crash("a");
+    await expect(count("b")).rejects.toThrow("majority of its 2 voters");
   });
 });
 
