@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { createTestNetwork, type Peer } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
-import { missingVoterOf } from "../../src/queue-admin/voters.js";
 
 test("without any application, a replica that drains still passes its vote to the one that stays", async () => {
   const network = await createTestNetwork({ dataDir: ["a", "b", "c"], peers: 0, seeds: 1, latencyMs: [1, 2] });
@@ -17,8 +16,7 @@ test("without any application, a replica that drains still passes its vote to th
   await network.until(openQueue(network.addPeer({ dataDir: "d", observer: true }), "mail"));
   await network.until(mail!.add("next", { waitMs: 30_000 }));
   expect(await network.until(mail!.counts())).toMatchObject({ waiting: 2 });
-  // No voter is listed as missing now, so the tools must report the short list itself.
   await network.advance(5_000);
-  const trouble = missingVoterOf(await network.until(mail!.status()));
-  expect(trouble?.text).toMatch(/^has only 2 voters left \(at .*\), and survives no further failure$/);
+  const { voting } = await network.until(mail!.status());
+  expect(voting).toMatchObject({ voters: [{ isPresent: true }, { isPresent: true }], failuresTolerated: 0 });
 });

@@ -140,7 +140,10 @@ test("a directory that can't finish joining a working queue is ready after five 
   };
   expect(Math.round((await readyAfterMs(d)) / 10_000)).toBe(30);
   expect((await status()).voting!.failuresTolerated).toBe(0);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('not yet a voter of the queue "mail" after 5 minutes')]]);
+  const warningOf = (queue: string) => [
+    expect.stringContaining(`not yet a voter of the queue "${queue}" after 5 minutes`),
+  ];
+  expect(warn.mock.calls).toEqual([warningOf("mail"), warningOf("hearsay/catalog/shop")]);
   resume();
 });
 
