@@ -6,7 +6,7 @@
  * has not loaded the queues.
  */
 import { type Address, isIPv4, isLoopback, splitAddress } from "../core/model/address.js";
-import type { DataDirectory } from "./data-directory.js";
+import { type DataDirectory, mayHoldQueues } from "./data-directory.js";
 import type { InternalCalls } from "./short-path/internal-calls.js";
 
 /** The topic of the internal call that a peer answers with a {@link PeerSetup} in JSON. */
@@ -23,7 +23,7 @@ export interface Contacts {
 /** What a peer answers on {@link setupTopic}. */
 export interface PeerSetup {
   readonly contacts: Contacts;
-  /** Set if the peer has a data directory. */
+  /** Set if the peer has a data directory that has queues, or may get some. */
   readonly directory?: { readonly holder?: string | undefined } | undefined;
 }
 
@@ -36,10 +36,19 @@ export function contactsOf(peers: readonly Address[], discovers: boolean): Conta
   return { fixed, discovers: discovers || fixed.length < peers.length };
 }
 
-/** Makes a peer answer on {@link setupTopic}. If the directory's lock can't be read, the caller gets no answer. */
-export function answerWithSetup(calls: InternalCalls, contacts: Contacts, directory: DataDirectory | undefined): void {
+/** Makes a peer answer on {@link setupTopic}. If the directory can't be read, the caller gets no answer. */
+export function answerWithSetup(
+  peer: object,
+  calls: InternalCalls,
+  contacts: Contacts,
+  directory: DataDirectory | undefined,
+): void {
   calls.answer(setupTopic, () => {
-    const setup: PeerSetup = { contacts, directory: directory && { holder: directory.readLock().holder } };
+    const holder = directory?.readLock().holder;
+    // A directory votes only through a holder, so a first start would wait forever for an empty one that gets none.
+    const isAwaited =
+      directory !== undefined && (holder !== undefined || mayHoldQueues(peer) || directory.hasQueueFiles());
+    const setup: PeerSetup = { contacts, directory: isAwaited ? { holder } : undefined };
     return new TextEncoder().encode(JSON.stringify(setup));
   });
 }

@@ -72,6 +72,7 @@ export interface DataDirectory {
   writeRetiring(isRetiring: boolean): Promise<void>;
   /** The stored `latest` maps, which need no lock. Touches no file yet. */
   openMaps(user: MapFolderUser): MapFolder;
+  hasQueueFiles(): boolean;
   readLock(): DirectoryLock;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;
@@ -119,6 +120,14 @@ export interface DataDirectory {
  * they set it when they are loaded.
  */
 export const queueStorage: { start?: (peer: object) => void } = {};
+
+/** Marks a peer that leaves the queue files to other processes. It is global, because a process may load several copies. */
+export const optOutKey = Symbol.for("hearsay.queues.directory.opted-out");
+
+/** Whether a peer can become its directory's holder. One in a bundle without the queue code can't. */
+export function mayHoldQueues(peer: object): boolean {
+  return queueStorage.start !== undefined && !(optOutKey in peer);
+}
 
 /** The name of a process in a data directory. */
 export function processName({ id, epoch }: { readonly id?: string | undefined; readonly epoch: number }): string {

@@ -22,7 +22,7 @@ import type { StoredQueues } from "./stored-queues.js";
 
 /**
  * How long a founder waits for the other directories to open the new queue. If the first two founded it, the crash of
- * either would stop it although a third was running. The wait is short, because a directory may be stalled, or decline.
+ * either would stop it although a third was running. The wait is short, because a directory may be stalled.
  */
 const gatherMs = 1_000;
 
@@ -76,7 +76,11 @@ export class DirectoryDeployment implements Deployment {
   optionsOf(catalog: string, requests: readonly QueueRequest[]): ReplicaOptions {
     if (catalog !== this.ownCatalog) return {};
     const [service] = this.#parts.hooks.serviceNames;
-    const copies = this.#entries.founded.reduce((most, [, { voters }]) => Math.max(most, voters.copies), 0);
+    // More copies than a majority, as `copies: 3` on three machines, would stop new queues when a single one is down.
+    const copies = this.#entries.founded.reduce(
+      (most, [, { voters }]) => Math.max(most, Math.min(voters.copies, majorityOf(voters))),
+      0,
+    );
     return {
       openedBy: service === undefined ? undefined : [service],
       isDedicated: requests.some(({ isDedicated }) => isDedicated) || undefined,
@@ -115,7 +119,10 @@ export class DirectoryDeployment implements Deployment {
     const { queue, changes } = founder;
     const hasVoted = ({ id }: { id: string }): boolean => founder.directories.some(({ member }) => member.id === id);
     const own = this.#catalog(this.ownCatalog);
-    const hasOwn = (): boolean => !own.isAvailable || (own.group?.replicas.every(hasVoted) ?? true);
+    const hasDeclined = ({ id }: { id: string }): boolean =>
+      this.#parts.requests.byQueue.get(queue)?.some((one) => one.id === id && one.use === "declined") === true;
+    const hasOwn = (): boolean =>
+      !own.isAvailable || (own.group?.replicas.every((one) => hasVoted(one) || hasDeclined(one)) ?? true);
     await changes.until(() => hasOwn() && !this.#lacksOpener(founder), gatherMs);
     if (changes.isEnded) return {};
     const catalog = this.#catalogOf(founder.list?.voters);

@@ -1,6 +1,6 @@
 /** The queues of a peer's data directory: which ones it stores, with which options, and who holds their files. */
 
-import { type DataDirectory, processName } from "../../api/data-directory.js";
+import { type DataDirectory, optOutKey, processName } from "../../api/data-directory.js";
 import { closedError, HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
@@ -42,7 +42,6 @@ const requestsMaxMs = 10_000;
 const lateRequestsMaxMs = 3_000;
 /** The symbol is global, because a process may load several copies of this module. */
 const storageKey = Symbol.for("hearsay.queues.directory");
-const optOutKey = Symbol.for("hearsay.queues.directory.opted-out");
 
 /** A data directory of the simulator has its own folder, which replaces the one on disk. */
 type AnyDirectory = DataDirectory & { readonly folder?: QueueFolder };

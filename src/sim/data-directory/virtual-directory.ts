@@ -90,6 +90,10 @@ export class VirtualDirectory implements DataDirectory {
     return () => void this.#profileListeners.delete(listener);
   }
 
+  hasQueueFiles(): boolean {
+    return this.#volume.files.size > 0;
+  }
+
   readRetiring(): boolean {
     return this.#volume.isRetiring;
   }

@@ -83,6 +83,13 @@ describe("a first start", () => {
     expect((await until(queue.status())).founding).toBeUndefined();
   });
 
+  test("does not wait for an empty directory whose only process stores no queues", async () => {
+    const { start, open, until } = await deployment({ dataDir: ["a", "b", "c"], peers: 0 });
+    DirectoryStorage.optOut(start("a"));
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    await until(queue.add("first"));
+  });
+
   test("with a seed waits for three directories, until one recovery lets two found all their queues", async () => {
     const { peers, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], seeds: 1 });
     const queue = await open(peers[0]!);
@@ -204,6 +211,23 @@ describe("a deployment", () => {
     await until((await open(peers[4]!, "other")).add("first"));
   });
 
+  test("of three founds a queue with one machine down, although another queue needs all three", async () => {
+    const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
+    await until((await until(openQueue(peers[0]!, "mail", { copies: 3 }))).add("first"));
+    await network.advance(10_000);
+    network.crash(peers[2]!);
+    await network.advance(60_000);
+    await until((await open(peers[1]!, "other")).add("first"));
+  });
+
+  test("does not wait for the vote of a directory that declines the new queue", async () => {
+    const { network, peers, until } = await deployment({ dataDir: ["a", "b", "c", "d"] });
+    await network.advance(10_000);
+    const queue = await until(openQueue(peers[0]!, "mail", { store: false }));
+    await until(queue.add("first", { waitMs: 500 }));
+    expect((await until(queue.status())).voting?.voters).toHaveLength(3);
+  });
+
   test("shows its catalog in no list, and lets no application open it", async () => {
     const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
     await open(peers[0]!);
@@ -239,6 +263,16 @@ describe("a directory with queues and no catalog", () => {
     const first = start("a");
     disk.volume.beforeCall = (call, queue) => (queue === "mail" && call === "open" ? sleep(first, 20_000) : undefined);
     const [queue] = [await open(start("b")), await open(start("c"))];
+    expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
+  });
+
+  test("is awaited by new machines while its only process stores no queues", async () => {
+    const { network, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    diskOf(network, "a").restore(await loneDisk());
+    DirectoryStorage.optOut(start("a"));
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    await refusalOf(queue);
+    start("a");
     expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
   });
 
