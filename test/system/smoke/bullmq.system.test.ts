@@ -44,6 +44,8 @@ test.each([
     const ticks = () => runs().filter(([id]) => id.startsWith("repeat:")).length;
     const killed = new Set();
     for (let round = 0; round < 3; round++) {
+      // The directories need a majority, so each new one must have its seat before the next is killed.
+      if (hasFiles) await expect.poll(async () => (await native.status()).voting?.failuresTolerated).toBe(1);
       const leader = children.get((await native.status()).leader);
       if (signal === "SIGKILL") killed.add(String(leader.pid));
       leader.kill(signal);
