@@ -62,8 +62,8 @@ export function describeFoundingWait(
       };
     case "no-majority":
       return {
-        text: `is unknown to the running machines, and waits for a majority of the data directories to say whether it exists${places && ` (missing at ${places})`}`,
-        remedy: `${startOthers}. If their data is gone for good, run: ${recover}`,
+        text: `is unknown to the running machines, and waits for a majority of the data directories to say whether it exists${places && ` (missing or unable to write at ${places})`}`,
+        remedy: `look for full disks in their logs, or ${startOthers}. If their data is gone for good, run: ${recover}`,
       };
     case "elsewhere":
       return {
