@@ -72,9 +72,15 @@ class Directories {
 
   #end(processes: readonly string[], isGraceful: boolean): void {
     const before = this.#running;
+    // Without a drain, only a machine's sole process offers its seats, because it can't know that the others end too.
+    const passesSeat = processes.every((process) => {
+      const { machine, service } = this.#processes.get(process) ?? {};
+      const onMachine = [...this.#processes.values()].filter((one) => one.machine === machine);
+      return isGraceful && (service?.shutdown !== "exit" || onMachine.length === 1);
+    });
     for (const process of processes) this.#processes.delete(process);
     const after = this.#running;
-    if (this.#missingMs < absenceMs || (isGraceful && after.length > 0)) return;
+    if (this.#missingMs < absenceMs || (passesSeat && after.length > 0)) return;
     this.#needed = [...this.#needed, ...before.filter((machine) => !after.includes(machine))];
   }
 }
