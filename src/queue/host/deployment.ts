@@ -9,6 +9,7 @@ import type { Peer } from "../../api/peer.js";
 import { majorityOf, type Voter } from "../consensus/voter-list.js";
 import type { Condition } from "../group/condition.js";
 import type { Consent, Deployment, Founder } from "../group/founding.js";
+import type { ReplicaMember } from "../group/members.js";
 import type { QueueRequest, ReplicaOptions, Requests } from "../group/storage-requests.js";
 import { catalogNameOf, entriesIn, entryIn, entryText, isCatalog, parseEntry } from "../model/catalog-entry.js";
 import { covers } from "../model/deletion.js";
@@ -123,7 +124,7 @@ export class DirectoryDeployment implements Deployment {
       this.#parts.requests.byQueue.get(queue)?.some((one) => one.id === id && one.use === "declined") === true;
     const hasOwn = (): boolean =>
       !own.isAvailable || (own.group?.replicas.every((one) => hasVoted(one) || hasDeclined(one)) ?? true);
-    await changes.until(() => hasOwn() && !this.#lacksOpener(founder), gatherMs);
+    await changes.until(() => hasOwn() && !this.#lacksOpener(founder, own.group?.stalled), gatherMs);
     if (changes.isEnded) return {};
     const catalog = this.#catalogOf(founder.list?.voters);
     const before = catalog.store && entryIn(catalog.store, queue);
@@ -149,16 +150,19 @@ export class DirectoryDeployment implements Deployment {
   /**
    * Whether a process that has opened the queue stores it too, and its replica is still unknown. Its request can arrive
    * first, and the directories of another service would then make themselves the voters.
+   *
+   * @param stalled - the directories that won't vote soon. One of the opener's service may be its own
    */
-  #lacksOpener({ queue, directories }: Founder): boolean {
+  #lacksOpener({ queue, directories }: Founder, stalled: readonly ReplicaMember[] = []): boolean {
     const { byQueue, processes } = this.#parts.requests;
-    const hasVoted = (service: string | undefined): boolean =>
-      directories.some(({ member: { replica } }) =>
+    const known = [...directories.map(({ member }) => member), ...stalled];
+    const isKnown = (service: string | undefined): boolean =>
+      known.some(({ replica }) =>
         service === undefined ? replica.standing === "opened" : replica.services?.includes(service),
       );
     return (byQueue.get(queue) ?? []).some(
       ({ id, use, service, isInMemory }) =>
-        use === "wanted" && (isInMemory || (processes.some((one) => one.id === id) && !hasVoted(service))),
+        use === "wanted" && (isInMemory || (processes.some((one) => one.id === id) && !isKnown(service))),
     );
   }
 

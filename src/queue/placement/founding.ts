@@ -2,8 +2,8 @@
  * Gets the first voters of a queue in data directories.
  *
  * Replicas without a list can't know whether the queue exists on machines that are out of reach. If they elected a
- * leader, it would answer as if there were no jobs. So the candidate asks its deployment for a first list, and stands
- * again under that list. Every candidate gets the same one, so the usual majority keeps two of them from being elected.
+ * leader, it would answer as if there were no jobs. So the candidate asks its deployment for a first list, and begins
+ * with that list. Every candidate gets the same one, so the usual majority keeps two of them from being elected.
  *
  * Specification: docs/internals/protocol/queues.md, "Founding".
  */
@@ -86,6 +86,11 @@ export class Founding implements Founder {
       const { revision } = consensus;
       const { list, wait } = await settings.deployment!.consent(this);
       if (!isOpen()) break;
+      if (list?.term === consensus.term && list.lineage === consensus.self.copyId) {
+        this.#setWait(undefined);
+        return replication.found(list);
+      }
+      // The votes for this term may not be those of an earlier candidate's voters, or be for a lower term than its own.
       if (list !== undefined) {
         copy.apply({ type: "voters", list });
         return replica.outranked(list.term);

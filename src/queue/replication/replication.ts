@@ -53,6 +53,7 @@ export class Replication implements Followers, LinkOwner {
   /** The log position of the last call that may affect whether or how a job starts. Jobs wait until it is confirmed. */
   #calledAt = 0;
   #hasMergedCopy = false;
+  #grantedList: Membership | undefined;
   /** Set while the leader's vote for itself is on its way to the disk. */
   #isVoteWritten: (() => boolean) | undefined;
   /** The revision of the consensus that {@link advance} has last seen. */
@@ -223,6 +224,12 @@ export class Replication implements Followers, LinkOwner {
     if (consensus.confirmed > confirmed && (!consensus.isSolo || this.log.hasOpenRemovals)) this.#flushSoon();
   }
 
+  /** Lets the term begin with a first list to which the deployment has consented. Its voters must have voted in this term. */
+  found(list: Membership): void {
+    this.#grantedList = list;
+    this.#term.changed();
+  }
+
   membersChanged(): void {
     const [self, ...others] = this.#term.group.replicas;
     this.step({ type: "replicas", names: others.map(({ name }) => name) });
@@ -259,12 +266,13 @@ export class Replication implements Followers, LinkOwner {
     const { consensus } = this;
     const { group, replica } = this.#term;
     this.#reportFile();
-    if (consensus.phase === "voting" && this.isReconciled && !this.#awaitsSuccessors && !this.awaitsFounding)
+    const mayBegin = !this.awaitsFounding || this.#grantedList !== undefined;
+    if (consensus.phase === "voting" && this.isReconciled && !this.#awaitsSuccessors && mayBegin)
       this.step({
         type: "count",
         leases: replica.follower.leases(),
         hasLeft: (holder) => group.hasLeft(holder),
-        firstList: this.#firstList,
+        firstList: () => this.#grantedList ?? this.#firstList(),
       });
     if (this.#isVoteWritten?.()) {
       this.#isVoteWritten = undefined;
