@@ -109,7 +109,9 @@ export class FirstStart {
 
   async #waitForOldest(founder: Founder): Promise<FoundingWait | undefined> {
     const queue = this.#hooks.schedule.isEnded ? undefined : this.#queues.oldestOf(founder.queue);
-    const endpoint = queue === undefined ? undefined : Endpoint.acquire(this.#peer, this.#hooks, queue);
+    // A closing peer may have closed the queue while the addresses were asked, and can't open it again.
+    const isOpen = queue !== undefined && registryOf(this.#peer).byName.has(queue);
+    const endpoint = isOpen ? Endpoint.acquire(this.#peer, this.#hooks, queue) : undefined;
     const voters = (endpoint && (await statusOf(endpoint)))?.voting?.voters ?? [];
     // The replica's own hold reports what goes wrong at its end.
     await endpoint?.release().catch(() => {});
