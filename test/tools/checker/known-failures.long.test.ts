@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { createBackendFactory } from "../../../src/bullmq/index.js";
 import { createTestNetwork } from "../../../src/index.js";
 import { localQueues, openQueue, recoverQueue } from "../../../src/queue/index.js";
+import { simulatePeers } from "../../../tools/checker/common/virtual-cluster.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { play } from "../../../tools/checker/stories/play.js";
 import { virtualWorld } from "../../bullmq/virtual-world.js";
@@ -35,6 +36,23 @@ test("a new leader starts no job for 10 s while a worker is frozen", async () =>
   expect(violations).toMatchObject([
     { promise: "no idle worker", knownCause: "a new leader waits for a frozen worker" },
   ]);
+});
+
+// The stalled caller had no connection for the goodbye, and no other peer was left to tell it.
+test("a request fails with gone if its caller has stalled through the only responder's drain", async () => {
+  const { violations } = await simulatePeers({
+    randomSeed: 1,
+    latencyMaxMs: 10,
+    seeds: 0,
+    contacts: 2,
+    slots: [{ concurrency: 0, maxPauseMs: 20_000 }, { concurrency: 4 }],
+    steps: [
+      { atMs: 6_000, slot: 0, do: "freeze", forMs: 15_000 },
+      { atMs: 14_000, slot: 1, do: "drain", downMs: 300 },
+      { atMs: 15_000, slot: 0, do: "calls", stages: [[{ kind: "request" }]] },
+    ],
+  });
+  expect(violations).toMatchObject([{ promise: "result or stated error", message: expect.stringContaining("gone") }]);
 });
 
 // With `copies: 1`, each replica is a quorum. To rule that out, every new queue would have to wait for all peers.
