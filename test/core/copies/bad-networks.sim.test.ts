@@ -65,31 +65,34 @@ test.each([
   expect(late).toBeLessThan(without.late / scene.gain);
 });
 
-test.each([1, 2, 3])("if a fifth of the packets is lost, 99 of 100 requests take under 100 ms (%i)", async (randomSeed) => {
-  const world = new ApiWorld({ randomSeed, latencyMs: [1, 2], hasFastRetransmit: true, isSettlingByItself: false });
-  const peers = Array.from({ length: 12 }, () => world.add());
-  for (const [place, peer] of peers.entries()) peer.answer(`echo.${place}`, (request) => request.text());
-  let turn = 0;
-  /** Each peer asks each other one in turn, 25 times per second in all. @returns how long the requests took */
-  async function requestFor(seconds: number): Promise<Promise<number>[]> {
-    const timesMs: Promise<number>[] = [];
-    for (const end = turn + 25 * seconds; turn < end; turn++) {
-      const askedAt = world.network.now;
-      const answer = peers[turn % 12].request(`echo.${(turn + 1 + (turn % 11)) % 12}`, "x".repeat(200));
-      timesMs.push(answer.then(() => world.network.now - askedAt));
-      for (let ms = 0; ms < 40; ms += 2) await world.run(2);
-      world.frames.length = 0;
+test.each([1, 2, 3])(
+  "if a fifth of the packets is lost, 99 of 100 requests take under 100 ms (%i)",
+  async (randomSeed) => {
+    const world = new ApiWorld({ randomSeed, latencyMs: [1, 2], hasFastRetransmit: true, isSettlingByItself: false });
+    const peers = Array.from({ length: 12 }, () => world.add());
+    for (const [place, peer] of peers.entries()) peer.answer(`echo.${place}`, (request) => request.text());
+    let turn = 0;
+    /** Each peer asks each other one in turn, 25 times per second in all. @returns how long the requests took */
+    async function requestFor(seconds: number): Promise<Promise<number>[]> {
+      const timesMs: Promise<number>[] = [];
+      for (const end = turn + 25 * seconds; turn < end; turn++) {
+        const askedAt = world.network.now;
+        const answer = peers[turn % 12].request(`echo.${(turn + 1 + (turn % 11)) % 12}`, "x".repeat(200));
+        timesMs.push(answer.then(() => world.network.now - askedAt));
+        for (let ms = 0; ms < 40; ms += 2) await world.run(2);
+        world.frames.length = 0;
+      }
+      return timesMs;
     }
-    return timesMs;
-  }
-  await world.run(35_000);
-  await requestFor(10);
-  world.network.setLoss(0.2);
-  // The first losses only raise the alarm.
-  await requestFor(3);
-  const timesMs = await world.until(Promise.all(await requestFor(60)));
-  expect(timesMs.filter((ms) => ms >= 100).length).toBeLessThan(timesMs.length / 100);
-});
+    await world.run(35_000);
+    await requestFor(10);
+    world.network.setLoss(0.2);
+    // The first losses only raise the alarm.
+    await requestFor(3);
+    const timesMs = await world.until(Promise.all(await requestFor(60)));
+    expect(timesMs.filter((ms) => ms >= 100).length).toBeLessThan(timesMs.length / 100);
+  },
+);
 
 // Any extra frame changes which packets are lost, and so moves the late deliveries by a tenth. Counts have no such noise.
 test.each(
