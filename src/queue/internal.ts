@@ -67,7 +67,6 @@ export { StoredQueues } from "./host/stored-queues.js";
 export { localQueues, noteWorker, registryOf } from "./local-queues.js";
 export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.js";
 export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.js";
-export { isCatalog } from "./model/catalog-entry.js";
 export type { EntryKind } from "./model/entries.js";
 export { databaseLabel, isDatabaseLabel } from "./model/entries.js";
 export { type EventHead, idsPerMs } from "./model/event-log.js";

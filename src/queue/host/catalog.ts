@@ -69,7 +69,8 @@ export class Catalog {
 
   /** @returns undefined if the call is refused, or times out */
   async #call<Result>(call: (endpoint: Endpoint) => Promise<Result>): Promise<Result | undefined> {
-    if (this.#hooks.schedule.isEnded) return undefined;
+    // A closing peer ends its queues one by one, and can't open the catalog again for those that are left.
+    if (this.group?.changes.isEnded !== false) return undefined;
     const endpoint = Endpoint.acquire(this.#peer, this.#hooks, this.#name);
     try {
       return await call(endpoint);

@@ -111,8 +111,7 @@ export class DirectoryDeployment implements Deployment {
 
   /** The machines that are gone for one queue are gone for its catalog too, and the next new queue would wait for them. */
   async recovered(queue: string, voters: readonly Voter[], copies: number | undefined): Promise<void> {
-    const catalog = this.#catalogOf(voters);
-    if (!isCatalog(queue) && catalog.group !== undefined) await catalog.recover(copies);
+    if (!isCatalog(queue)) await this.#catalogOf(voters).recover(copies);
   }
 
   /** Enters a new queue with its first voters, or finds the entry that another candidate has made. */

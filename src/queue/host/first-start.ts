@@ -65,9 +65,9 @@ export class FirstStart {
 
   async consent(founder: Founder): Promise<Consent> {
     // The candidate's own contacts are not enough: its process may be a script that was given only the directory.
-    const wait =
-      (await this.#waitOf(founder, [this.#hooks.contacts])) ??
-      (await this.#waitOf(founder, await this.#othersContacts()));
+    const own = await this.#waitOf(founder, [this.#hooks.contacts]);
+    if (founder.changes.isEnded) return {};
+    const wait = own ?? (await this.#waitOf(founder, await this.#othersContacts()));
     if (wait !== undefined) return { wait };
     return founder.hasCopies ? { list: founder.list } : {};
   }
@@ -92,7 +92,7 @@ export class FirstStart {
 
   /** `none` if the peer at an address has no directory, or one that has voted without a catalog. */
   async #answerAt(address: Address, founder: Founder): Promise<"none" | "seed" | undefined> {
-    const id = this.#hooks.schedule.isEnded ? undefined : this.#hooks.peerAt(address);
+    const id = founder.changes.isEnded ? undefined : this.#hooks.peerAt(address);
     if (id === undefined) return undefined;
     if (id === "seed") return "seed";
     if (founder.directories.some(({ member }) => member.id === id)) return "none";

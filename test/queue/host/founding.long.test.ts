@@ -115,6 +115,19 @@ describe("a first start", () => {
     expect(warnings).toEqual([]);
   });
 
+  test.each([0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32])("lets its machines close after %i ms", async (afterMs) => {
+    const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    const first = ["a", "b", "c"].map((name) => start(name));
+    await until(Promise.all(first.map((peer) => peer.ready({ atLeast: 3 }))));
+    await open(first[0]!);
+    await network.advance(afterMs);
+    await until(Promise.all(first.map((peer) => peer.close())));
+    const [again] = ["a", "b", "c"].map((name) => start(name));
+    const queue = await open(again!);
+    await until(queue.add("first", { key: "42" }));
+    expect((await until(queue.get({ key: "42" })))?.text()).toBe("first");
+  });
+
   test("in a partition founds nothing on either side", async () => {
     const { network, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
     const peers = ["a", "b", "c", "d"].map((name) => start(name));
