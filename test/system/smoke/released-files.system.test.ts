@@ -1,6 +1,6 @@
 /** Files that releases wrote, with `write-files.ts`. They are never written again: a later release gets a folder of its own. */
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { readScenario } from "../../../src/cli/commands/sim/scenario-file.js";
