@@ -6,11 +6,14 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../src/index.js";
+import { fileNameOf } from "../../src/queue/file/file-names.js";
 import { deleteQueue, localQueues, openQueue } from "../../src/queue/index.js";
+import { catalogNameOf } from "../../src/queue/model/catalog-entry.js";
 import { Workshop } from "../cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
-const queueFilesIn = (folder: string) => readdirSync(folder).filter((name) => /\.queue(?!\.lock)/.test(name));
+const queueFilesIn = (folder: string) =>
+  readdirSync(folder).filter((name) => /\.queue(?!\.lock)/.test(name) && name !== fileNameOf(catalogNameOf()));
 
 /** Backs up a queue with ten jobs on each stopped machine, deletes the queue, and stops the machines again. */
 async function deletedByMistake(machines: number, name: string, isReused = false, staysOpen = false) {
