@@ -90,7 +90,7 @@ export class Founding implements Founder {
         this.#setWait(undefined);
         return replication.found(list);
       }
-      // The votes for this term may not be those of an earlier candidate's voters, or be for a lower term than its own.
+      // Another candidate has entered this list, possibly in a higher term. So this one must stand again, above it.
       if (list !== undefined) {
         copy.apply({ type: "voters", list });
         return replica.outranked(list.term);
