@@ -76,17 +76,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} fails to open shards of {{ $labels.shards }}"
           description: "Its log, or the onError of its host, has the cause."
-      - alert: HearsayShardStateLost
-        # The series begins with its host, so increase() alone misses a loss before the first scrape.
-        expr: >-
-          sum by (job, shards) (
-            (hearsay_shard_lost_states_total unless last_over_time(hearsay_shard_lost_states_total[1h] offset 5m))
-            or increase(hearsay_shard_lost_states_total[5m])
-          ) > 0
-        labels: { severity: warning }
-        annotations:
-          summary: "Shards of {{ $labels.shards }} have lost their state"
-          description: "A host has crashed, was cut off or frozen, or could not save."
       # The leader of a queue reports its state. Dropping the instance keeps an alert firing when the leader changes.
       - alert: HearsayQueueUnavailable
         # The last part is for a queue that no target reports any more. Unlike a deleted queue, it has vanished together

@@ -59,7 +59,6 @@ async function append(key: string, entry: Entry, line: string): Promise<string[]
 const peer = await createPeer();
 const documents = openShards(peer, "documents", { count: 64 });
 
-// A shard needs no `save`, because the database has every confirmed write.
 documents.host(() => {
   const entries = new Map<string, Entry>();
   return {

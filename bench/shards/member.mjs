@@ -23,10 +23,7 @@ let longestMs = 0;
 const orders = {
   host() {
     peer.answer("plain", () => payload);
-    rooms.host((_shard, { saved }) => {
-      const state = saved?.json() ?? { filler: "x".repeat(1_000) };
-      return { answer: () => payload, save: () => json(state) };
-    });
+    rooms.host(() => ({ answer: () => payload }));
   },
   /** Time in which this process had no core does not count, so each gap is limited to the CPU time in it. */
   watch() {

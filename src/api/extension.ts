@@ -25,7 +25,6 @@ export interface ShardCounts {
   open: number;
   moves: number;
   failedOpens: number;
-  lostStates: number;
 }
 
 /** The internal API that one peer exposes to extensions. */

@@ -132,14 +132,9 @@ export class Inspection {
     return maxPauseMsOf(this.#components.directory.own);
   }
 
-  /** How long this process has stalled after the time `since`. */
-  stalledMs(since: number): number {
-    return this.#components.timing.load.stalledMs(since);
-  }
-
   /** How long this process has stalled after the time `since`, up to its declared pause. */
   pausedMs(since: number): number {
-    return Math.min(this.maxPauseMs, this.stalledMs(since));
+    return Math.min(this.maxPauseMs, this.#components.timing.load.stalledMs(since));
   }
 
   /** Whether this process was stopped for about `forMs` or longer at a stretch, after the time `since`. */

@@ -258,11 +258,6 @@ export class Metrics {
     for (const [name, help, count] of [
       ["hearsay_shard_moves_total", "Shards that this process has taken, also at their first start.", "moves"],
       ["hearsay_shard_failed_opens_total", "Calls of a shard's open that have thrown or timed out.", "failedOpens"],
-      [
-        "hearsay_shard_lost_states_total",
-        "States that this process has dropped or failed to save, and shards with save that it has opened without state because their host has died. After a partition, both sides may count one loss.",
-        "lostStates",
-      ],
     ] as const) {
       this.#counterBy("shards", name, `${help} ${label}`, read(count));
     }

@@ -17,8 +17,6 @@ export interface Survey {
   readonly reports: readonly Report[];
   /** The address or name of a process that may have a copy, and has not answered. */
   readonly missing: string | undefined;
-  /** Whether a contact has replied that it does not list this host as alive. */
-  readonly isDisowned?: boolean;
 }
 
 /** Specification: docs/internals/protocol/shards.md, "Moves". */
@@ -35,8 +33,6 @@ export class Contacts {
   /** The token of each process that has pinged, for as long as it has been a contact without interruption. */
   readonly #tokens = new Map<string, number>();
   #lastToken = 0;
-  /** The processes that the last survey has found to be no hosts. */
-  #empty: ReadonlySet<string> = new Set();
   readonly #startedAt: number;
   readonly #grantMs: number;
 
@@ -80,27 +76,6 @@ export class Contacts {
     const now = this.#runtime.peer.now();
     for (const [process, until] of this.#leases) if (until <= now) this.#leases.delete(process);
     return [...new Set([...this.all.keys(), ...this.#leases.keys()])];
-  }
-
-  /**
-   * Gossip may reach a suspended machine seconds after its process has resumed, and a search for hosts before that finds
-   * nobody. So this waits until any peer answers a poll. A new link carries a poll sooner than the member list, so gossip
-   * then gets time to spread.
-   */
-  async awaitGossip(limitMs: number): Promise<void> {
-    const runtime = this.#runtime;
-    const deadline = runtime.peer.now() + limitMs;
-    const statusOf = ({ id }: PeerState): string | undefined => this.#roster.view.peers.get(id!)?.status;
-    const known = this.#otherLivePeers();
-    // A host that is cut off declares all others dead, so only their leaving shows that nobody can answer.
-    while (runtime.peer.now() < deadline && known.some((peer) => statusOf(peer) !== "left")) {
-      const polled = this.#otherLivePeers();
-      const silent = new Set(await runtime.poll());
-      if (runtime.isEnded) return;
-      if (polled.some((peer) => statusOf(peer) === "alive" && !silent.has(peer.id!)))
-        return runtime.sleep(runtime.spreadMs);
-      await runtime.sleep(joinPauseMs);
-    }
   }
 
   /** Finds the hosts that have started before this one. This peer's responder must be registered by now. */
@@ -153,9 +128,6 @@ export class Contacts {
     const heard = new Set([...answers, ...empty].map((one) => processOf(one.peer)));
     const { peers } = this.#roster.view;
     let unheard = missing.find((one) => !empty.includes(one))?.peer.address as string | undefined;
-    // A host that has just ended may have passed its copies to a keeper that had already answered.
-    unheard ??= empty.find((one) => !this.#empty.has(processOf(one.peer)))?.peer.address;
-    this.#empty = new Set(empty.map((one) => processOf(one.peer)));
     for (const process of new Set([...this.required, ...reports.flatMap(({ contacts }) => contacts)])) {
       const [id, epoch] = process.split("/");
       const known = peers.get(id!);
@@ -165,7 +137,7 @@ export class Contacts {
       if (isSame) this.#introduce(known);
       unheard ??= known?.address ?? id;
     }
-    return { reports, missing: unheard, isDisowned: missing.some(({ message }) => message === refusals.unknownHost) };
+    return { reports, missing: unheard };
   }
 
   /**
@@ -182,10 +154,6 @@ export class Contacts {
     const { reason, message } = result?.missing[0] ?? {};
     if (Object.values<string | undefined>(refusals).includes(message)) return "refused";
     return reason === "dead" || reason === "left" || reason === "no-handler" ? "ended" : result?.answers[0];
-  }
-
-  #otherLivePeers(): PeerState[] {
-    return [...this.#roster.view.peers.values()].filter((peer) => !peer.isSelf && isLive(peer));
   }
 
   #introduce(peer: PeerState): void {

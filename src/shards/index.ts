@@ -1,10 +1,9 @@
-/** `hearsay/shards`: spreads a fixed number of shards over the processes that host them, and moves them with their state. */
+/** `hearsay/shards`: spreads a fixed number of shards over the processes that host them. */
 
 export { openShards } from "./open-shards.js";
 export type {
   HostOptions,
   OpenShard,
-  SavedState,
   Shard,
   ShardContext,
   ShardHost,

@@ -17,25 +17,18 @@ import type { HostOptions, OpenShard, Shards, ShardsOptions } from "./types.js";
 /** The name must fit into a topic, behind a prefix. */
 const nameMaxBytes = 200;
 /** What one shard can add to the reply to a survey, and room for the rest of that reply. */
-const surveyBytes = { perShard: 36, rest: 8_192 };
+const surveyBytes = { perShard: 10, rest: 8_192 };
 
 const opened = new WeakMap<object, Map<string, { readonly shards: Shards; readonly atLeast: number }>>();
 
 /**
- * Opens a set of shards, to call them or to host them. A shard has one host at a time, and takes its state along when it
- * moves gracefully.
+ * Opens a set of shards, to call them or to host them. A shard has one host at a time.
  *
  * ```ts
  * const rooms = openShards(peer, "rooms", { count: 64 });
- * rooms.host((shard, { saved }) => {
- *   let visits = saved?.json<number>() ?? 0;
- *   return { answer: () => json(++visits), save: () => json(visits) };
- * });
+ * rooms.host((shard) => ({ answer: () => json(shard) }));
  * const reply = await rooms.request("room-7");
  * ```
- *
- * **After a crash, a shard opens without saved state.** While the network is split, or a frozen process counts as dead,
- * **a shard can run on both sides**, unless `atLeast` is a majority of the hosts.
  *
  * @param name - 1 to 200 bytes of UTF-8, without `*` at the end. The same name is the same set in all processes, and
  *   returns the same object for one peer
@@ -102,16 +95,13 @@ function checkName(name: string): void {
 }
 
 function checkedHostOptions(open: OpenShard, options: HostOptions) {
-  checkNames(options, { timeoutMs: true, successorWaitMs: true, onError: true } satisfies Known<HostOptions>);
-  const { timeoutMs = 10_000, successorWaitMs = 3_000, onError } = options;
+  checkNames(options, { timeoutMs: true, onError: true } satisfies Known<HostOptions>);
+  const { timeoutMs = 10_000, onError } = options;
   if (typeof open !== "function") throw new HearsayError("bad-option", "host needs a function that opens a shard");
   if (onError !== undefined && typeof onError !== "function") {
     throw new HearsayError("bad-option", "onError must be a function");
   }
-  if (typeof successorWaitMs !== "number" || !(successorWaitMs >= 0)) {
-    throw new HearsayError("bad-option", `successorWaitMs must be a number of 0 or more, not ${successorWaitMs}`);
-  }
-  return { open, timeoutMs: timeLimit(timeoutMs), successorWaitMs, onError };
+  return { open, timeoutMs: timeLimit(timeoutMs), onError };
 }
 
 function checkPeer({ peer, maxPayloadBytes }: Runtime, count: number): void {

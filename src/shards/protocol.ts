@@ -5,8 +5,6 @@ import type { ShardQuestion } from "./types.js";
 
 /** Limit for `count`. It keeps the list of a host's shards within one value of a presence list. */
 export const countMax = 4_096;
-/** Limit for the saved state of one shard. It is held in memory whole, at both hosts. */
-export const stateMaxBytes = 67_108_864;
 const keyMaxLength = 1_024;
 
 /** Marks the reply to a call that has not started. Its value is the reason. */
@@ -30,16 +28,8 @@ export function processOf({ id, epoch }: Pick<PeerState, "id" | "epoch">): strin
 /** A request between hosts. */
 export type Control =
   | { readonly type: "survey" | "ping" }
-  | {
-      readonly type: "fetch";
-      readonly shard: number;
-      readonly version: number;
-      readonly start: number;
-      readonly end: number;
-    }
   | { readonly type: "release"; readonly shard: number; readonly version: number }
-  | { readonly type: "keep"; readonly parked: readonly Parked[] }
-  | { readonly type: "compare"; readonly copies: readonly UsedCopy[] };
+  | { readonly type: "discard"; readonly shards: readonly number[] };
 
 /** The messages with which a host refuses a request. Unlike other failures, they prove that it has had no effect. */
 export const refusals = {
@@ -47,12 +37,6 @@ export const refusals = {
   unknownRequest: "this request is not known",
   lapsed: "the lease of this host has lapsed",
 } as const;
-
-/** A closed shard whose state waits for its next host. */
-export type Parked = readonly [shard: number, version: number, bytes: number];
-
-/** How long a host has had a used copy, and how long that has been idle. Durations need no common clock. */
-export type UsedCopy = readonly [shard: number, ageMs: number, idleMs: number];
 
 /** What a host can tell about the leases of hosts that are cut off. */
 export interface Memory {
@@ -67,18 +51,10 @@ export interface Holdings extends Memory {
   readonly count: number;
   /** The processes that must answer the survey too. */
   readonly contacts: readonly string[];
-  /** Whether the host accepts the offers of a leaving one. */
-  readonly canKeep: boolean;
   readonly claimed: readonly number[];
   readonly running: readonly number[];
-  readonly parked: readonly Parked[];
-  /** The used copies that are idle. */
-  readonly idle: readonly UsedCopy[];
-}
-
-/** The shards of which a host has reported a copy. */
-export function copiesOf({ running, parked }: Holdings): number[] {
-  return [...running, ...parked.map(([shard]) => shard)];
+  /** The states that a host of release 1.2 has saved. It expects this list from others too. */
+  readonly parked: readonly (readonly [shard: number, version: number])[];
 }
 
 /** A key that UTF-8 would change could hash to one shard at the caller, and to another at the host. */
@@ -94,7 +70,7 @@ export function checkKey(key: string): void {
 }
 
 /** Test runners' sandboxes have their own `Uint8Array`, so `instanceof` alone would reject a `Buffer` there. */
-export function isBytes(value: unknown): value is Uint8Array {
+function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || Object.prototype.toString.call(value) === "[object Uint8Array]";
 }
 

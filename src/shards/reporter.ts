@@ -34,9 +34,8 @@ export class Reporter {
     else void Promise.resolve(error).then(this.#onError);
   }
 
-  reportLoss(code: HearsayErrorCode, shards: readonly number[], reason: string): void {
-    if (shards.length > 0)
-      this.report(new HearsayError(code, `${this.describe(shards)} have lost their state: ${reason}`));
+  reportClosed(code: HearsayErrorCode, shards: readonly number[], reason: string): void {
+    if (shards.length > 0) this.report(new HearsayError(code, `${this.describe(shards)} were closed: ${reason}`));
   }
 
   /** Logs a warning. Those of one kind are rate-limited. */

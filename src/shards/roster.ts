@@ -31,8 +31,6 @@ export interface View {
   readonly count: number;
   /** The owner of each shard. Empty if no host can take shards. */
   readonly owners: readonly Member[];
-  /** Whether a live process with the ruling count has announced that it will be a host. */
-  readonly isHostStarting: boolean;
 }
 
 /** Whether a process is alive or suspect. */
@@ -98,11 +96,6 @@ export class Roster {
     this.invalidate();
   }
 
-  /** Writes an entry that only says that this process will be a host. {@link enter} replaces it. */
-  announceStart(): void {
-    this.#list.track("host", startingEntry(this.#count));
-  }
-
   /** Removes this host's entry. */
   exit(): void {
     this.#written = undefined;
@@ -117,8 +110,8 @@ export class Roster {
   #read(): View {
     const all = this.#runtime.peer.peers();
     const peers = new Map(all.flatMap((peer) => (peer.id === undefined ? [] : [[peer.id as string, peer] as const])));
-    const entries = this.#list.list();
-    const hosts = entries
+    const hosts = this.#list
+      .list()
       .flatMap((present) => memberOf(present, peers.get(present.peer.id!)) ?? [])
       .sort((one, other) => one.since - other.since || one.count - other.count);
     const count = hosts[0]?.count ?? this.#count;
@@ -136,9 +129,7 @@ export class Roster {
     const input = JSON.stringify([count, names]);
     if (input !== this.#assigned.input) this.#assigned = { input, owners: assign(this.#name, count, names) };
     const owners = this.#assigned.owners.map((index) => byName.get(names[index]!)!);
-    const starting = startingEntry(count);
-    const isHostStarting = entries.some((entry) => entry.text() === starting && isLive(peers.get(entry.peer.id!)));
-    return { peers, hosts, count, owners, isHostStarting };
+    return { peers, hosts, count, owners };
   }
 
   #checkCount(count: number): void {
@@ -150,11 +141,7 @@ export class Roster {
   }
 }
 
-function startingEntry(count: number): string {
-  return JSON.stringify({ count });
-}
-
-/** Undefined if the entry's process has ended or is still starting, or the entry is not valid. */
+/** Undefined if the entry's process has ended, or the entry is not valid. */
 function memberOf(present: Present, peer: PeerState | undefined): Member | undefined {
   if (!isLive(peer) || processOf(peer) !== processOf(present.peer)) return undefined;
   try {

@@ -1,7 +1,6 @@
 /** Runs, holds or refuses the calls that reach a host. */
 import type { Question } from "../index.js";
 import { shardOfKey } from "./assignment.js";
-import type { Audits } from "./audits.js";
 import type { Copy, Result } from "./copy.js";
 import { HeldCalls, refusal } from "./held-calls.js";
 import { readCall } from "./protocol.js";
@@ -24,8 +23,7 @@ export interface RouterSources {
   readonly count: number;
   readonly atLeast: number;
   readonly copies: ReadonlyMap<number, Copy>;
-  readonly audits: Audits;
-  /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
+  /** Acts on the end of the lease, if that has gone unnoticed so far. */
   catchUp(): LeaseState;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;
@@ -41,12 +39,12 @@ export class Router {
     this.#sources = sources;
   }
 
-  /** A new call goes behind the held calls of its shard, so that a stall does not change their order. */
+  /** A new call goes behind the held calls of its shard, so that the wait does not change their order. */
   answer(question: Question): Result {
     const { count, copies, catchUp } = this.#sources;
     const call = readCall(question);
     const shard = shardOfKey(call.key, count);
-    if (this.#held.has(shard) && this.#isReady(copies.get(shard), catchUp(), false)) this.#held.release(shard);
+    if (this.#held.has(shard) && this.#isReady(copies.get(shard), catchUp())) this.#held.release(shard);
     const line = this.#lines.get(shard);
     return line === undefined || ++line.followers > followersMax ? this.#route(shard, call) : this.#lineUp(shard, call);
   }
@@ -57,8 +55,8 @@ export class Router {
     const lease = catchUp();
     for (const shard of this.#held.shards) {
       const copy = copies.get(shard);
-      const hasFailed = copy?.phase === "parked" && copy.failure !== undefined;
-      if (this.#isReady(copy, lease, true) || hasFailed || !isWanted(shard)) this.#held.release(shard);
+      const hasFailed = copy?.phase === "closed" && copy.failure !== undefined;
+      if (this.#isReady(copy, lease) || hasFailed || !isWanted(shard)) this.#held.release(shard);
       else copy?.watchOpening();
     }
   }
@@ -69,18 +67,18 @@ export class Router {
   }
 
   /** Whether a call may run on this copy now. */
-  #isReady(copy: Copy | undefined, lease: LeaseState, isOwnCall: boolean): boolean {
-    return copy?.phase === "open" && lease === "held" && !this.#sources.audits.delaysCall(copy, isOwnCall);
+  #isReady(copy: Copy | undefined, lease: LeaseState): boolean {
+    return copy?.phase === "open" && lease === "held";
   }
 
   #route(shard: number, call: ShardQuestion): Result {
     const { runtime, atLeast, copies, catchUp, isWanted } = this.#sources;
     const lease = catchUp();
     const copy = copies.get(shard);
-    if (this.#isReady(copy, lease, call.origin === runtime.peer.id)) return copy!.answer(call);
+    if (this.#isReady(copy, lease)) return copy!.answer(call);
     if (lease === "none" && atLeast > 1) return refusal(`fewer than ${atLeast} hosts are in contact`);
     if (!isWanted(shard) || runtime.isClosing) return refusal("the shard is moving");
-    if (copy?.phase === "parked" && copy.failure !== undefined) return refusal(copy.failure.error.message);
+    if (copy?.phase === "closed" && copy.failure !== undefined) return refusal(copy.failure.error.message);
     copy?.watchOpening();
     return this.#held.hold(shard, call, () => this.#lineUp(shard, call));
   }
@@ -91,17 +89,8 @@ export class Router {
     line.length++;
     return this.#sources.runtime.inTurn(() => {
       if (--line.length === 0) this.#lines.delete(shard);
-      return this.#resume(shard, call);
+      // A call whose caller has given up must not start.
+      return call.signal.aborted ? refusal("it was canceled") : this.#route(shard, call);
     });
-  }
-
-  #resume(shard: number, call: ShardQuestion): Result {
-    const { copies, audits } = this.#sources;
-    // A call whose caller has given up must not start.
-    if (call.signal.aborted) return refusal("it was canceled");
-    // A host that was frozen can't tell whether a caller has declared it dead. One that has not sends the call again.
-    const copy = copies.get(shard);
-    if (copy !== undefined && audits.mayBeStale(copy) && !audits.isThawing) return refusal("its host has been frozen");
-    return this.#route(shard, call);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * What shards need of their peer beyond its public methods: timers that follow virtual time, its stalls, the logger, the
- * metrics, two limits, and polls. All their own requests go through the public API.
+ * What shards need of their peer beyond its public methods: timers that follow virtual time, the logger, the metrics and
+ * a limit. All their own requests go through the public API.
  */
 import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
 import { Lease } from "../api/membership/lease.js";
@@ -10,20 +10,6 @@ export type { ShardCounts };
 
 /** The longest time for which the application's functions are called back to back. */
 const sliceMs = 8;
-/** Freezes with less running time between them than this form a series. A survey may not fit into such a gap. */
-const seriesGapMs = 1_000;
-/** Without a declared pause, a process that stalls for longer than this is usually declared dead. */
-const survivableMaxMs = 5_000;
-
-/** A long stall of this process. */
-export interface Freeze {
-  /** The last time at which the process is known to have run before it. */
-  readonly since: number;
-  /** Whether the process has hardly run since the previous one. */
-  readonly isSoonAfterLast: boolean;
-  /** Whether it was so short that the other peers may have waited for the process. */
-  readonly isSurvivable: boolean;
-}
 
 /** The timers and the logger of one peer. No timer fires after the peer has ended. */
 export class Runtime {
@@ -54,60 +40,14 @@ export class Runtime {
     return this.#hooks.maxPayloadBytes;
   }
 
-  /** When the peer's drain times out. Infinity until it begins. */
-  get drainDeadline(): number {
-    return this.#hooks.drainDeadline;
-  }
-
-  /** The time in which gossip reaches all peers. */
-  get spreadMs(): number {
-    return this.#hooks.schedule.runner.call(({ topics }) => topics.spreadMs);
-  }
-
   newLease(durationMs: number): Lease {
     return new Lease(this.#hooks.schedule, durationMs);
-  }
-
-  /**
-   * Returns a check that calls the listener if the process has been stopped for `forMs` at a stretch since the previous
-   * check.
-   */
-  watchFreezes(forMs: number, listener: (freeze: Freeze) => void): () => void {
-    const { schedule } = this.#hooks;
-    let checkedAt = schedule.now;
-    let foundAt = -Infinity;
-    return () => {
-      const since = checkedAt;
-      const freeze = schedule.runner.call(({ inspection }, now) => {
-        checkedAt = now;
-        if (now - since < forMs || !inspection.wasFrozen(since, forMs)) return undefined;
-        const isSoonAfterLast = now - foundAt - inspection.stalledMs(foundAt) < seriesGapMs;
-        foundAt = now;
-        const isSurvivable = !inspection.wasFrozen(since, Math.max(survivableMaxMs, inspection.maxPauseMs));
-        return { since, isSoonAfterLast, isSurvivable };
-      });
-      if (freeze !== undefined) listener(freeze);
-    };
-  }
-
-  /**
-   * Polls the network, as `findPeers` does.
-   *
-   * @returns the ids of the peers that have not answered. Empty if the rate limit of polls has prevented this one
-   */
-  poll(): Promise<readonly string[]> {
-    const { schedule } = this.#hooks;
-    return new Promise((resolve) => {
-      schedule.runner.call(({ topics }, now) =>
-        topics.poll(now, "read", (_then, silent) => schedule.soon(() => resolve(silent))),
-      );
-    });
   }
 
   /** The counts of the shards with this name. They outlast a host, because a counter must not decrease. */
   countsOf(name: string): ShardCounts {
     const { shardCounts } = this.#hooks;
-    if (!shardCounts.has(name)) shardCounts.set(name, { open: 0, moves: 0, failedOpens: 0, lostStates: 0 });
+    if (!shardCounts.has(name)) shardCounts.set(name, { open: 0, moves: 0, failedOpens: 0 });
     return shardCounts.get(name)!;
   }
 
@@ -140,7 +80,7 @@ export class Runtime {
 
   /**
    * Like {@link after}, but a declared pause does not count. The application can't finish a step while its process
-   * stalls, and a `save` that timed out for that reason would lose its state.
+   * stalls, so the step is not at fault.
    */
   afterRunning(delayMs: number, code: () => void): () => void {
     if (this.isEnded) return () => {};
@@ -163,7 +103,7 @@ export class Runtime {
     });
   }
 
-  /** Runs jobs in order and in time slices, so that opening or saving a thousand shards does not block the event loop. */
+  /** Runs jobs in order and in time slices, so that opening or closing a thousand shards does not block the event loop. */
   inTurn<Result>(job: () => Result | PromiseLike<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#jobs.push(() => {

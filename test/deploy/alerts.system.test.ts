@@ -26,7 +26,6 @@ const jobs = (state: string) => of("a", "hearsay_queue_jobs", `,queue="mail",sta
 const oldest = queue("oldest_waiting_seconds");
 const dispatchFailed = of("a", "hearsay_jobs_failed_total", ',topic="mail"');
 const failedOpens = of("a", "hearsay_shard_failed_opens_total", ',shards="rooms"');
-const lostStates = of("a", "hearsay_shard_lost_states_total", ',shards="rooms"');
 const peerNames = ["a", "b", "c", "d"];
 const seedNames = ["s1", "s2", "s3"];
 
@@ -161,8 +160,6 @@ const cases: readonly (readonly [
     [10, 14, 19, 24, 29],
   ],
   ["a host has recovered", { [failedOpens]: "0+0x9 48+0x180" }, undefined, [21, 180]],
-  ["shards lose their state", { [lostStates]: "0+0x9 16+0x20" }, "HearsayShardStateLost", [10, 13]],
-  ["a new host inherits lost shards", { [lostStates]: "_x10 16+0x20" }, "HearsayShardStateLost", [10, 13]],
   ["states were lost long ago", { [lostStates]: "0+0x9 16+0x180" }, undefined, [16, 180]],
   ["a queue lacks a replica", { [queue("missing_copies")]: always(1) }, "HearsayQueueUnavailable", [2, 20]],
   [

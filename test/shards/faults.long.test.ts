@@ -3,23 +3,10 @@ import { describe, expect, test } from "vitest";
 import { json } from "../../src/index.js";
 import { type OpenShard, openShards } from "../../src/shards/index.js";
 import { peerWithWarnings } from "../api/membership/warnings.js";
-import { counters, type Host, type HostPlan, loadsOf, Rooms } from "./rooms.js";
-
-/** Crashes a host when the taker gets the reply to this step of a move. */
-function crashAt(rooms: Rooms, victim: Host, taker: Host, step: "fetched" | "released"): void {
-  let replies = 0;
-  taker.peer.intercept({
-    async sending({ headers, payloadBytes }, next) {
-      const result = await next(headers);
-      const isTransfer = payloadBytes > JSON.stringify({ type: "survey" }).length;
-      if (isTransfer && ++replies === (step === "fetched" ? 1 : 2)) rooms.network.crash(victim.peer);
-      return result;
-    },
-  });
-}
+import { type Host, loadsOf, Rooms } from "./rooms.js";
 
 describe("after a crash", () => {
-  test("the host's shards open without state, although they have had one, and the others keep theirs", async () => {
+  test("the host's shards open from their last checkpoint, and the others keep their memory", async () => {
     const rooms = await Rooms.start({ count: 4 });
     await rooms.host();
     await rooms.countAll();
@@ -29,7 +16,7 @@ describe("after a crash", () => {
     rooms.network.crash(second.peer);
     const calls = rooms.keys.map((key) => rooms.client.request(key, "", { retry: true }));
     const counts = (await rooms.network.until(Promise.all(calls))).map((answer) => answer.json());
-    expect(counts).toEqual(rooms.keys.map((_, shard) => (lost.has(shard) ? 1 : 3)));
+    expect(counts).toEqual(rooms.keys.map((_, shard) => (lost.has(shard) ? 2 : 3)));
     expect(second.running.size).toBe(0);
   });
 
@@ -42,112 +29,44 @@ describe("after a crash", () => {
     rooms.add();
     await expect(rooms.network.until(call)).rejects.toMatchObject({ code: "gone" });
   });
-
-  test.each([
-    ["the old host", "fetched", 2],
-    ["the old host", "released", 2],
-    ["the new host", "fetched", 2],
-    ["the new host", "released", 1],
-  ] as const)("of %s, once the state is %s, the next call counts %i", async (who, step, count) => {
-    const rooms = await Rooms.start({ count: 1 });
-    const old = await rooms.host();
-    await rooms.countAll();
-    const next = rooms.add();
-    const victim = who === "the old host" ? old : next;
-    crashAt(rooms, victim, next, step);
-    void old.withdraw();
-    await rooms.network.until(() => victim.peer.peers().length === 0);
-    await rooms.host();
-    await rooms.network.advance(10_000);
-    expect(await rooms.countAll()).toEqual([count]);
-  });
-
-  test("of a host that is saving, its shard opens without state", async () => {
-    const rooms = await Rooms.start({ count: 1 });
-    const save = (): string => {
-      rooms.network.crash(old.peer);
-      return "{}";
-    };
-    const old: Host = await rooms.host({ open: (...given) => ({ ...counters(...given), save }) });
-    await rooms.countAll();
-    void old.withdraw();
-    await rooms.host();
-    expect(await rooms.countAll()).toEqual([1]);
-  });
 });
 
 describe("in a partition", () => {
-  test("both sides run the shards, and those that both have used then open without state", async () => {
-    const rooms = await Rooms.start({ count: 6 });
-    const hosts = [await rooms.host(), await rooms.host(), await rooms.host(), await rooms.host()];
-    await rooms.countAll();
-    rooms.network.partition(hosts.slice(2).map(({ peer }) => peer));
-    await rooms.network.until(() => loadsOf(...hosts).join() === "3,3,3,3", { limitMs: 200_000 });
-    await rooms.countAll();
-    await rooms.countAll(hosts[3]!.shards);
-    rooms.network.heal();
-    await rooms.network.until(() => loadsOf(...hosts).join() === "1,1,2,2", { limitMs: 200_000 });
-    await rooms.network.advance(3_000);
-    expect(await rooms.countAll()).toEqual([1]);
-    expect(hosts.flatMap(({ errors }) => errors)[0]).toMatchObject({ code: "aborted" });
-  });
-
-  test("a shard without save that both sides have used opens again, and so reads the database again", async () => {
-    const rooms = await Rooms.start({ count: 4 });
-    const database = new Map<string, number>();
-    const open: OpenShard = () => {
-      const cache = new Map(database);
-      return {
-        answer({ key }) {
-          const count = (cache.get(key) ?? 0) + 1;
-          for (const store of [cache, database]) store.set(key, count);
-          return json(count);
-        },
+  test.each([
+    ["frozen", 2],
+    ["cut off", 2],
+    ["frozen", 1],
+    ["suspended", 1],
+  ])(
+    "the shards of a host that was %s, as one of %i, open again and so read the database again",
+    async (fault, hosts) => {
+      const rooms = await Rooms.start({ count: 4 });
+      const database = new Map<string, number>();
+      const open: OpenShard = () => {
+        const cache = new Map(database);
+        return {
+          answer({ key }) {
+            const count = (cache.get(key) ?? 0) + 1;
+            for (const store of [cache, database]) store.set(key, count);
+            return json(count);
+          },
+        };
       };
-    };
-    const [first, second] = [await rooms.host({ open }), await rooms.host({ open })];
-    expect(await rooms.countAll()).toEqual([1]);
-    rooms.network.freeze(first.peer);
-    await rooms.network.until(() => second.running.size === 4);
-    expect(await rooms.countAll()).toEqual([2]);
-    rooms.network.thaw(first.peer);
-    await rooms.network.until(() => second.running.size === 2);
-    await rooms.network.advance(1_000);
-    expect(await rooms.countAll()).toEqual([3]);
-  });
-
-  test("a state is not lost if its release is confirmed too late, and its old host has withdrawn by then", async () => {
-    const rooms = await Rooms.start({ count: 1 });
-    const patient = (): HostPlan => ({ peer: rooms.network.addPeer({ maxPauseMs: 60_000 }) });
-    const old = await rooms.host(patient());
-    await rooms.countAll();
-    const next = rooms.add(patient());
-    const remove = old.peer.intercept({
-      handling({ message }, handle) {
-        if (message.json<{ type: string }>().type === "release") rooms.network.partition([next.peer]);
-        return handle();
-      },
-    });
-    await rooms.network.until(old.withdraw());
-    remove();
-    await rooms.network.advance(35_000);
-    expect(next.running.size).toBe(0);
-    rooms.network.heal();
-    await rooms.network.until(() => next.running.size === 1);
-    expect(await rooms.countAll()).toEqual([2]);
-  });
-
-  test("a process that has started alone costs the others no state", async () => {
-    const rooms = await Rooms.start({ count: 4 });
-    const healthy = await rooms.host();
-    await rooms.countAll();
-    const late = rooms.add();
-    rooms.network.partition([late.peer]);
-    await rooms.network.until(() => late.running.size === 4);
-    rooms.network.heal();
-    await rooms.network.until(() => loadsOf(healthy, late).join() === "2,2" || rooms.client.placement().length === 2);
-    expect(await rooms.countAll()).toEqual([2]);
-  });
+      const [first, known] = await rooms.hosts(hosts, { open });
+      expect(await rooms.countAll()).toEqual([1]);
+      if (fault !== "frozen") rooms.network.partition([first!.peer]);
+      if (fault !== "cut off") rooms.network.freeze(first!.peer);
+      const second = known ?? rooms.add({ open });
+      await rooms.network.until(() => second.running.size === 4);
+      expect(await rooms.countAll()).toEqual([2]);
+      rooms.network.heal();
+      if (fault !== "cut off") rooms.network.thaw(first!.peer);
+      await rooms.network.until(() => second.running.size === 2, { limitMs: 200_000 });
+      await rooms.network.advance(1_000);
+      expect(await rooms.countAll()).toEqual([3]);
+      expect(first!.errors.map(({ code }) => code)).toContain("aborted");
+    },
+  );
 
   test("with atLeast, a cut-off host aborts its shards before the majority opens them", async () => {
     const rooms = await Rooms.start({ count: 6, atLeast: 2 });
@@ -223,7 +142,7 @@ describe("in a partition", () => {
   });
 });
 
-test("the first count applies until its last host has gone, and no state passes to the next", async () => {
+test("the first count applies until its last host has gone", async () => {
   const rooms = await Rooms.start({ count: 4 });
   const [first, odd, third] = [await rooms.host(), await rooms.host({ count: 7 }), await rooms.host()];
   const [peer, warnings] = peerWithWarnings(rooms.network);
@@ -233,6 +152,6 @@ test("the first count applies until its last host has gone, and no state passes 
   await rooms.network.until(first.peer.drain());
   expect([await rooms.countAll(odd.shards), odd.running.size, third.running.size]).toEqual([[3], 0, 4]);
   await rooms.network.until(third.peer.drain());
-  expect([await rooms.countAll(), odd.running.size]).toEqual([[1], 7]);
-  expect(third.errors).toMatchObject([{ code: "alone" }]);
+  await rooms.countAll();
+  expect([odd.running.size, third.errors]).toEqual([7, []]);
 });

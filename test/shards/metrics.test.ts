@@ -5,16 +5,16 @@ import { createPeer } from "../../src/index.js";
 import { openShards } from "../../src/shards/index.js";
 import { closedAtEnd } from "../support/cleanup.js";
 
-test("a host's metrics count open shards, moves, failed opens and lost states, and outlast it", async () => {
+test("a host's metrics count open shards, moves and failed opens, and outlast it", async () => {
   const peer = closedAtEnd(await createPeer());
   const registry = new Registry();
   registerMetrics(peer, registry);
   const read = async () => (await registry.metrics()).split("\n").filter((line) => line.startsWith("hearsay_shard"));
   expect(await read()).toEqual([]);
   let tries = 0;
-  const open = () => (++tries === 1 ? JSON.parse("{") : { answer: () => "", save: () => JSON.parse("{") });
+  const open = () => (++tries === 1 ? JSON.parse("{") : { answer: () => "" });
   const rooms = openShards(peer, "rooms", { count: 1 });
-  const withdraw = rooms.host(open, { onError() {}, successorWaitMs: 0 });
+  const withdraw = rooms.host(open, { onError() {} });
   await rooms.request("room-7");
   expect(await read()).toContain('hearsay_shards_open{shards="rooms"} 1');
   await withdraw();
@@ -22,6 +22,5 @@ test("a host's metrics count open shards, moves, failed opens and lost states, a
     'hearsay_shards_open{shards="rooms"} 0',
     'hearsay_shard_moves_total{shards="rooms"} 1',
     'hearsay_shard_failed_opens_total{shards="rooms"} 1',
-    'hearsay_shard_lost_states_total{shards="rooms"} 1',
   ]);
 });

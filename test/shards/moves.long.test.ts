@@ -1,17 +1,15 @@
 /** Graceful moves, and an application that fails in them. */
 import { once } from "node:events";
-import { describe, expect, test, vi } from "vitest";
-import { createPeer, type HearsayError, json } from "../../src/index.js";
-import { type OpenShard, openShards, type Shard } from "../../src/shards/index.js";
-import { VirtualNetwork } from "../../src/sim/network.js";
-import { peerWithWarnings } from "../api/membership/warnings.js";
-import { counters, type Host, loadsOf, Rooms } from "./rooms.js";
+import { describe, expect, test } from "vitest";
+import { createPeer, type HearsayError } from "../../src/index.js";
+import { type OpenShard, openShards } from "../../src/shards/index.js";
+import { type Host, loadsOf, Rooms } from "./rooms.js";
 
 const never = new Promise<never>(() => {});
 const codesOf = ({ errors }: Host): string[] => errors.map(({ code }) => code);
 
 describe("a graceful move", () => {
-  test("finishes the running call, aborts, saves and opens in this order, while a later call waits", async () => {
+  test("finishes the running call, aborts, awaits onClose and opens in this order, while a later call waits", async () => {
     const rooms = await Rooms.start({ count: 1 });
     const steps: string[] = [];
     const old: Host = await rooms.host({
@@ -19,16 +17,16 @@ describe("a graceful move", () => {
         signal.addEventListener("abort", () => steps.push("aborted"));
         return {
           answer: () => old.sleep(2_000).then(() => void steps.push("answered")),
-          save: () => old.sleep(1_000).then(() => String(steps.push("saved"))),
+          onClose: () => old.sleep(1_000).then(() => steps.push("closed")),
         };
       },
     });
     const running = rooms.client.request("key");
     await rooms.network.advance(100);
     const drained = old.peer.drain();
-    await rooms.host({ open: (_shard, { saved }) => ({ answer: () => `${steps} with ${saved?.text()}` }) });
+    await rooms.host({ open: () => ({ answer: () => String(steps) }) });
     const [, , later] = await rooms.network.until(Promise.all([running, drained, rooms.client.request("key")]));
-    expect(later.text()).toBe("answered,aborted,saved with 3");
+    expect(later.text()).toBe("answered,aborted,closed");
   });
 
   test("brings the same shards back to a stable name after a rolling restart", async () => {
@@ -97,29 +95,7 @@ describe("a graceful move", () => {
     expect(runs).toMatchObject({ now: 1, most: 1 });
   });
 
-  test.each([0, 3_000_001, 67_108_864])("carries a state of %i bytes", async (bytes) => {
-    const rooms = await Rooms.start({ count: 1 });
-    const state = Buffer.alloc(bytes, "0123456789abc");
-    const old = await rooms.host({ open: () => ({ save: () => state }) });
-    const drained = old.peer.drain();
-    rooms.add({ open: (_shard, { saved }) => ({ answer: () => json(saved && state.equals(saved.payload)) }) });
-    await rooms.network.until(drained);
-    expect((await rooms.network.until(rooms.client.request("key"))).json()).toBe(true);
-  });
-
-  test("carries a state over a link that needs longer for it than a request may take", async () => {
-    const rooms = await Rooms.start({ count: 1 });
-    const old = await rooms.host({ open: () => ({ save: () => new Uint8Array(5_000_000) }) });
-    const heal = vi.spyOn(VirtualNetwork.prototype, "heal");
-    rooms.network.heal();
-    (heal.mock.contexts[0] as VirtualNetwork<never>).setBandwidth({ peerBytesPerS: 100_000 });
-    heal.mockRestore();
-    rooms.add({ open: (_shard, { saved }) => ({ answer: () => json(saved?.payload.length) }) });
-    await rooms.network.until(old.withdraw(), { limitMs: 70_000 });
-    expect((await rooms.network.until(rooms.client.request("key"))).json()).toBe(5_000_000);
-  });
-
-  test("of shards without save is quick and reports nothing, also if several hosts start at once", async () => {
+  test("of shards that only answer is quick and reports nothing, also if several hosts start at once", async () => {
     const rooms = await Rooms.start({ count: 12 });
     const open: OpenShard = () => ({ answer: () => "1" });
     const hosts = [await rooms.host({ open }), await rooms.host({ open })];
@@ -129,36 +105,20 @@ describe("a graceful move", () => {
     expect([loadsOf(...hosts), hosts.flatMap(codesOf)]).toEqual([[3, 3, 3, 3], []]);
   });
 
-  test("gives each save its own timeout, however long the saves before it have blocked the process", async () => {
+  test("gives each onClose its own timeout, however long those before it have blocked the process", async () => {
     await using peer = await createPeer({ listen: "127.0.0.1" });
     const shards = openShards(peer, "rooms", { count: 30 });
     const codes: string[] = [];
-    let saves = 0;
-    const save = (): string => {
+    let closed = 0;
+    const onClose = async () => {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
-      return String(++saves);
+      closed++;
     };
     const onError = (error: Error): void => void codes.push((error as HearsayError).code);
-    const withdraw = shards.host(() => ({ save }), { timeoutMs: 100, successorWaitMs: 0, onError });
+    const withdraw = shards.host(() => ({ onClose }), { timeoutMs: 100, onError });
     await expect.poll(() => shards.placement()[0]?.shards.length).toBe(30);
     await withdraw();
-    expect([saves, codes]).toEqual([30, ["alone"]]);
-  });
-
-  test("keeps its state if a declared pause outlasts the timeout of its save", async () => {
-    const rooms = await Rooms.start({ count: 1 });
-    const open: OpenShard = (...given) => {
-      const shard = counters(...given) as Required<Shard>;
-      const save = () => paused.sleep(100).then(() => paused.sleep(100).then(shard.save));
-      return { ...shard, save };
-    };
-    const paused: Host = await rooms.host({ open, maxPauseMs: 30_000 });
-    await rooms.countAll();
-    rooms.add();
-    void paused.withdraw();
-    await rooms.network.until(() => paused.running.size === 0);
-    await rooms.stall(paused, 15_000);
-    expect([await rooms.countAll(), paused.errors]).toEqual([[2], []]);
+    expect([closed, codes]).toEqual([30, []]);
   });
 
   test("is followed by silence", async () => {
@@ -186,55 +146,22 @@ describe("a drain", () => {
     expect(old.errors).toEqual([]);
   });
 
-  test("waits longer for a host whose start is delayed by a frozen peer", async () => {
-    const rooms = await Rooms.start({ count: 4 });
-    const bystander = rooms.network.addPeer();
-    const old = await rooms.host();
-    await rooms.countAll();
-    rooms.network.freeze(bystander);
-    rooms.add();
-    await rooms.network.until(old.peer.drain());
-    expect([await rooms.countAll(), old.errors]).toEqual([[2], []]);
-  });
-
-  test("gives up on a host that never finishes its start", async () => {
-    const rooms = await Rooms.start({ count: 4 });
-    const old = await rooms.host();
-    const peer = rooms.network.addPeer();
-    peer.findPeers = () => never;
-    await rooms.host({ peer });
-    await rooms.network.until(old.withdraw(), { limitMs: 14_000 });
-    expect(codesOf(old)).toEqual(["alone"]);
-  });
-
-  test("of the last host serves its own calls while it waits, saves, and says that nobody can take over", async () => {
+  test("of the last host serves its own calls to the end, and reports nothing", async () => {
     const rooms = await Rooms.start({ count: 3 });
-    let saves = 0;
-    const last = await rooms.host({ open: () => ({ answer: () => "7", save: () => String(saves++) }) });
-    const startedAt = rooms.network.now;
-    const drained = last.peer.drain({ timeoutMs: 2_000 });
+    const last = await rooms.host({ open: () => ({ answer: () => "7" }) });
+    last.peer.onDrain(() => last.sleep(1_000));
+    const drained = last.peer.drain();
     await rooms.network.advance(500);
     expect(await rooms.countAll(last.shards)).toEqual([7]);
-    await rooms.network.until(drained);
-    expect(rooms.network.now - startedAt).toBeLessThan(2_000);
-    const message = expect.stringContaining('no other process can take the shards 0-2 of "rooms"');
-    expect([saves, last.errors]).toMatchObject([3, [{ code: "alone", message }]]);
+    await rooms.network.until(drained, { limitMs: 1_000 });
+    expect([last.running.size, last.errors]).toEqual([0, []]);
     const call = rooms.client.request("key", "", { timeoutMs: 1_000 });
     await expect(rooms.network.until(call)).rejects.toMatchObject({ code: "no-responder" });
   });
 
-  test("of the last host does not wait if its shards save nothing, and warns without onError", async () => {
-    const rooms = await Rooms.start({ count: 3 });
-    const [peer, warnings] = peerWithWarnings(rooms.network);
-    const last = await rooms.host({ peer, open: () => ({ answer: () => "" }), onError: undefined });
-    await rooms.network.until(last.peer.drain(), { limitMs: 500 });
-    expect(warnings).toEqual([expect.stringContaining("no other process can take")]);
-    expect(last.running.size).toBe(0);
-  });
-
   test("of a caller waits for its call to a shard that is moving", async () => {
     const rooms = await Rooms.start({ count: 1 });
-    const old = await rooms.host();
+    const old: Host = await rooms.host({ open: () => ({ onClose: () => old.sleep(3_000) }) });
     void old.peer.drain();
     await rooms.network.advance(100);
     const call = rooms.client.request("key");
@@ -247,40 +174,36 @@ describe("a drain", () => {
 });
 
 describe("an application that fails", () => {
-  test.each<[string, string, () => Uint8Array | Promise<never>]>([
+  test.each<[string, string, () => unknown]>([
     ["throws", "failed", () => JSON.parse("{")],
-    ["returns an object", "failed", () => ({}) as never],
+    ["rejects", "failed", async () => JSON.parse("{")],
     ["hangs", "timeout", () => never],
-    ["returns more than 64 MiB", "too-large", () => new Uint8Array(67_108_865)],
-  ])("with a save that %s is told so, and its shard opens without state", async (_what, code, save) => {
+  ])("with an onClose that %s is told so, and its shard moves", async (_what, code, onClose) => {
     const rooms = await Rooms.start({ count: 1 });
-    const first = await rooms.host();
-    await rooms.countAll();
-    const drained = first.peer.drain();
-    const second = await rooms.host({ open: (...given) => ({ ...counters(...given), save }), timeoutMs: 2_000 });
-    await rooms.network.until(drained);
-    expect(await rooms.countAll()).toEqual([2]);
-    const drainedToo = second.peer.drain();
+    const first = await rooms.host({ open: () => ({ onClose }), timeoutMs: 2_000 });
     rooms.add();
-    await rooms.network.until(drainedToo);
-    expect([await rooms.countAll(), codesOf(second)]).toEqual([[1], [code]]);
+    await rooms.network.until(first.peer.drain());
+    expect([await rooms.countAll(), codesOf(first)]).toEqual([[1], [code]]);
   });
 
   test.each<[string, string[], OpenShard]>([
     ["throws", ["failed"], () => JSON.parse("{")],
     ["hangs until its signal", ["timeout"], (_shard, { signal }) => once(signal, "abort").then(() => {})],
     ["hangs for good", ["timeout", "timeout"], () => never],
-  ])("with an open that %s gets the same state again, while calls wait", async (_what, codes, broken) => {
+  ])("with an open that %s is called again, while calls wait", async (_what, codes, broken) => {
     const rooms = await Rooms.start({ count: 1 });
     const first = await rooms.host();
     await rooms.countAll();
     let tries = 0;
     void first.peer.drain();
-    const second = rooms.add({ open: (...given) => (++tries < 3 ? broken : counters)(...given), timeoutMs: 2_000 });
+    const second = rooms.add({
+      open: (...given) => (++tries < 3 ? broken : rooms.counters)(...given),
+      timeoutMs: 2_000,
+    });
     expect([await rooms.countAll(), codesOf(second)]).toEqual([[2], [...codes, ...codes]]);
   });
 
-  test("to open for good makes calls time out with the cause, and passes the state on in a drain", async () => {
+  test("to open for good makes calls time out with the cause, until another host takes over", async () => {
     const rooms = await Rooms.start({ count: 1 });
     const first = await rooms.host();
     await rooms.countAll();
@@ -298,7 +221,7 @@ describe("an application that fails", () => {
   test("to finish a call in time loses the shard, and the call is not confirmed", async () => {
     const rooms = await Rooms.start({ count: 1 });
     const slow: Host = await rooms.host({
-      open: () => ({ answer: () => slow.sleep(5_000), save: () => "{}" }),
+      open: () => ({ answer: () => slow.sleep(5_000) }),
       timeoutMs: 1_000,
     });
     const late = rooms.client.request("key").catch((error) => error);
@@ -315,7 +238,7 @@ describe("an application that fails", () => {
 
   test("to open in time never runs the calls that have timed out or were aborted", async () => {
     const rooms = await Rooms.start({ count: 1 });
-    const host: Host = rooms.add({ open: (...given) => host.sleep(5_000).then(() => counters(...given)) });
+    const host: Host = rooms.add({ open: (...given) => host.sleep(5_000).then(() => rooms.counters(...given)) });
     const controller = new AbortController();
     const calls = [{ timeoutMs: 2_000 }, { signal: controller.signal }].map((options) =>
       rooms.client.request(rooms.keys[0]!, "", options).catch(({ code }) => code),

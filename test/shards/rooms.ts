@@ -34,24 +34,29 @@ export interface HostPlan extends Partial<ShardsOptions>, HostOptions {
   readonly release?: ShardRelease;
 }
 
-/** Counts the calls of each key. */
-export const counters: OpenShard = (_shard, { saved }) => {
-  const state = saved?.json<Record<string, number>>() ?? {};
-  return {
-    answer({ key }) {
-      state[key] = (state[key] ?? 0) + 1;
-      return json(state[key]);
-    },
-    save: () => json(state),
-  };
-};
-
 /** A network whose first peer calls the shards, and hosts none. */
 export class Rooms {
   readonly network: TestNetwork;
   readonly client: Shards;
   /** One key for each shard. */
   readonly keys: string[] = [];
+  /** The checkpoints of {@link counters}, by shard. */
+  readonly database = new Map<number, Record<string, number>>();
+  /** Counts the calls of each key in memory, and writes a checkpoint when the shard closes. */
+  readonly counters: OpenShard = (shard) => {
+    const loaded = this.database.get(shard);
+    const state = { ...loaded };
+    // As a check of versions would, this keeps an older copy from replacing the checkpoint of a newer one.
+    const claim = { ...loaded };
+    this.database.set(shard, claim);
+    return {
+      answer({ key }) {
+        state[key] = (state[key] ?? 0) + 1;
+        return json(state[key]);
+      },
+      onClose: () => this.database.get(shard) === claim && this.database.set(shard, state),
+    };
+  };
   readonly #options: ShardsOptions;
 
   private constructor(network: TestNetwork, options: ShardsOptions) {
@@ -72,7 +77,16 @@ export class Rooms {
   }
 
   /** Starts a host, without letting time pass. */
-  add({ name, open = counters, peer: given, count, atLeast, maxPauseMs, release, ...options }: HostPlan = {}): Host {
+  add({
+    name,
+    open = this.counters,
+    peer: given,
+    count,
+    atLeast,
+    maxPauseMs,
+    release,
+    ...options
+  }: HostPlan = {}): Host {
     const traits = { stableName: name, maxPauseMs };
     const peer = given ?? (release ? addPeerOf(release, this.network, traits) : this.network.addPeer(traits));
     const shards = (release?.openShards ?? openShards)(peer, "rooms", {

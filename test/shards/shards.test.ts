@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { AnswerError, createTestNetwork, json } from "../../src/index.js";
 import { assign, shardOfKey } from "../../src/shards/assignment.js";
-import { openShards, type Shard } from "../../src/shards/index.js";
-import { counters, loadsOf, Rooms } from "./rooms.js";
+import { openShards } from "../../src/shards/index.js";
+import { loadsOf, Rooms } from "./rooms.js";
 
-test("shards keep their state while a host joins and another drains", async () => {
+test("shards pass their checkpoints on while a host joins and another drains", async () => {
   const rooms = await Rooms.start({ count: 5 });
   const first = await rooms.host();
   expect(await rooms.countAll()).toEqual([1]);
@@ -18,16 +18,13 @@ test("shards keep their state while a host joins and another drains", async () =
   expect([second.running.size, first.errors, second.errors]).toEqual([5, [], []]);
 });
 
-test("a shard that has opened forgets its saved state, so that state never comes back", async () => {
+test("a shard with save is refused with the upgrade step", async () => {
   const rooms = await Rooms.start({ count: 1 });
-  const first = await rooms.host();
-  await rooms.countAll();
-  const second = rooms.add({ open: (...given) => ({ answer: (counters(...given) as Shard).answer }) });
-  await rooms.network.until(first.withdraw());
-  expect(await rooms.countAll()).toEqual([2]);
-  rooms.add({ peer: first.peer });
-  await rooms.network.until(second.withdraw());
-  expect(await rooms.countAll()).toEqual([1]);
+  const host = await rooms.host({ open: () => ({ answer: () => "", save: () => "" }) as never });
+  const message = expect.stringContaining("Use serve instead of host");
+  expect(host.errors[0]).toMatchObject({ code: "bad-option", message });
+  const call = rooms.client.request("key", "", { timeoutMs: 1_000 });
+  await expect(rooms.network.until(call)).rejects.toMatchObject({ code: "timeout", message });
 });
 
 test("with atLeast, shards wait for enough hosts, survive a declared pause, and stop at a host that is cut off", async () => {
@@ -70,11 +67,11 @@ test("bad arguments are refused with their cause", async () => {
   expect(() => openShards(peer, "other*", { count: 1 })).toThrow("can't end with *");
   expect(() => openShards({} as never, "other", { count: 1 })).toThrow("needs a peer");
   expect(() => rooms.host({} as never)).toThrow("needs a function");
-  expect(() => openShards(network.addPeer({ observer: true }), "rooms", { count: 8 }).host(counters)).toThrow(
+  expect(() => openShards(network.addPeer({ observer: true }), "rooms", { count: 8 }).host(() => {})).toThrow(
     "observer",
   );
-  rooms.host(counters);
-  expect(() => rooms.host(counters)).toThrow("already hosts");
+  rooms.host(() => {});
+  expect(() => rooms.host(() => {})).toThrow("already hosts");
   for (const key of [7, "a\0b", "\ud800", "x".repeat(1_025)]) {
     await expect(rooms.request(key as string)).rejects.toMatchObject({ code: "bad-option" });
   }

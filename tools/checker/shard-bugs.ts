@@ -24,28 +24,17 @@ function has(plan: Plan, operation: ShardOperation["do"]): boolean {
 /** The bugs, by their names for `--plant`. */
 export const shardBugs: Readonly<Record<string, ShardBug>> = {
   // An owner does not wait for the previous host.
-  "shard-opened-early": bug(
+  "shard-opened-early": bug("one host at a time", 1, "custody", "[...claimed, ...running]", "claimed"),
+  // The next host does not wait for the checkpoint.
+  "shard-close-not-awaited": bug(
     "one host at a time",
     1,
-    "custody",
-    "[...holdings.claimed, ...holdings.running]",
-    "holdings.claimed",
+    "copy",
+    "!(await this.#callOnClose(run))",
+    "!this.#callOnClose(run)",
   ),
-  // A drain does not wait until its parked shards are taken.
-  "shard-abandoned": bug(
-    "state moves with its shard",
-    1,
-    "host",
-    "copy.state === undefined || mustGiveUp",
-    'copy.state === undefined || this.#phase === "leaving"',
-  ),
-  // A shard is saved while its last calls still run.
-  "shard-saved-early": bug("no older state", 1, "copy", "if (run.calls > 0) {", "if (run.calls < 0) {"),
-  // The last host does not wait for one that is known to be starting.
-  "shard-start-ignored": {
-    ...bug("graceful shutdown", 7, "departure", "view.isHostStarting ? startMaxMs : 0", "0"),
-    needs: (plan) => isShardPlan(plan) && plan.shards.hasBystander === true,
-  },
+  // A shard writes its checkpoint while its last calls still run.
+  "shard-closed-early": bug("result or stated error", 1, "copy", "if (run.calls > 0) {", "if (run.calls < 0) {"),
   // The others do not wait for the lease of a host that is cut off.
   "shard-lease-ignored": {
     ...bug(
@@ -56,21 +45,6 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
       "this.#lease.renew(sentAt + 3 * leaseMs);",
     ),
     needs: (plan) => isShardPlan(plan) && plan.shards.atLeast !== undefined,
-  },
-  // A host that resumes after a freeze makes the healthy ones discard their copies.
-  "shard-freeze-ignored": {
-    ...bug("one host harms only itself", 1_000_010, "host", "const frozenMinMs = 2_500;", "const frozenMinMs = 3e9;"),
-    needs: (plan) => has(plan, "freeze"),
-  },
-  // A host that resumes looks for new hosts before its links are back.
-  "shard-searched-early": {
-    ...bug("one host harms only itself", 2_000_000, "audits", "awaitGossip(thawMaxMs)", "awaitGossip(0)"),
-    needs: (plan) => has(plan, "suspend"),
-  },
-  // A leaving host waits for a stalled one, until its drain times out.
-  "shard-never-offered": {
-    ...bug("graceful shutdown", 1_000_001, "handover", "({ canKeep }) => canKeep)", "() => false)"),
-    needs: (plan) => has(plan, "stall-in-drain"),
   },
   // A host that can't open its shards keeps them.
   "shard-failures-ignored": {

@@ -11,5 +11,5 @@ const open: OpenShard = (_shard, { closingSignal }): Shard => ({
 
 // Test doubles.
 const { signal } = new AbortController();
-const context: ShardContext = { saved: undefined, signal, closingSignal: signal };
+const context: ShardContext = { signal, closingSignal: signal };
 export const shard = await open(0, context);

@@ -13,11 +13,4 @@ export const accepted: readonly Accepted[] = [
     programs: /take-one .*send-two/,
     changes: ["unread message: FAULT lost in silence -> none"],
   },
-  {
-    subject: "shards",
-    reason: "A partition ends with fewer frames, so the hosts meet in another order, and discard one copy less.",
-    programs: /: cut cut$/,
-    changes: ["healing, shards that lose state: less"],
-    amounts: [3, 3],
-  },
 ];

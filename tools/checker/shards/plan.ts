@@ -11,7 +11,7 @@ export interface ShardOperation {
    * - `start`, `stop`, `restart`: one host. A restart keeps the stable name.
    * - `surge`: a new host starts, and an old one stops `forMs` later, whether or not the new one is ready.
    * - `stop-two`: two hosts stop at once.
-   * - `crash-in-move`: a host starts, and `forMs` after the next `save` or opening, that one or another crashes.
+   * - `crash-in-move`: a host starts, and `forMs` after the next closing or opening, that one or another crashes.
    * - `split`, `freeze`: one host is cut off or frozen for `forMs`.
    * - `stall`: one host is frozen for `forMs`, which is within its `maxPauseMs`.
    * - `stall-in-drain`: another host is drained meanwhile, with a timeout that may end first, and then restarted.
@@ -38,7 +38,7 @@ export interface ShardPlan extends Plan {
     readonly hosts: number;
     /** If set, it is a majority, and the number of hosts never grows. */
     readonly atLeast?: number;
-    /** How long opening, a call and saving each take at most. With 0, they are synchronous. */
+    /** How long opening, a call and closing each take at most. With 0, they are synchronous. */
     readonly workMaxMs: number;
     /** Whether a peer that hosts nothing is frozen during each surge. That delays the new host, and excuses no loss. */
     readonly hasBystander?: boolean;

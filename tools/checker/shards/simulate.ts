@@ -2,7 +2,6 @@
 import {
   createTestNetwork,
   type HearsayError,
-  json,
   type Peer,
   type TestNetwork,
   type TestPeerOptions,
@@ -37,10 +36,8 @@ interface Process {
   readonly withdraw: () => Promise<void>;
 }
 
-interface State {
-  lastCall: number;
-  readonly counters: Record<string, number>;
-}
+/** What a shard counts, by key. */
+type Counters = Record<string, number>;
 
 /** Runs a plan in the simulator. @param release - if given, each process runs it or the working tree, at random */
 export async function simulateShards(
@@ -67,11 +64,13 @@ class Run {
   readonly #roles: Roles;
   readonly #startedAt: number;
   readonly #oldPeers = new Set<Peer>();
-  /** The peers whose drains have met a stall, and when they began. */
-  readonly #drainsInStalls = new Map<Peer, "before" | "during">();
+  /** The peers whose drains have met a stall. */
+  readonly #drainsInStalls = new Set<Peer>();
   /** When each unfinished call began. */
   readonly #pending = new Set<{ readonly at: number }>();
   readonly #hosts: Process[] = [];
+  /** The database: what each shard has written when it last closed. */
+  readonly #checkpoints = new Map<number, Counters>();
   /** The handle of a process that hosts nothing, and never fails. */
   readonly #client: Shards;
   /** The peer that is in a declared pause. */
@@ -155,27 +154,26 @@ class Run {
     };
     const shards = this.#open(peer);
     const withdraw = shards.host(
-      (shard, { saved, signal }) => {
+      (shard, { signal }) => {
         if (this.#network.now < brokenUntil) {
           return work(() => {
             throw brokenOpen;
           });
         }
-        const state = saved?.json<State>() ?? { lastCall: 0, counters: {} };
-        const opening: Opening = { host: label, shard, signal, isSaved: false };
-        ledger.opened(opening, saved && state.lastCall);
+        const counters = { ...this.#checkpoints.get(shard) };
+        const opening: Opening = { host: label, shard, signal, isClosed: false };
+        ledger.opened(opening);
         this.#moves++;
         const answer = (key: string, call: number): string => {
           ledger.ran(opening, call);
-          state.lastCall = call;
-          state.counters[key] = (state.counters[key] ?? 0) + 1;
-          return String(state.counters[key]);
+          counters[key] = (counters[key] ?? 0) + 1;
+          return String(counters[key]);
         };
-        const save = (): Uint8Array => {
-          ledger.record({ event: "saved", host: label, shard });
-          opening.isSaved = true;
+        const close = (): undefined => {
+          ledger.record({ event: "closed", host: label, shard });
+          opening.isClosed = true;
           this.#moves++;
-          return json(state);
+          this.#checkpoints.set(shard, counters);
         };
         return work(() => ({
           answer(question) {
@@ -183,7 +181,10 @@ class Run {
             ledger.began(opening, call);
             return work(() => answer(question.key, call));
           },
-          save: () => work(save),
+          // The last release awaits `save` instead. Its result is a state that the next host must release.
+          ...(this.#oldPeers.has(peer)
+            ? ({ save: () => work(() => close() ?? "state") } as object)
+            : { onClose: () => work(close) }),
         }));
       },
       { onError },
@@ -210,12 +211,12 @@ class Run {
   }
 
   /**
-   * A drain times out if a host that it has answered stalls before it acknowledges that, or before it releases a state
-   * that it has fetched. That excuses no loss of state.
+   * A drain times out if a host that it has answered stalls before it acknowledges that, or if it runs the last
+   * release, and waits for the stalled host to release a state.
    */
   #isExcusedTimeout(peer: Peer, error: Error): boolean {
     if (!this.#drainsInStalls.has(peer) || (error as HearsayError).code !== "timeout") return false;
-    return this.#drainsInStalls.get(peer) === "before" || error.message.endsWith("calls unfinished");
+    return this.#oldPeers.has(peer) || error.message.endsWith("calls unfinished");
   }
 
   /** Never stops the last host, unless another one has been started. */
@@ -232,8 +233,6 @@ class Run {
     else if (what === "suspend") await this.#suspend(operation);
     else if (what === "break") await this.#break(operation);
     else if (what === "split" || what === "freeze") {
-      const mustYield = what === "freeze" && this.#plan.shards.hasElection === true && (await this.#calmDown());
-      this.ledger.yielding = mustYield ? label : undefined;
       this.ledger.hasSplit = true;
       if (what === "split") {
         network.partition([peer]);
@@ -296,7 +295,7 @@ class Run {
     const drain = (): Promise<void> | undefined =>
       leaving && this.#stop(leaving, "drain", this.#dice.pick([12_000, 20_000]));
     const early = leaving !== undefined && this.#dice.oneIn(3) ? drain() : undefined;
-    if (leaving !== undefined) this.#drainsInStalls.set(leaving.peer, early === undefined ? "during" : "before");
+    if (leaving !== undefined) this.#drainsInStalls.add(leaving.peer);
     if (early !== undefined) await network.advance(this.#dice.between(0, 4 * this.#plan.latencyMaxMs));
     network.freeze(stalled.peer);
     this.#stalled = stalled.peer;
@@ -323,10 +322,9 @@ class Run {
   async #suspend({ host, how, forMs }: ShardOperation): Promise<void> {
     const { ledger } = this;
     const network = this.#network;
-    const mustYield = await this.#calmDown();
+    await this.#calmDown();
     const suspended = this.#hosts.splice(host % this.#hosts.length, 1)[0]!;
     const { label, peer, shards } = suspended;
-    ledger.yielding = mustYield ? label : undefined;
     ledger.hasSplit = true;
     ledger.halted.add(label);
     network.partition([peer]);

@@ -135,15 +135,13 @@ export const guarantees = [
   // After the faults, all agree on a leader, copies are replaced, and only finished jobs remain.
   // `bullmq`: All processes agree on a leader, and no job remains, not even an abandoned one.
   "queue finishes",
-  // A shard opens only when its previous host has saved it or ended. After a split, this needs `atLeast`.
+  // A shard opens only when its previous host has closed it or ended. After a split, this needs `atLeast`.
   "one host at a time",
-  // A shard opens without saved state only after a crash, a close or a split.
+  // A shard opens without the checkpoint of its previous host only after a crash, a close or a split.
   "state moves with its shard",
-  // A saved state has seen the shard's last call. After a split, this needs `atLeast`.
-  "no older state",
   // After the faults, each shard runs once, and the hosts differ by at most one shard.
   "shards are spread evenly",
-  // A host that stalls or can't open its shards costs the others no state, and keeps no shard closed for long.
+  // A host that stalls or can't open its shards aborts no task of the others, and keeps no shard closed for long.
   "one host harms only itself",
   // An elected task starts only when its previous run has been aborted. After a split, this needs `atLeast`.
   "one leader at a time",

@@ -10,7 +10,7 @@ import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.js
 
 /** What the client has seen in one step. */
 interface Tally {
-  /** The shards that have forgotten a confirmed update, once for each time. */
+  /** The shards that have answered from a memory that lacks a confirmed update, once for each time. */
   readonly resets: number[];
   longestWaitMs: number;
 }
@@ -22,6 +22,8 @@ interface World {
   readonly facts: Facts;
   /** The hosts that can't open a shard. */
   readonly broken: Set<Peer>;
+  /** The database, to which each shard writes every update. A shard reads it only when it opens. */
+  readonly stored: number[];
   /** When each shard has last answered. */
   readonly answeredAt: number[];
   tally: Tally;
@@ -75,6 +77,7 @@ export const shards: Subject<World, HostSetup> = {
       hosts,
       facts: {},
       broken: new Set(),
+      stored: [],
       answeredAt: [],
       tally,
       hasFaults: false,
@@ -113,18 +116,19 @@ function join(world: World): Peer {
   const connect = (): void => {
     if (world.broken.has(peer)) throw new Error("the database refuses the password");
   };
-  open(world, peer, "counters").host((_shard: number, context: ShardContext): Shard => {
+  open(world, peer, "counters").host((shard: number, context: ShardContext): Shard => {
     connect();
-    let calls = Number(context.saved?.text() ?? 0);
+    let calls = world.stored[shard] ?? 0;
     const poll = ({ signal }: ShardQuestion): Promise<void> =>
       new Promise((resolve) => {
         for (const one of [signal, context.signal, context.closingSignal])
           one.addEventListener("abort", () => resolve());
       });
-    return {
-      answer: (question) => (question.text() === "poll" ? poll(question) : `${++calls}`),
-      save: () => `${calls}`,
+    const count = (): string => {
+      world.stored[shard] = ++calls;
+      return `${calls}`;
     };
+    return { answer: (question) => (question.text() === "poll" ? poll(question) : count()) };
   });
   open(world, peer, "tasks").host((shard, { signal }) => {
     connect();
@@ -134,11 +138,9 @@ function join(world: World): Peer {
 }
 
 async function drain(world: World, label: string): Promise<void> {
-  const { hosts, facts, setup, scene } = world;
+  const { hosts, facts, scene } = world;
   const [peer] = hosts.healthy;
   if (peer === undefined) return;
-  // No host is left to take the state.
-  if (hosts.alive.length <= (setup.atLeast ?? 1)) world.hasFaults = true;
   const begunAt = scene.network.now;
   facts[`${label}, drain`] = await hosts.drain(peer);
   facts[`${label}, seconds of the drain`] = seconds(scene.network.now - begunAt, 2_000);
