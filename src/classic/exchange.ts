@@ -163,7 +163,11 @@ export class Exchanges {
     return this.#underWay.has(link);
   }
 
-  /** Whether an exchange with an address has been under way since `since`, and waits for a backlog of this process. */
+  /**
+   * Whether a request to an address, sent at `since` or earlier, is still unanswered through this process's own fault.
+   * That happens when one process runs many peers, and the receiver is behind with accepting its connections. A further
+   * request would only wait in the same line.
+   */
   isBacklogged(to: Address, since: number): boolean {
     for (const { order, startedAt, timeout } of this.#underWay.values())
       if (order.to === to && startedAt <= since && timeout.isBacklogged) return true;

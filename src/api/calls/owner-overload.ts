@@ -4,12 +4,16 @@
  * An owner whose queue has not emptied for long refuses requests. If they all wait at a caller that keeps making new
  * ones, every answer soon takes its whole timeout. But a burst, or a pool with a fixed number of open requests, keeps
  * such a queue too. Waiting paces those callers, and rejections would consume all their remaining work at once. So the
- * refusals alone decide nothing, and the caller looks for signs that it does not slow down.
+ * refusals alone decide nothing, and the caller looks for *signs* that it does not slow down: its open requests grow, or
+ * refused ones time out. Only then does it *shed* requests, by rejecting them with `busy` before their timeout.
  */
 
 /** The overload is over once the owner has refused nothing for this long, or the caller has kept its pace for as long. */
 const quietMs = 5_000;
-/** The growth of the open requests that counts as a sign. Less than that is the usual variation. */
+/**
+ * A caller that does not wait for its answers has ever more requests open. Their number also varies by chance, so it counts
+ * as growing only once it exceeds its recent peak by this share of the peak, plus this many calls.
+ */
 const growthMin = { share: 0.1, calls: 8 } as const;
 /**
  * One sign may be a further burst, a pool that was enlarged, or a batch that was canceled. So it takes two, and all that

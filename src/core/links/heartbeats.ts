@@ -106,7 +106,9 @@ export class Heartbeats {
     // A neighbor with a longer `probeIntervalMs` must not slow down our detection.
     if (nextMs === 0 || nextMs > roundMaxMs) {
       watched.announcedAt = never;
-      // In a large network, a neighbor that has stopped its heartbeats sends round-robin probes, so keep waiting.
+      // Treat the neighbor's silence as unusual again, so that it is probed. The exception is a neighbor that has stopped
+      // its heartbeats in a large network: it now probes its neighbors one after another, so its silence is normal until
+      // our probe turn, and probing it meanwhile would only add traffic.
       if (nextMs > 0 || hasEnded) watched.expectedAt = longAgo;
       return false;
     }

@@ -117,7 +117,11 @@ export class BroadcastSender {
   #unsubscribedBytes = 0;
   /** Topics of this publisher, of which the process subscribes to at least one. Usually those of the last such batch. */
   #subscribedTopics: readonly string[] | undefined;
-  /** The last topics that were sent on a guess or along a tree. They count once the process stops reading the others. */
+  /**
+   * The last topics that were sent before the process's subscriptions were known, or by gossip instead of this sender. If it
+   * unsubscribes from {@link #subscribedTopics}, these take their place. Otherwise a process that still reads one of them
+   * would no longer count as a subscriber of this publisher.
+   */
   #spareTopics: readonly string[] | undefined;
   /** Whether only retained batches are awaited, whose acks may be delayed for longer. */
   #isWaitLazy = false;

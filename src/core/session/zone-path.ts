@@ -138,8 +138,10 @@ export class ZonePath {
   }
 
   /**
-   * The peer has acknowledged all that it has. If this member lacks a batch that its relay has long had, the two may be
-   * cut off from each other. That ack restarts the lane's timeout, which would take seconds, so another one is requested.
+   * Call this when the peer has acknowledged all that it has received. A peer in another zone gets batches through a zone
+   * relay, and the link between those two can fail while both still answer us. The peer then lacks a batch that the relay
+   * has long acknowledged. Each ack restarts the retransmission timeout, which takes seconds, so ask the peer to
+   * acknowledge the missing batches: the shorter wait for that answer reveals the failure.
    */
   onProgress(now: number): void {
     const { via, lane } = this;
