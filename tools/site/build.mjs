@@ -50,6 +50,11 @@ writeFileSync(join(pages, "index.md"), firstPage());
 // Pages link to this file by its URL, so it keeps its name.
 cpSync("docs/internals/protocol-vectors.json", join(pages, "public/internals/protocol-vectors.json"));
 cpSync("lib/playground", join(pages, "public/playground"), { recursive: true });
+// The playground and the tutorial link to this page, which elsewhere only says where the manual is.
+writeFileSync(
+  join(pages, "public/playground/manual.html"),
+  '<!doctype html><html lang="en"><title>The manual</title><meta http-equiv="refresh" content="0; url=../contents.html">',
+);
 cpSync("web/public/icon.svg", join(pages, "public/icon.svg"));
 
 node("tools/site/node_modules/vitepress/bin/vitepress.js", "build", "tools/site", "--base", base);

@@ -17,6 +17,9 @@ const questions = {
   priority: "/guides/queues.html#delays-and-priorities",
   sharding: "/guides/shards.html",
   "exactly once": "/guides/queues.html#idempotent-jobs",
+  "exactly-once": "/guides/queues.html#idempotent-jobs",
+  "leader-election": "/guides/membership.html",
+  "--allow-incomplete": "/reference/commands/queue.html",
 };
 
 /** A reader looks at this many results. */

@@ -16,11 +16,12 @@ export function withNameLinks(markdown, page, reference) {
   const unknown = [];
   const linked = markdown.replace(spans, (text, code, offset) => {
     if (code === undefined) return text;
-    const url = urlOf(code, page, reference);
-    if (url !== undefined) return `[${text}](/reference/types/${url})`;
     const before = markdown.slice(0, offset);
     const isInFirstTable = before[before.lastIndexOf("\n") + 1] === "|" && !before.includes("\n## ");
-    if (maps.includes(page) && isInFirstTable && usage.test(code)) unknown.push(code);
+    const isInMap = maps.includes(page) && isInFirstTable;
+    const url = urlOf(code, page, reference, isInMap);
+    if (url !== undefined) return `[${text}](/reference/types/${url})`;
+    if (isInMap && usage.test(code)) unknown.push(code);
     return text;
   });
   if (unknown.length > 0)
@@ -28,7 +29,7 @@ export function withNameLinks(markdown, page, reference) {
   return linked;
 }
 
-function urlOf(code, page, reference) {
+function urlOf(code, page, reference, isInMap) {
   const [, receiver, name, rest = ""] = usage.exec(code) ?? [];
   // `hearsay` is the package or the command, although an adapter also exports that name.
   if (name === undefined || name === "hearsay" || otherMeanings[page]?.includes(code)) return undefined;
@@ -42,8 +43,11 @@ function urlOf(code, page, reference) {
     const type = receiversOfPages[page]?.[receiver] ?? receivers[receiver] ?? (reference.has(receiver) && receiver);
     return type ? memberOf(type) : undefined;
   }
-  const types = [...(scopes[page] ?? []), ...(isCompound(name) ? everywhere : [])];
-  const member = types.map(memberOf).find(Boolean);
+  const [ofSubject, ...ofOthers] = (scopes[page] ?? []).map(memberOf);
+  const meanings = [...new Set(ofOthers.filter(Boolean))];
+  const isClear = meanings.length === 1 || isInMap;
+  const ofEverywhere = meanings.length === 0 && isCompound(name) ? everywhere.map(memberOf).find(Boolean) : undefined;
+  const member = ofSubject ?? (isClear ? meanings[0] : undefined) ?? ofEverywhere;
   const exported = rest.startsWith(":") ? undefined : exportOf(name, page, reference);
   // `json(value)` is the function, and `json()` the method of a message.
   return rest === "()" ? (member ?? (isCompound(name) ? exported : undefined)) : (exported ?? member);

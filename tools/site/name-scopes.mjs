@@ -1,7 +1,8 @@
 /**
  * What the names on a page mean. `listen` is a method of both `Peer` and `Queue`, and `timeoutMs` an option of many
- * calls, so each page lists its types, and the first one with such a member wins. A page without a list gets links only
- * for compound names, and for members with a receiver, such as `peer.drain`.
+ * calls, so each page lists its types. The first is the page's subject, and its members win. A name that several of the
+ * others have gets no link, unless the page says which it means, as in `job.signal`. A page without a list gets links
+ * only for compound names, and for members with a receiver.
  */
 
 const queue = ["queue/Queue", "queue/AddOptions", "queue/QueueOptions", "queue/QueueSettings", "queue/Job"];
@@ -18,7 +19,7 @@ export const scopes = {
   "api/create-peer.md": [start, "Peer"],
   "api/events.md": ["Logger"],
   "api/messages.md": ["Peer", ...messages],
-  "api/peer.md": ["Peer", start, "AskOptions"],
+  "api/peer.md": ["Peer", start, "AskOptions", "FindOptions"],
   "api/queue.md": queue,
   "api/requests.md": ["Peer"],
   "api/shards.md": [...shards, "shards/ShardQuestion"],
@@ -26,7 +27,7 @@ export const scopes = {
   "api/test-network.md": testNetwork,
   "api/tunables.md": ["PeerConfig", start],
   "guides/development.md": ["Peer", start],
-  "guides/membership.md": ["Peer", "ElectOptions", "OwnersOptions", start],
+  "guides/membership.md": ["Peer", "ElectOptions", "OwnersOptions", "FindOptions", start],
   "guides/migrating.md": ["Peer", ...messages],
   "guides/publish-subscribe.md": ["Peer", ...messages, "HistoryConfig", start],
   "guides/queues.md": [...queue, start],
@@ -67,12 +68,13 @@ export const otherMeanings = {
   "guides/migrating.md": ["publish(channel, message)", "subscribe(channel, listener)", "headers()", "peers", "ready()"],
   "guides/publish-subscribe.md": ["history"],
   "guides/queues.md": ["concurrency"],
+  "guides/schedules.md": ["data"],
   "guides/testing.md": ["Queue"],
   "guides/typescript.md": ["Job"],
   "operate/security.md": ["classic", "secret"],
 };
 
-/** These pages only say which call does what, so each name in their first section's table must lead somewhere. */
+/** These pages only say which call does what, so each name in their first table must lead somewhere: to the first type that has it. */
 export const maps = "README bullmq messages peer queue requests shards shared-maps test-network tunables"
   .split(" ")
   .map((name) => `api/${name}.md`);

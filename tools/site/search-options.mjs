@@ -16,10 +16,12 @@ export const indexOptions = {
 /** How the site ranks search results. A query keeps such names whole, because their parts are on most pages. */
 export const searchOptions = {
   tokenize: (text) => {
-    const words = text.match(/[\p{L}\p{N}]+(?:[_-][\p{L}\p{N}]+)*/gu) ?? [];
+    const names = text.match(/[\p{L}\p{N}]+(?:[_-][\p{L}\p{N}]+)*/gu) ?? [];
+    // "leader-election" may be a name, or two words that the manual writes apart. Only a flag is surely a name.
+    const words = text.includes("--") ? names : names.flatMap((name) => name.split("-"));
     // A stem is a prefix of the word's other forms, so "sharding" finds "shards", and "priority" finds "priorities".
     const stems = words.flatMap((word) => /^([a-z]{5,}?)(?:ing|ies|ed|s|y)$/i.exec(word)?.[1] ?? []);
-    return [...words, ...stems, ...(words.length === 2 ? [words.join(" ")] : [])];
+    return [...new Set([...names, ...words, ...stems, ...(words.length === 2 ? [words.join(" ")] : [])])];
   },
   // In a short word, one letter changes the meaning: "dead" is not a misspelled "read".
   fuzzy: (term) => (term.length > 5 ? 0.2 : false),

@@ -25,11 +25,13 @@ export default defineConfig({
   metaChunk: true,
   transformHead: (page) => [["link", { rel: "icon", href: `${page.siteData.base}icon.svg`, type: "image/svg+xml" }]],
   transformPageData({ relativePath, frontmatter }) {
+    if (/^(reference|api)\//.test(relativePath)) frontmatter.pageClass = "reference";
     // These pages are not in the sidebar, so their next page would be its first.
     if (/^(reference\/\w+\/(?!index)|source\/)/.test(relativePath)) frontmatter.next = false;
   },
   // Comments have too little contrast in the default themes.
   markdown: {
+    config: (markdown) => markdown.core.ruler.push("column-names", ({ tokens }) => nameCells(tokens)),
     anchor: { slugify: anchorOf },
     theme: { light: "github-light-high-contrast", dark: "github-dark-default" },
   },
@@ -58,6 +60,18 @@ export default defineConfig({
     },
   },
 });
+
+/** Gives each cell its column's heading, which a phone shows in place of the table's head. */
+function nameCells(tokens) {
+  let headings = [];
+  let column = 0;
+  for (const [index, token] of tokens.entries()) {
+    if (token.type === "table_open") headings = [];
+    else if (token.type === "tr_open") column = 0;
+    else if (token.type === "th_open") headings.push(tokens[index + 1].content.replaceAll("`", ""));
+    else if (token.type === "td_open") token.attrSet("data-column", headings[column++]);
+  }
+}
 
 /** The sidebar has the sections and links of the README.md in a folder of docs/, in the same order. */
 function sidebarOf(folder) {
