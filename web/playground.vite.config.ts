@@ -16,7 +16,12 @@ export default defineConfig({
   oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
   define: { CLASSIC_FRAMES: Object.fromEntries(classicSteps.map((step) => [step.letter, framesOf(step)])) },
   plugins: [licenses(), sourcePages([...classicSteps, ...steps].map(({ code }) => code))],
-  worker: { format: "es", plugins: () => [licenses()] },
+  // Annotations are for bundlers, and no further one reads the worker.
+  worker: {
+    format: "es",
+    plugins: () => [licenses()],
+    rolldownOptions: { output: { minify: true, comments: { annotation: false } } },
+  },
   build: {
     outDir: fileURLToPath(new URL("../lib/playground", import.meta.url)),
     emptyOutDir: true,
@@ -27,7 +32,9 @@ export default defineConfig({
     // On a busy machine, warnings about slow plugins mean nothing.
     rolldownOptions: {
       checks: { pluginTimings: false },
-      input: ["index", "story"].map((name) => fileURLToPath(new URL(`playground/${name}.html`, import.meta.url))),
+      input: ["index", "story", "manual"].map((name) =>
+        fileURLToPath(new URL(`playground/${name}.html`, import.meta.url)),
+      ),
     },
   },
 });

@@ -1,7 +1,10 @@
 /** The texts of the tutorial's classic steps make claims about a simulated run. */
-import { expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { MessageList } from "../../src/classic/message-list.js";
+import { joinAddress } from "../../src/core/model/address.js";
 import { classicPlaceOf } from "../../web/playground/story/address.js";
 import { framesOf } from "../../web/playground/story/classic/frames.js";
+import { ClassicRun } from "../../web/playground/story/classic/run.js";
 import { classicSteps } from "../../web/playground/story/classic/steps.js";
 
 const [joining, gossiping, dying] = classicSteps.map(framesOf);
@@ -33,4 +36,30 @@ test("the killed peer misses three replies, is reported to all seeds, and only t
   expect(dying![4]!.text).toMatch(/^Dead Node:10\.0\.0\.5:/);
   const listings = dying!.map(({ seeds }) => seeds.filter(({ list }) => list.includes("5")).length);
   expect(listings).toEqual([2, 2, 2, 2, 2, 0]);
+});
+
+describe("without its cause, no step has its effect", () => {
+  test("if the seeds are out of reach, a new peer finds no neighbor", () => {
+    const { network } = new ClassicRun(4);
+    network.virtual.partition([[1, 2, 3].map((number) => joinAddress(`10.0.1.${number}`, 5000)!)]);
+    network.startPeer();
+    network.virtual.run(30_000);
+    expect(network.knowledge().peers[4]!.neighbors).toEqual([]);
+  });
+
+  test("without the Message List, the copies multiply with each hop", () => {
+    const run = new ClassicRun(5);
+    const forgetful = vi.spyOn(MessageList.prototype, "add").mockReturnValue(true);
+    onTestFinished(() => forgetful.mockRestore());
+    run.network.publish("5", "GOSSIP1");
+    const copies = [1, 2, 3, 4].map(() => run.next(({ message }) => message.type === "gossip").length);
+    expect(copies).toEqual(copies.toSorted((a, b) => a - b));
+    expect(copies.at(-1)).toBeGreaterThan(gossiping!.flatMap(({ arrows }) => arrows).length);
+  });
+
+  test("without the kill, no reply is missed, and nobody is reported", () => {
+    const run = new ClassicRun(5);
+    expect(run.next(({ message }) => message.type === "death-report")).toEqual([]);
+    expect(run.events.filter(({ type }) => type === "silent")).toEqual([]);
+  });
 });

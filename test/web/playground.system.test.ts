@@ -6,7 +6,18 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { scenarioFragment } from "../../src/sim/scenario/fragment.js";
 import { scenarioOfFragment } from "../../src/sim/scenario/fragment-reader.js";
 import { runScenario } from "../../src/sim/scenario/run.js";
-import { at, count, crash, heal, partition, scenario, share, these } from "../../src/sim/scenario/scenario.js";
+import {
+  at,
+  count,
+  crash,
+  freeze,
+  heal,
+  partition,
+  publish,
+  scenario,
+  share,
+  these,
+} from "../../src/sim/scenario/scenario.js";
 import { hasArrived, linkFields, statuses } from "../../web/playground/frames.js";
 import { ofScene, scenes } from "../../web/playground/scenes.js";
 import { LiveStage, TraceStage } from "../../web/playground/stage.js";
@@ -236,6 +247,40 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
       })`,
     );
     for (const pixels of painted) expect(pixels).toBeGreaterThan(1_000);
+    expect(complaints).toEqual([]);
+  });
+
+  test("the chart's axis ends at the last arrival, however late", async () => {
+    const late = scenario({
+      ...small,
+      workload: { everyMs: 0 },
+      steps: [at(1_000, freeze(these(2), 1_500)), at(1_100, publish(these(1), 1, 64))],
+    });
+    const { page, complaints } = await opened(`#${scenarioFragment(late)}`);
+    await page.locator(".transport select").selectOption("20");
+    await untilEnd(page);
+    const chart = page.locator(".curve", { hasText: "10 of 10 peers have the message" });
+    const [, lastMs] = /after (\d+) ms/.exec((await chart.locator("figcaption").textContent())!)!;
+    expect(Number(lastMs)).toBeGreaterThanOrEqual(1_400);
+    expect(await chart.locator("text").allTextContents()).toContain(`${lastMs} ms`);
+    expect(complaints).toEqual([]);
+  });
+
+  test("peers keep their numbers in a partition", async () => {
+    const { page, complaints } = await opened(`#${scenarioFragment({ ...small, forMs: 600_000, steps: [] })}`);
+    await page.locator(".transport select").selectOption("1");
+    await expect.poll(() => moment(page)).toBeGreaterThan(500);
+    await page.getByRole("button", { name: "Partition" }).click();
+    await page.getByText("5 peers cut off from the others").waitFor();
+    await page.evaluate(`{
+      const { fillText } = CanvasRenderingContext2D.prototype;
+      window.written = new Set();
+      CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
+        written.add(text);
+        fillText.call(this, text, x, y);
+      };
+    }`);
+    await expect.poll(() => page.evaluate("written.size")).toBe(10);
     expect(complaints).toEqual([]);
   });
 

@@ -8,42 +8,14 @@ import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fileServer } from "../../src/http/file-server.js";
-import { recordingOf } from "../../web/playground/recording.js";
 import { fragmentOf, placeOf } from "../../web/playground/story/address.js";
 import { framesOf } from "../../web/playground/story/classic/frames.js";
 import { classicSteps } from "../../web/playground/story/classic/steps.js";
 import { lengthOf, momentAt, spansOf } from "../../web/playground/story/pace.js";
-import { outcomeOf, shownOf } from "../../web/playground/story/shown.js";
-import { type Outcome, runOf, steps } from "../../web/playground/story/steps.js";
+import { steps } from "../../web/playground/story/steps.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 
-/** The outcome on which a step's text is based, after these choices. */
-function outcome(number: number, ...choices: number[]): Outcome {
-  const step = steps[number - 1]!;
-  const { scenario, toMs } = runOf(step, choices);
-  const shown = shownOf(step, choices, recordingOf(scenario, toMs));
-  shown.ours.to(toMs);
-  shown.classic?.to(toMs);
-  return outcomeOf(shown);
-}
-
-describe("the story's claims", () => {
-  test("whichever peer is clicked, the first message floods, and the next one causes no duplicates", () => {
-    for (const peer of [1, 8, 20]) {
-      const flood = outcome(2, peer);
-      expect(flood.reached).toBe(20);
-      expect(flood.wasted).toBeGreaterThan(flood.copies / 2);
-      expect(flood.wasted).toBe(flood.copies - 19);
-      expect(outcome(3, peer)).toMatchObject({ reached: 20, copies: 19, wasted: 0 });
-    }
-  });
-
-  test("the peers downstream of the killed one all get the message", () => {
-    const { behind, reached } = outcome(4, steps[3]!.acts[0]!.marked!);
-    expect(behind).toBeGreaterThan(2);
-    expect(reached).toBe(19);
-  });
-
+describe("the story's addresses and pace", () => {
   test("each moment of the story has a URL, and invalid values are ignored", () => {
     expect(placeOf("#6.1.3")).toEqual({ step: 6, choices: [1, 3] });
     expect(fragmentOf({ step: 6, choices: [1, 3] })).toBe("#6.1.3");
@@ -110,6 +82,8 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
         choices.push(answers?.length ?? marked!);
         const name = answers?.at(-1) ?? new RegExp(`^Peer ${marked}\\b`);
         await press(page.getByRole("button", { name }));
+        await page.waitForURL((url) => url.hash === fragmentOf({ step, choices }));
+        if (answers !== undefined) await page.locator(".words:focus").waitFor();
         // The first one is seen to the end, and of the others only the end.
         if (step === 1) await expect.poll(() => shownOn(page)).toBe(fragmentOf({ step, choices }));
         else await skipTo(page, fragmentOf({ step, choices }));
@@ -161,9 +135,18 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
 
     // Going back shows the end of each moment, and then the one before it.
     await page.goBack();
-    await page.locator('[data-coverage="The older program"]', { hasText: "71 %" }).waitFor();
+    await page.locator('[data-coverage="The older program"]', { hasText: "70 %" }).waitFor();
     expect(await page.locator('[data-coverage="Hearsay"]').textContent()).toBe("100 %");
+    await page.goBack();
+    const unreachable = page.getByRole("button", { name: /out of reach$/ });
+    await expect.poll(() => unreachable.count()).toBe(5);
+    expect(await page.getByRole("region", { name: "Hearsay" }).locator(".one-way").count()).toBe(0);
+    expect(await page.locator(".one-way.strong").count()).toBeGreaterThan(5);
+    await page.goto(`${folder}/story.html#6`);
+    await page.locator(".cable:not(.broken)").waitFor({ state: "attached" });
+    expect(await page.locator(".building").count()).toBe(2);
     await page.goto(`${folder}/story.html#6.1`);
+    await page.locator(".cable.broken").waitFor({ state: "attached" });
     const known = page.locator(".figures b");
     await expect.poll(() => known.allTextContents()).toEqual(["8", "8"]);
     await page.getByRole("button", { name: "Only one is kept" }).click();
@@ -188,6 +171,14 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
       for (let presses = 0; presses < 40 && !(await hasFocus()); presses++) await page.keyboard.press("Tab");
       await page.keyboard.press("Enter");
     });
+    expect(complaints).toEqual([]);
+  });
+
+  test.each(["story.html", "index.html"])("%s leads to the manual", async (name) => {
+    const { page, complaints } = await watchedPage(browser, { viewport: { width: 390, height: 844 } });
+    await page.goto(`${folder}/${name}`);
+    await page.getByRole("link", { name: "Manual" }).click();
+    await page.getByText("node_modules/hearsay/docs/README.md").waitFor();
     expect(complaints).toEqual([]);
   });
 

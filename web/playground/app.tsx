@@ -194,6 +194,7 @@ export function App() {
           <img src="./icon.svg" alt="" width="22" height="22" /> Hearsay <span class="faint">playground</span>
         </h1>
         <span class="whose">{isLive ? "the real program, in a simulated network" : `trace ${session.name}`}</span>
+        <a href="./manual.html">Manual</a>
         <CopyAddress isOff={!isLive} />
         <button
           type="button"

@@ -146,6 +146,13 @@ export class Chronicle {
     return all;
   }
 
+  /** The links that only one end has reported, which alone sends messages over them. */
+  oneWayLinks(): (readonly [from: number, to: number])[] {
+    return [...this.#links.values()].flatMap(({ a, b, ends }) =>
+      ends === 3 ? [] : [ends === 1 ? ([a, b] as const) : ([b, a] as const)],
+    );
+  }
+
   #shown(peer: TrackedPeer, up: number): Status {
     if (peer.status === "killed") return 2 * peer.deadFor.size > up ? "dead" : "killed";
     if (peer.status === "left") return "left";

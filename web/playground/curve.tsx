@@ -19,7 +19,7 @@ export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly la
   if (last === undefined) return <p class="empty">No message has been published yet.</p>;
   const reached = [...hadMs].filter((ms) => ms >= 0).sort((a, b) => a - b);
   const theoryMs = latencyMs === undefined ? 0 : roundsOf(last.peers) * latencyMs;
-  const endMs = Math.max(theoryMs * 1.1, Math.min(reached.at(-1) ?? 0, 4 * theoryMs || Number.POSITIVE_INFINITY), 20);
+  const endMs = Math.max(theoryMs * 1.1, reached.at(-1) ?? 0, 20);
   const x = (ms: number) => left + ((width - left - right) * Math.min(ms, endMs)) / endMs;
   const y = (share: number) => height - bottom - (height - bottom - top) * Math.min(1, share);
   // Put the label on the side with more space.

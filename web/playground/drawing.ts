@@ -14,6 +14,8 @@ const nearPx = 22;
 /** Least distance between peers at which their numbers are drawn. */
 const numberPx = 17;
 const numberedMax = 80;
+/** The least distance between the two sides of a partition. It has room for the numbers of both. */
+const gapPx = 56;
 const drawnFlightsMax = 6_000;
 
 /** The picture of one network. */
@@ -38,7 +40,9 @@ export class Drawing {
   #from = new Float32Array(0);
   #to = new Float32Array(0);
   #spacingPx = 1;
-  #isSplit = false;
+  /** x, y of the middle of each side of a partition. */
+  #middles: (readonly [x: number, y: number])[] = [];
+  #isNumbered = false;
   #movedAt = Number.NEGATIVE_INFINITY;
   #placedFor = "";
   #areLinksStale = true;
@@ -138,11 +142,17 @@ export class Drawing {
       this.#placedFor = key;
       const sides = new Uint8Array(planned);
       sides.set(known);
-      const { places: unit, spacing, isSplit } = placesOf(sides, this.#width / this.#height);
       const radius = Math.max(20, Math.min(this.#width, this.#height) / 2 - marginPx);
+      const {
+        places: unit,
+        spacing,
+        middles,
+      } = placesOf(sides, this.#width / this.#height, Math.min(1, gapPx / radius));
       this.#to = unit.map((value, i) => (i % 2 === 0 ? this.#width : this.#height) / 2 + value * radius);
       this.#spacingPx = spacing * radius;
-      this.#isSplit = isSplit;
+      this.#middles = middles.map(([x, y]) => [this.#width / 2 + x * radius, this.#height / 2 + y * radius]);
+      // This goes by the whole network, so that a partition takes no numbers away.
+      this.#isNumbered = planned <= numberedMax && (2 * Math.PI * radius) / planned >= numberPx;
       const isFirst = this.#places.length !== this.#to.length;
       this.#from = isFirst ? this.#to : this.#places.slice();
       this.#places = isFirst ? this.#to.slice() : this.#places;
@@ -205,7 +215,7 @@ export class Drawing {
     }
     this.#drawFlights(pen, this.#shownAt, size);
     this.#drawMarkers(pen, size);
-    if (total <= numberedMax && this.#spacingPx >= numberPx && !this.#isSplit) this.#drawNumbers(pen, total, size);
+    if (this.#isNumbered) this.#drawNumbers(pen, frame, size);
   }
 
   /** Draws a ring around each peer that has the last message. */
@@ -264,18 +274,18 @@ export class Drawing {
     pen.setLineDash([]);
   }
 
-  #drawNumbers(pen: CanvasRenderingContext2D, total: number, size: number): void {
+  #drawNumbers(pen: CanvasRenderingContext2D, { sides }: Frame, size: number): void {
     pen.fillStyle = this.#palette.faintInk;
     pen.font = '11px system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", sans-serif';
     pen.textAlign = "center";
     pen.textBaseline = "middle";
-    for (let number = 1; number <= total; number++) {
+    for (let number = 1; number <= sides.length; number++) {
       const place = this.placeOf(number)!;
       // The number stands on the outer side of the peer, away from the links.
-      const [dx, dy] = [place.x - this.#width / 2, place.y - this.#height / 2];
-      const distance = Math.hypot(dx, dy) || 1;
+      const [x, y] = this.#middles[sides[number - 1]!]!;
+      const angle = Math.atan2(place.y - y, place.x - x);
       const away = size + 11;
-      pen.fillText(String(number), place.x + (dx / distance) * away, place.y + (dy / distance) * away);
+      pen.fillText(String(number), place.x + Math.cos(angle) * away, place.y + Math.sin(angle) * away);
     }
   }
 

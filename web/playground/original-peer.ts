@@ -54,6 +54,11 @@ export class OriginalPeer implements Core<ClassicMessage> {
     return this.#nextRoundAt;
   }
 
+  /** Whether it refuses connect requests. */
+  get isFull(): boolean {
+    return this.#neighbors.size >= neighborsMax;
+  }
+
   /** Registers with a majority of the seeds. */
   start(_now: number, seeds: readonly Address[]): void {
     this.#seeds = sample(this.#random, seeds, Math.floor(seeds.length / 2) + 1);
@@ -99,7 +104,7 @@ export class OriginalPeer implements Core<ClassicMessage> {
       this.#effects.close(link);
       call.answered?.(now, message);
     } else if (message.type === "connect-request") {
-      if (this.#neighbors.size >= neighborsMax) {
+      if (this.isFull) {
         this.#effects.close(link);
         return;
       }

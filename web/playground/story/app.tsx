@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { theme, toggleTheme } from "../../graph/theme.js";
+import { currentTheme, onThemeChange, toggleTheme } from "../../graph/theme-choice.js";
 import { classicPlaceOf, fragmentOf, placeOf } from "./address.js";
 import { Chapter } from "./chapter.js";
 import { ClassicChapter } from "./classic/chapter.js";
@@ -20,6 +20,8 @@ export function App() {
   const place = placeOf(fragment);
   const classic = classicPlaceOf(fragment);
   const current = stops.findIndex(({ name }) => name === (classic?.step.letter ?? String(place.step)));
+  const [theme, setTheme] = useState(currentTheme);
+  useEffect(() => onThemeChange(setTheme), []);
   const [hasFailed, setHasFailed] = useState(false);
   /** The URL fragment of the latest choice, which plays from its start. Any other fragment jumps to its end. */
   const chosen = useRef<string | undefined>(undefined);
@@ -66,13 +68,14 @@ export function App() {
             </a>
           ))}
         </nav>
+        <a href="./manual.html">Manual</a>
         <button
           type="button"
           class="round"
-          aria-label={theme.value === "dark" ? "Light theme" : "Dark theme"}
+          aria-label={theme === "dark" ? "Light theme" : "Dark theme"}
           onClick={toggleTheme}
         >
-          {theme.value === "dark" ? "☀" : "☾"}
+          {theme === "dark" ? "☀" : "☾"}
         </button>
       </header>
       <main>

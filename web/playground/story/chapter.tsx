@@ -1,6 +1,7 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { fragmentOf } from "./address.js";
 import { Figures } from "./figures.js";
+import { useFocusHeir } from "./focus.js";
 import { Network } from "./network.js";
 import { momentAt } from "./pace.js";
 import { Paragraph } from "./paragraph.js";
@@ -28,6 +29,9 @@ export function Chapter({ step, choices, isFresh, recorder, onChoose }: ChapterP
   const [playedMs, setPlayedMs] = useState(0);
   const [isPlaying, setIsPlaying] = useState(false);
   const number = steps.indexOf(step) + 1;
+  // Everything that the reader can do next follows the text, so Tab leads there.
+  const words = useRef<HTMLDivElement>(null);
+  useFocusHeir(words);
 
   useEffect(() => {
     let isWanted = true;
@@ -79,7 +83,7 @@ export function Chapter({ step, choices, isFresh, recorder, onChoose }: ChapterP
 
   return (
     <>
-      <div class="words" aria-live="polite">
+      <div class="words" aria-live="polite" ref={words} tabIndex={-1}>
         {isDone && shown.act !== undefined ? <Paragraph text={shown.act.explanation(outcome!)} /> : null}
         {isDone || shown === undefined ? (
           act === undefined ? null : (

@@ -1,5 +1,6 @@
-/** Where peers are drawn: in a ring, on the two sides of a partition, or as a tree. */
-import { type Places, placesOf } from "../places.js";
+/** Where peers are drawn: in a ring, in two buildings, or as a tree. */
+import { placesOf } from "../places.js";
+import { type Building, buildingsOf } from "./buildings.js";
 import type { Playback, Spread } from "./playback.js";
 import type { Shown } from "./shown.js";
 import { treePlacesOf } from "./tree-places.js";
@@ -10,13 +11,12 @@ export interface Geometry {
   readonly height: number;
   readonly places: Float32Array;
   readonly radius: number;
+  readonly buildings?: readonly Building[];
 }
 
 /** Least distance from the picture's edge to the middle of a peer, in CSS pixels. Small pictures have less. */
 const marginPx = { min: 22, max: 36 };
 const discPx = { min: 10, max: 27 };
-/** Extra space between the two sides of a partition, in CSS pixels. */
-const gapPx = 24;
 
 /** The tree that is shown now. Undefined if peers stand in a ring. */
 export function treeOf({
@@ -36,10 +36,11 @@ export function treeOf({
 
 /** The places of peers in a picture of this size. */
 export function geometryOf(shown: Shown, playback: Playback, width: number, height: number): Geometry {
+  const { buildings } = shown.step;
+  if (buildings !== undefined) return { width, height, ...buildingsOf(buildings, width, height) };
   const tree = playback === shown.ours ? treeOf(shown) : undefined;
-  const sides = Uint8Array.from(playback.peers(), ({ side }) => side);
-  const unit: Places =
-    tree === undefined ? placesOf(sides, width / height) : treePlacesOf(tree.root, tree.parents, sides.length);
+  const total = playback.peers().length;
+  const unit = tree === undefined ? placesOf(new Uint8Array(total), 1) : treePlacesOf(tree.root, tree.parents, total);
   const side = Math.min(width, height);
   const margin = Math.max(marginPx.min, Math.min(marginPx.max, side / 9));
   const shorter = Math.max(20, side / 2 - margin);
@@ -52,11 +53,7 @@ export function geometryOf(shown: Shown, playback: Playback, width: number, heig
     return Math.min((size / 2 - margin) / furthest, 1.5 * shorter);
   };
   const scales = [stretched(width, 0), stretched(height, 1)] as const;
-  const splitAxis = width >= height ? 0 : 1;
-  const placed = (value: number, axis: 0 | 1) =>
-    (axis === 0 ? width : height) / 2 +
-    value * scales[axis] +
-    (unit.isSplit && axis === splitAxis ? (Math.sign(value) * gapPx) / 2 : 0);
+  const placed = (value: number, axis: 0 | 1) => (axis === 0 ? width : height) / 2 + value * scales[axis];
   return {
     width,
     height,

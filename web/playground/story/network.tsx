@@ -63,6 +63,7 @@ export function Network({ label, shown, playback, marked, line, canClick, onClic
             tree={playback === shown.ours ? treeOf(shown)?.parents : undefined}
             showsWaste={figures === "copies"}
             showsVerdicts={figures === "verdicts"}
+            showsDirections={playback === shown.classic}
             actMs={shown.spans[0]!.fromMs}
             marked={marked}
             line={line}

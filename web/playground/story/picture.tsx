@@ -1,5 +1,8 @@
+import type { Status } from "../frames.js";
+import type { Building, Point } from "./buildings.js";
 import type { Geometry } from "./geometry.js";
-import type { Copy, Playback, Spread } from "./playback.js";
+import { arrowheadOf, pathOf, pointAlong, pointOf, routeOf } from "./lines.js";
+import { type Copy, isDead, type Playback, type Spread } from "./playback.js";
 
 /** What the picture shows. */
 export interface PictureProps {
@@ -14,6 +17,8 @@ export interface PictureProps {
   readonly tree: ReadonlyMap<number, number> | undefined;
   readonly showsWaste: boolean;
   readonly showsVerdicts: boolean;
+  /** Whether one-way links are arrows, and the peers that they leave without news are marked. */
+  readonly showsDirections: boolean;
   /** When the reader last did something. */
   readonly actMs: number;
   /** The peer that the text names. */
@@ -32,33 +37,39 @@ export function Picture(props: PictureProps) {
     .filter(({ publishedAt }) => publishedAt >= fromMs && publishedAt <= at)
     .slice(-recentMax);
   const copies = playback.copies.filter(({ sentAt }) => sentAt >= fromMs && sentAt <= at);
-  const place = (number: number) =>
-    [geometry.places[2 * number - 2] ?? 0, geometry.places[2 * number - 1] ?? 0] as const;
+  const place = (number: number) => pointOf(geometry, number);
+  const lineOf = (from: number, to: number) => pathOf(routeOf(geometry, from, to));
   const peers = playback.peers();
+  const oneWay = props.showsDirections ? playback.oneWayLinks() : [];
+  const unreachable = props.showsDirections ? playback.unreachable() : [];
   // Links across a cut are hidden at once, although their two ends have not noticed the cut yet.
   const links = playback.links().filter(([a, b]) => peers[a - 1]!.side === peers[b - 1]!.side);
   const branches = tree && [...tree].filter(([child]) => !isDead(peers[child - 1]!.status));
   return (
     <section class="network" aria-label={props.label}>
       <svg width={geometry.width} height={geometry.height} aria-hidden="true">
-        <path class="spare" d={links.map(([a, b]) => lineOf(place(a), place(b))).join("")} />
-        {branches === undefined ? null : (
-          <path class="branch" d={branches.map(([child, teller]) => lineOf(place(teller), place(child))).join("")} />
+        {geometry.buildings === undefined ? null : (
+          <Buildings buildings={geometry.buildings} isCut={peers.some(({ side }) => side !== 0)} />
         )}
-        {props.line === undefined ? null : <path class="cut" d={lineOf(place(props.line[0]), place(props.line[1]))} />}
+        <path class="spare" d={links.map(([a, b]) => lineOf(a, b)).join("")} />
+        {branches === undefined ? null : (
+          <path class="branch" d={branches.map(([child, teller]) => lineOf(teller, child)).join("")} />
+        )}
+        {props.line === undefined ? null : <path class="cut" d={lineOf(...props.line)} />}
         {recent.map((spread, index) => (
-          <path key={spread.publishedAt} class={`carried news-${index + 1}`} d={carriedBy(spread, at, place)} />
+          <path key={spread.publishedAt} class={`carried news-${index + 1}`} d={carriedBy(spread, at, lineOf)} />
+        ))}
+        {oneWay.map(([from, to]) => (
+          <path
+            key={`${from} ${to}`}
+            class={unreachable.includes(from) ? "one-way strong" : "one-way"}
+            d={lineOf(from, to) + arrowheadOf(geometry, from, to)}
+          />
         ))}
         {copies
           .filter(({ arrivesAt }) => arrivesAt > at)
           .map((copy) => (
-            <InFlight
-              key={`${copy.from} ${copy.to} ${copy.sentAt}`}
-              copy={copy}
-              at={at}
-              place={place}
-              radius={geometry.radius}
-            />
+            <InFlight key={`${copy.from} ${copy.to} ${copy.sentAt}`} copy={copy} at={at} geometry={geometry} />
           ))}
       </svg>
       {peers.map(({ number, status }) => {
@@ -80,6 +91,7 @@ export function Picture(props: PictureProps) {
             aria-disabled={!isOpen}
             tabIndex={isOpen ? 0 : -1}
             data-marked={marked === number}
+            data-unreachable={unreachable.includes(number)}
             style={{
               width: `${2 * geometry.radius}px`,
               height: `${2 * geometry.radius}px`,
@@ -90,7 +102,10 @@ export function Picture(props: PictureProps) {
           >
             <span class="unseen">Peer </span>
             {number}
-            <span class="unseen">{describePeer(status, knows)}</span>
+            <span class="unseen">
+              {describePeer(status, knows)}
+              {unreachable.includes(number) ? ", out of reach" : ""}
+            </span>
             {wasted.length === 0 ? null : (
               <span class="waste">
                 +{wasted.length}
@@ -118,19 +133,26 @@ export function Picture(props: PictureProps) {
   );
 }
 
-type Point = readonly [x: number, y: number];
+/** The two buildings, and the cable between them. A cut cable has a gap. */
+function Buildings({ buildings, isCut }: { readonly buildings: readonly Building[]; readonly isCut: boolean }) {
+  const cable = buildings.map(({ socket }) => socket);
+  const piece = (from: number, to: number) => pathOf([pointAlong(cable, from), pointAlong(cable, to)]);
+  return (
+    <>
+      {buildings.map(({ x, y, width, height, peers }) => (
+        <rect key={peers[0]} class="building" x={x} y={y} width={width} height={height} rx="10" />
+      ))}
+      <path class={isCut ? "cable broken" : "cable"} d={isCut ? piece(0, 0.3) + piece(0.7, 1) : piece(0, 1)} />
+    </>
+  );
+}
 
-function InFlight(props: {
-  readonly copy: Copy;
-  readonly at: number;
-  readonly radius: number;
-  place(number: number): Point;
-}) {
-  const { copy, at, place, radius } = props;
-  const [[fromX, fromY], [toX, toY]] = [place(copy.from), place(copy.to)];
+function InFlight({ copy, at, geometry }: { readonly copy: Copy; readonly at: number; readonly geometry: Geometry }) {
   const part = (at - copy.sentAt) / (copy.arrivesAt - copy.sentAt);
-  const [x, y] = [fromX + part * (toX - fromX), fromY + part * (toY - fromY)];
-  return <circle class={copy.isWasted ? "copy wasted" : "copy"} cx={x} cy={y} r={Math.max(4, 0.34 * radius)} />;
+  const [x, y] = pointAlong(routeOf(geometry, copy.from, copy.to), part);
+  return (
+    <circle class={copy.isWasted ? "copy wasted" : "copy"} cx={x} cy={y} r={Math.max(4, 0.34 * geometry.radius)} />
+  );
 }
 
 /** A few words beside a peer. */
@@ -159,22 +181,14 @@ function Note(props: {
   );
 }
 
-function lineOf([fromX, fromY]: Point, [toX, toY]: Point): string {
-  return `M${fromX.toFixed(1)} ${fromY.toFixed(1)}L${toX.toFixed(1)} ${toY.toFixed(1)}`;
-}
-
-function carriedBy({ tellers, hadAt }: Spread, at: number, place: (number: number) => Point): string {
+function carriedBy({ tellers, hadAt }: Spread, at: number, lineOf: (from: number, to: number) => string): string {
   return [...tellers]
     .filter(([peer]) => hadAt.get(peer)! <= at)
-    .map(([peer, teller]) => lineOf(place(teller), place(peer)))
+    .map(([peer, teller]) => lineOf(teller, peer))
     .join("");
 }
 
-function isDead(status: string): boolean {
-  return status === "killed" || status === "dead";
-}
-
-function describePeer(status: string, knows: readonly boolean[]): string {
+function describePeer(status: Status, knows: readonly boolean[]): string {
   if (isDead(status)) return ", dead";
   if (knows.length === 0) return "";
   const [first, second] = knows;
@@ -187,7 +201,7 @@ function describePeer(status: string, knows: readonly boolean[]): string {
 }
 
 /** What other peers have said about this one since the last act. */
-function verdictOn(playback: Playback, number: number, status: string, sinceMs: number): string | undefined {
+function verdictOn(playback: Playback, number: number, status: Status, sinceMs: number): string | undefined {
   const [doubted, cleared, dead] = (["doubted", "cleared", "dead"] as const).map((is) =>
     playback.countVerdicts(number, is, sinceMs),
   ) as [number, number, number];

@@ -82,6 +82,25 @@ export class Playback {
     return Array.from({ length: numbers.length / 3 }, (_, index) => [numbers[3 * index]!, numbers[3 * index + 1]!]);
   }
 
+  /** The links that carry messages in one direction only. */
+  oneWayLinks(): (readonly [from: number, to: number])[] {
+    return this.#chronicle.oneWayLinks();
+  }
+
+  /** The running peers to which no chain of links leads from most others, so that they miss most messages. */
+  unreachable(): number[] {
+    const running = this.peers().flatMap(({ number, status }) => (isDead(status) ? [] : [number]));
+    const oneWay = this.oneWayLinks();
+    const ways = this.links()
+      .flatMap(([a, b]) => [[a, b] as const, [b, a] as const])
+      .filter(([from, to]) => !oneWay.some(([one, other]) => one === to && other === from));
+    return running.filter((peer) => {
+      const sources = new Set([peer]);
+      for (const source of sources) for (const [from, to] of ways) if (to === source) sources.add(from);
+      return 2 * sources.size <= running.length;
+    });
+  }
+
   /** Number of peers that have reached this verdict on a peer since a moment. */
   countVerdicts(on: number, is: Verdict["is"], sinceMs: number): number {
     const verdicts = [...(this.#verdicts.get(on)?.values() ?? [])];
@@ -100,6 +119,11 @@ export class Playback {
     const is = event === "suspect" ? "doubted" : event === "dead" ? "dead" : "cleared";
     this.#verdicts.set(subject, verdicts.set(peer, { at, is }));
   }
+}
+
+/** Whether a peer was killed, whether or not the others know it. */
+export function isDead(status: Status): boolean {
+  return status === "killed" || status === "dead";
 }
 
 function isVerdict(event: string): boolean {

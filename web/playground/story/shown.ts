@@ -1,7 +1,7 @@
 /** A part of the story, ready to be shown: what the reader chose, what happened then, and how fast it is played. */
 import type { Recording } from "../recording.js";
 import { lengthOf, type Span, spansOf } from "./pace.js";
-import { Playback } from "./playback.js";
+import { isDead, Playback } from "./playback.js";
 import { type Act, type Outcome, runOf, type StoryStep } from "./steps.js";
 import { countBehind } from "./tree-places.js";
 
@@ -47,12 +47,13 @@ export function outcomeOf({ step, choices, ours, classic }: Shown): Outcome {
   const choice = choices.at(-1) ?? 0;
   return {
     choice,
-    peers: ours.peers().filter(({ status }) => status !== "killed" && status !== "dead").length,
+    peers: ours.peers().filter(({ status }) => !isDead(status)).length,
     reached: had.length,
     copies: copies.length,
     wasted: copies.filter(({ isWasted, arrivesAt }) => isWasted && arrivesAt <= ours.at).length,
     behind: before === undefined ? 0 : countBehind(choice, before.tellers),
     percent: ours.coveragePercent,
     classicPercent: classic?.coveragePercent ?? 0,
+    unreachable: classic?.unreachable() ?? [],
   };
 }

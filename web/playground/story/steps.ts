@@ -37,6 +37,8 @@ export interface Outcome {
   readonly percent: number;
   /** Share of the expected deliveries in the classic network, in percent. */
   readonly classicPercent: number;
+  /** The peers of the classic network to which no links lead from most others. */
+  readonly unreachable: readonly number[];
 }
 
 /** Where peers stand: in a ring, as the tree of the newest message, or as the tree of the last one that reached all. */
@@ -68,6 +70,15 @@ export interface Act {
 /** The peer with the largest subtree in "A tree can break". It changes with the protocol's random draws. */
 const hub = 3;
 
+/** The classic peer in "The older way" whose only source of news is killed. It changes with the random draws too. */
+const orphan = 20;
+
+/** The peers on each side of the cable in "Cut in two". */
+const buildings = [
+  [1, 2, 3, 4, 5, 6, 7, 8],
+  [9, 10, 11, 12, 13, 14, 15, 16],
+] as const;
+
 /** A paper. */
 export interface Source {
   readonly name: string;
@@ -84,6 +95,8 @@ export interface StoryStep {
   /** The time in the run at which the step begins. */
   readonly fromMs: number;
   readonly layout: Layout;
+  /** The peers of each of two buildings. They are drawn there, whatever the layout. */
+  readonly buildings?: readonly [readonly number[], readonly number[]];
   readonly figures: Figures;
   readonly acts: readonly Act[];
   /** The file of this repository that does what the step shows. */
@@ -93,6 +106,7 @@ export interface StoryStep {
 
 const bytes = 64;
 const says = (peer: number, atMs: number) => at(atMs, publish(these(peer), 1, bytes));
+const listOf = (peers: readonly number[]) => new Intl.ListFormat("en").format(peers.map(String));
 const hyParView = { name: "HyParView, 2007", address: "https://doi.org/10.1109/DSN.2007.56" };
 const plumtree = { name: "Plumtree, 2007", address: "https://doi.org/10.1109/SRDS.2007.27" };
 
@@ -171,7 +185,7 @@ export const steps: readonly StoryStep[] = [
           "piece of news.",
         marked: 1,
         faults: (peer, atMs) => [says(peer, atMs)],
-        untilMs: 2_650,
+        untilMs: 2_700,
         layout: "tree",
         pace: { holdMs: 1_200 },
         watch: "The peers take new places around the sender, and the news uses only the remaining lines.",
@@ -197,12 +211,12 @@ export const steps: readonly StoryStep[] = [
         marked: hub,
         isOnly: true,
         faults: (peer, atMs) => [says(1, atMs), at(atMs + 5, crash(these(peer)))],
-        untilMs: 2_900,
+        untilMs: 2_950,
         layout: "last-tree",
         watch: `Peer ${hub} is dead. How will the news reach the peers behind it?`,
         explanation: ({ behind, choice }) =>
-          `The neighbors of peer ${choice} noticed that it was gone, and asked other neighbors for the news. So all ${behind} peers behind it ` +
-          "got the news after all, a moment later. The tree does not use the thin lines: they are for such cases.",
+          "Over the thin lines, neighbors send no news, but say which news they have. So peers behind peer " +
+          `${choice} learned that they had missed some, and asked for it. All ${behind} of them got it after all, a moment later.`,
       },
     ],
     code: "src/core/plumtree/plumtree.ts",
@@ -253,6 +267,7 @@ export const steps: readonly StoryStep[] = [
     scenario: quiet({ peers: 16, randomSeed: 2, steps: [says(1, 1_500)] }),
     fromMs: 2_000,
     layout: "ring",
+    buildings,
     figures: "sides",
     acts: [
       {
@@ -260,22 +275,22 @@ export const steps: readonly StoryStep[] = [
           "These peers are in two buildings, which only one cable connects. Cut it. Then a peer on each side will have news.",
         answers: ["Cut the cable"],
         faults: (_choice, atMs) => [
-          at(atMs, partition(these(9, 10, 11, 12, 13, 14, 15, 16))),
+          at(atMs, partition(these(...buildings[1]))),
           says(2, atMs + 2_400),
           says(12, atMs + 2_400),
         ],
-        untilMs: 5_000,
+        untilMs: 10_000,
         layout: "ring",
         pace: { holdMs: 900 },
         watch: "Peer 2 and peer 12 both have news.",
         explanation: () =>
-          "Each side goes on without the other, and knows only its own news. Soon, each side believes that all peers of the other are dead.",
+          "Each side goes on without the other, and knows only its own news. By now, each side believes that all peers of the other are dead.",
       },
       {
         prompt: "Now the cable is repaired. What will happen to the two pieces of news? Guess.",
         answers: ["Each side keeps its own", "Only one is kept", "Both reach everybody"],
         faults: (_choice, atMs) => [at(atMs, heal())],
-        untilMs: 6_100,
+        untilMs: 13_000,
         layout: "ring",
         pace: { slowness: 12, holdMs: 900 },
         watch: "Some peers of the two sides have found each other again.",
@@ -290,23 +305,36 @@ export const steps: readonly StoryStep[] = [
   {
     title: "The older way",
     scenario: { ...ofScene(scenes.find(({ name }) => name === "beside-classic")!, 1), ...onTrees, steps: [] },
-    fromMs: 11_900,
+    fromMs: 1_900,
     layout: "ring",
     figures: "coverage",
     acts: [
       {
         prompt:
-          "The first network runs Hearsay. The second runs the classic system’s original program, which has no tree, never " +
-          "replaces lost neighbors, and never asks for news that it missed. Kill the same five peers in both networks.",
+          "The first network runs Hearsay, and the second the classic system’s original program. There, a peer with four neighbors " +
+          "refuses a fifth, but the refused peer does not notice. It sends news over that link, and gets none back: a *one-way link*, " +
+          "drawn as an orange arrow.",
+        answers: ["Let the news flow"],
+        faults: () => [],
+        untilMs: 11_900,
+        layout: "ring",
+        pace: { slowness: 3, pauseMaxMs: 60 },
+        watch: "There is a new piece of news every second. Watch the peers with an orange ring.",
+        explanation: ({ percent, classicPercent, unreachable }) =>
+          `No peer has failed. Yet with the older program only ${classicPercent} % of all news arrived, and with Hearsay ${percent} %. ` +
+          `The cause is the one-way links: between peers ${listOf(unreachable)} and the rest, every arrow points away from them.`,
+      },
+      {
+        prompt: "Now kill the same five peers in both networks.",
         answers: ["Kill five peers"],
         faults: (_choice, atMs) => [at(atMs, crash(count(5)))],
-        untilMs: 34_900,
+        untilMs: 33_900,
         layout: "ring",
         pace: { slowness: 2, pauseMaxMs: 60 },
-        watch: "There is a new piece of news every second.",
+        watch: `Watch peer ${orphan} of the older program.`,
         explanation: ({ percent, classicPercent }) =>
-          `With Hearsay, the running peers got ${percent} % of all news; with the older program, ${classicPercent} %. There, a peer that loses all ` +
-          "its neighbors is cut off forever.",
+          `The older program is now at ${classicPercent} %: peer ${orphan} has lost the only link that brought it news, and never looks for another. ` +
+          `Hearsay’s links work both ways, and its peers replace lost neighbors, so it is still at ${percent} %.`,
       },
     ],
     code: "src/core/membership/overlay.ts",

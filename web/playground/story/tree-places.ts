@@ -6,7 +6,11 @@ import type { Places } from "../places.js";
  *
  * @param parents - for each peer but the root, the peer that it gets messages from
  */
-export function treePlacesOf(root: number, parents: ReadonlyMap<number, number>, total: number): Places {
+export function treePlacesOf(
+  root: number,
+  parents: ReadonlyMap<number, number>,
+  total: number,
+): Pick<Places, "places" | "spacing"> {
   const children = new Map<number, number[]>();
   for (const [child, parent] of [...parents].sort(([a], [b]) => a - b)) {
     children.set(parent, [...(children.get(parent) ?? []), child]);
@@ -30,7 +34,7 @@ export function treePlacesOf(root: number, parents: ReadonlyMap<number, number>,
     places[2 * peer - 2] = distance * Math.cos(angle);
     places[2 * peer - 1] = distance * Math.sin(angle);
   }
-  return { places, spacing: Math.min((2 * Math.PI) / Math.max(8, leaves), 1.25 / deepest), isSplit: false };
+  return { places, spacing: Math.min((2 * Math.PI) / Math.max(8, leaves), 1.25 / deepest) };
 }
 
 /** How many peers get messages through this one, directly or not. */
