@@ -37,6 +37,7 @@ const entries = {
   "sim/index": "src/sim/index.ts",
   "admin/index": "src/admin/index.ts",
   "queue/index": "src/queue/index.ts",
+  "keys/index": "src/keys/index.ts",
   "bullmq/index": "src/bullmq/index.ts",
   "bullmq/register/index": "src/bullmq/register/index.ts",
   "bullmq/test/index": "src/bullmq/test/index.ts",

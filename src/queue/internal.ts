@@ -7,6 +7,7 @@
 
 export { firstReaching } from "../core/collections/binary-search.js";
 export { type CommandOptions, callNameOf } from "./client/client.js";
+export { queueClosedError } from "./client/errors.js";
 export { runInJobContext } from "./client/job-context.js";
 export {
   countSchedules,
@@ -20,7 +21,7 @@ export {
 } from "./client/paging.js";
 export { Transfer } from "./client/transfer.js";
 export { isBinding, type VoterList } from "./consensus/voter-list.js";
-export type { Endpoint } from "./endpoint/endpoint.js";
+export { Endpoint, type LockUser } from "./endpoint/endpoint.js";
 export { checkDeletable } from "./entry/delete-queue.js";
 export { measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.js";
 export { checkedJob } from "./entry/handle.js";
@@ -72,6 +73,7 @@ export { databaseLabel, isDatabaseLabel } from "./model/entries.js";
 export { type EventHead, idsPerMs } from "./model/event-log.js";
 export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.js";
 export { addTo, footprintOf, noFootprint } from "./model/footprint.js";
+export { lockPrefix, type ValueRecord } from "./model/key-records.js";
 export { type MissingJobs, missingJobsOf } from "./model/missing-jobs.js";
 export {
   type AttributeRecord,
@@ -102,6 +104,7 @@ export {
 } from "./model/records.js";
 export type { ScheduleEntry } from "./model/schedule-entry.js";
 export { Store } from "./model/store.js";
+export { isStore, queueOfStore, storeNameMaxBytes, storeOfQueue, titleOf } from "./model/store-name.js";
 export { extensionOf } from "./model/transitions.js";
 export { truncate } from "./model/truncate.js";
 export { type JobView, viewsOf } from "./model/views.js";
@@ -110,6 +113,7 @@ export {
   checkedKey,
   checkedPriority,
   checkName,
+  integer,
   jobOf,
   optionsOf,
   replicaSettingsOf,
@@ -118,9 +122,11 @@ export {
 export {
   type ArgsOf,
   type ClaimTerms,
+  type CommandName,
   type Destination,
   type ImportCounts,
   lanes,
+  lockPollMs,
   type Range,
   type Refusal,
   type ResultOf,

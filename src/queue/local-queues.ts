@@ -2,6 +2,7 @@
 
 import type { Peer } from "../api/peer.js";
 import { isCatalog } from "./model/catalog-entry.js";
+import { isStore } from "./model/store-name.js";
 import type { LocalQueue } from "./types.js";
 
 /** The symbol is global, because the admin endpoint may be in another bundle. */
@@ -40,5 +41,7 @@ export function noteWorker(peer: Peer): void {
 
 /** What this process knows of each queue that it has open. It sends nothing, so it suits metrics scrapes. */
 export function localQueues(peer: Peer): LocalQueue[] {
-  return [...registryOf(peer).byName].flatMap(([name, entry]) => (isCatalog(name) ? [] : entry.snapshot()));
+  return [...registryOf(peer).byName].flatMap(([name, entry]) =>
+    isCatalog(name) || isStore(name) ? [] : entry.snapshot(),
+  );
 }

@@ -52,6 +52,11 @@ export function text(text: string): Uint8Array {
  */
 // biome-ignore lint/suspicious/noExplicitAny: a variable that has held one payload must take any other.
 export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
+  return encoder.encode(jsonText(value)) as Json<Value>;
+}
+
+/** Like {@link json}, without the encoding. */
+export function jsonText(value: unknown): string {
   let written: string | undefined;
   try {
     written = JSON.stringify(value);
@@ -65,7 +70,7 @@ export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
   if (emptied !== undefined) {
     throw new HearsayError("bad-payload", `JSON can't hold the ${emptied} in the value: ${plainDataAdvice}`);
   }
-  return encoder.encode(written) as Json<Value>;
+  return written;
 }
 
 /** @throws HearsayError `bad-payload` unless the payload is a string, or bytes that have not been transferred */

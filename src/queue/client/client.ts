@@ -5,9 +5,17 @@ import type { Schedule } from "../../api/scheduling/schedule.js";
 import { abortable, type Wait } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
 import { type JobRecord, type QueueRecord, recordBytes } from "../model/records.js";
+import { titleOf } from "../model/store-name.js";
 import { waitMsOf } from "../options.js";
 import type { OfJob } from "../protocol/commands.js";
-import { type ArgsOf, type CommandName, type LaneName, lanes, type ResultOf } from "../protocol/commands.js";
+import {
+  type ArgsOf,
+  type CommandName,
+  type CommandResult,
+  type LaneName,
+  lanes,
+  type ResultOf,
+} from "../protocol/commands.js";
 import type { StreamPosition } from "../protocol/messages.js";
 import type { QueueCallOptions, RecoveryOptions, RecoveryResult } from "../types.js";
 import { errorOf, queueClosedError } from "./errors.js";
@@ -28,6 +36,12 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   subscribe: "listen",
   names: "list",
   erase: "obliterate",
+  getKey: "get",
+  listKeys: "list",
+  setKey: "set",
+  deleteKey: "delete",
+  incrementKey: "increment",
+  takeLock: "lock",
 };
 
 /** The name of a command's call in error messages. */
@@ -38,6 +52,8 @@ export function callNameOf(name: CommandName): string {
 /** A call's timeout and signal, and how its command is sent. */
 export interface CommandOptions extends QueueCallOptions {
   readonly records?: readonly QueueRecord[] | undefined;
+  /** An upper bound for the JSON of the command's arguments, which saves encoding them twice. */
+  readonly boundBytes?: number | undefined;
   /** The call's name in errors, if several calls share the command. */
   readonly callName?: string;
   /** Default: the command's usual lane. */
@@ -169,13 +185,18 @@ export class Client {
         isNote && bytes < this.#group.jobMaxBytes
           ? this.#notes.add(name, (args as OfJob).job, { bytes, supersede: () => resolve({}) })
           : undefined;
-      const giveUp = this.lanes[options.lane ?? lanes[name]].push(name, args, records, {
-        onResult(result) {
-          const error = errorOf(queue, result);
-          if (error === undefined) resolve(result as ResultOf<Name>);
-          else reject(error);
-        },
-      });
+      const onResult = (result: CommandResult): void => {
+        const error = errorOf(queue, result);
+        if (error === undefined) resolve(result as ResultOf<Name>);
+        else reject(error);
+      };
+      const giveUp = this.lanes[options.lane ?? lanes[name]].push(
+        name,
+        args,
+        records,
+        { onResult },
+        options.boundBytes,
+      );
       return () => {
         giveUp();
         endNote?.();
@@ -212,7 +233,7 @@ export class Client {
       const restart = (): void => {
         cancelTimeout?.();
         cancelTimeout = afterElapsed(group.schedule, waitMs, () => {
-          const what = `${op} on the queue ${JSON.stringify(group.queue)} timed out after ${waitMs} ms`;
+          const what = `${op} on ${titleOf(group.queue)} timed out after ${waitMs} ms`;
           wait.reject(new HearsayError("timeout", `${what}: ${this.explain()}`));
         });
       };

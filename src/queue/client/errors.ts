@@ -1,10 +1,11 @@
 /** The errors of calls to a queue. */
 import { HearsayError } from "../../api/errors.js";
+import { titleOf } from "../model/store-name.js";
 import { type CommandResult, errorRefusals } from "../protocol/commands.js";
 
 /** The `closed` error, which does not say whether the handle or its peer was closed. */
 export function queueClosedError(name: string): HearsayError {
-  return new HearsayError("closed", `the queue ${JSON.stringify(name)} or its peer has been closed`);
+  return new HearsayError("closed", `${titleOf(name)} or its peer has been closed`);
 }
 
 /**
@@ -14,5 +15,5 @@ export function errorOf(queue: string, { refusal, reason }: CommandResult): Hear
   const code = refusal && errorRefusals.find((one) => one === refusal);
   const verdict =
     code === "busy" ? "is full" : code === "timeout" ? "has not confirmed the call" : "has refused the call";
-  return code && new HearsayError(code, `the queue ${JSON.stringify(queue)} ${verdict}: ${reason}`);
+  return code && new HearsayError(code, `${titleOf(queue)} ${verdict}: ${reason}`);
 }

@@ -35,6 +35,14 @@ interface WorkCall {
   stop: () => void;
 }
 
+/** The locks that a handle of a store holds, or waits for. */
+export interface LockUser {
+  /** A lock may have become free, or the leader has changed. */
+  wake(): void;
+  /** Releases the locks while the endpoint still works, because the peer closes. */
+  releaseAll(): Promise<void>;
+}
+
 /** Routes requests to the roles of one peer in one queue. It ends with its last handle, or with the peer. */
 export class Endpoint implements GroupListener {
   readonly group: Group;
@@ -45,6 +53,7 @@ export class Endpoint implements GroupListener {
   readonly awaitedWork: AwaitedWork;
   readonly openAdds: OpenAdds;
   readonly slot: ReplicaSlot;
+  readonly lockUsers: Set<LockUser> = new Set();
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0, evicted: { completed: 0, failed: 0 } };
@@ -179,7 +188,7 @@ export class Endpoint implements GroupListener {
       case "events":
         return isFromLeader ? this.listeners.respond(request) : refusal;
       case "wake":
-        this.waits.fetch();
+        this.#wake();
         return { ok: true };
       default:
         return this.#replica?.leader?.respond(request, from) ?? refusal;
@@ -189,9 +198,14 @@ export class Endpoint implements GroupListener {
   membersChanged(hasNewLeader: boolean): void {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
-    if (hasNewLeader) this.waits.fetch();
+    if (hasNewLeader) this.#wake();
     this.#troubles.changed();
     if (this.group.members.some(({ name, worker }) => worker && name === this.group.self)) noteWorker(this.#peer);
+  }
+
+  #wake(): void {
+    this.waits.fetch();
+    for (const user of this.lockUsers) user.wake();
   }
 
   statusChanged(): void {
@@ -312,6 +326,7 @@ export class Endpoint implements GroupListener {
     this.#workCall = undefined;
     this.worker.claims.stop();
     if (this.worker.hasOpenWork) await this.worker.leave({ isGraceful: this.group.hooks.hasDrainBegun });
+    if (this.lockUsers.size > 0) await Promise.all(Array.from(this.lockUsers, (user) => user.releaseAll()));
     await this.#end();
   }
 

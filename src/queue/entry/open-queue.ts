@@ -10,6 +10,7 @@ import { memberOf, queuePrefix } from "../group/members.js";
 import { Requests } from "../group/storage-requests.js";
 import { DirectoryStorage } from "../host/directory-storage.js";
 import { isCatalog } from "../model/catalog-entry.js";
+import { isStore } from "../model/store-name.js";
 import { checkName, defaultsOf, replicaSettingsOf } from "../options.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions } from "../types.js";
 import { QueueHandle } from "./handle.js";
@@ -21,9 +22,9 @@ const payloadMinBytes = 16_384;
 export interface OpenOptions {
   /**
    * Who opens the queue. By default it is an application, whose handle asks data directories to store the queue.
-   * `bullmq` does the same for BullMQ. A `visitor` only inspects the queue, and asks for no replica.
+   * `bullmq` and `keys` do the same for BullMQ and for a store. A `visitor` only inspects, and asks for no replica.
    */
-  readonly role?: "bullmq" | "visitor" | undefined;
+  readonly role?: "bullmq" | "keys" | "visitor" | undefined;
 }
 
 /** Implements the public `openQueue`, for real and virtual peers. */
@@ -41,6 +42,8 @@ export async function openQueue<Value = unknown, Result = unknown>(
   checkName(name);
   if (isCatalog(name))
     throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for the catalog of queues`);
+  if (isStore(name) && role !== "keys" && role !== "visitor")
+    throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for a store of hearsay/keys`);
   const settings = replicaSettingsOf(options);
   const defaults = defaultsOf(options);
   const { store, copies, maxJobs, maxBytes, adoptFrom } = options;
@@ -94,7 +97,7 @@ export async function listQueues(peer: Peer, options: Pick<QueueCallOptions, "si
     const name = entry.map.slice(queuePrefix.length);
     const replicas = (queues.get(name)?.replicas ?? 0) + Number(member?.replica !== undefined);
     const workers = (queues.get(name)?.workers ?? 0) + Number(member?.worker === "active");
-    if (replicas + workers > 0 && !isCatalog(name)) queues.set(name, { name, replicas, workers });
+    if (replicas + workers > 0 && !isCatalog(name) && !isStore(name)) queues.set(name, { name, replicas, workers });
   }
   return [...queues.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
 }

@@ -5,6 +5,7 @@
 
 import type { StorageReport } from "../../api/events/storage-event.js";
 import type { Writable } from "../../core/writable.js";
+import type { Store } from "../model/store.js";
 import type { OwnStorage } from "./locked-storage.js";
 import type { FileHead } from "./read-head.js";
 
@@ -39,10 +40,10 @@ export class Damage {
     return this.#outcome !== undefined;
   }
 
-  found(recoveredJobs: number, { isIntact, marker, name, network }: FileHead): void {
+  found({ size, keys }: Store, { isIntact, marker, name, network }: FileHead): void {
     const isUnchecked = !isIntact && marker !== undefined && (name === undefined || network === undefined);
     const doubt = ". Its start is unreadable, so check that it belongs to this queue and this network";
-    this.#outcome = `${recoveredJobs} jobs were recovered from it; any others must come from other replicas${isUnchecked ? doubt : ""}`;
+    this.#outcome = `${keys.version > 0 ? `${keys.index.size} keys` : `${size} jobs`} were recovered from it; any others must come from other replicas${isUnchecked ? doubt : ""}`;
   }
 
   async setAside(): Promise<void> {

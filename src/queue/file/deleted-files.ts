@@ -8,6 +8,7 @@ import { fileTrouble } from "../../storage/file-trouble.js";
 import { removeFile } from "../../storage/remove-file.js";
 import { unusedPathOf } from "../../storage/whole-file.js";
 import { shellWord } from "../model/shell-word.js";
+import { isStore, storeOfQueue, titleOf } from "../model/store-name.js";
 import { fileNameOf } from "./file-names.js";
 
 /**
@@ -17,12 +18,14 @@ import { fileNameOf } from "./file-names.js";
  *   an operator removes it.
  * - `stale`: the replica has probably just missed the deletion, because it was down or cut off. That is routine, so a
  *   folder keeps only the latest few of these.
+ * - `superseded`: it is a copy of a store that has lost to another, and is kept until an operator removes it.
  */
-export type DeletedFileKind = "restored" | "stale";
+export type DeletedFileKind = "restored" | "stale" | "superseded";
 
 /** What the warning says about a kept file. */
 export interface DeletedFile {
   readonly kind: DeletedFileKind;
+  /** The number of its jobs, or of its keys. */
   readonly jobs: number;
   /** Whether the queue may have continued in its files. It then remembers the jobs as removed, and an import skips them. */
   readonly needsNewIds: boolean;
@@ -45,10 +48,10 @@ export function unkeptFileMessage(queue: string, path: string, cause: Error): st
 
 /** Returns a free path for keeping a file, and deletes the stale files that make way for it. */
 export function makePlaceFor(path: string, kind: DeletedFileKind): string {
-  if (kind === "restored") return unusedPathOf(`${path}.restored`);
+  if (kind !== "stale") return unusedPathOf(`${path}.${kind}`);
   const [folder, place] = [dirname(path), `${path}.stale`];
   const others = readdirSync(folder)
-    .filter((name) => name.endsWith(".queue.stale") && name !== basename(place))
+    .filter((name) => /\.(?:queue|keys)\.stale$/.test(name) && name !== basename(place))
     .map((name) => join(folder, name))
     .map((other) => ({ other, keptAt: statSync(other, { throwIfNoEntry: false })?.ctimeMs ?? 0 }))
     .sort((one, another) => another.keptAt - one.keptAt);
@@ -62,6 +65,7 @@ export function makePlaceFor(path: string, kind: DeletedFileKind): string {
  * name instead. It needs `--allow-incomplete` for a file that was one of several copies.
  */
 export function keptFileMessage(queue: string, kept: string, { kind, jobs, needsNewIds }: DeletedFile): string {
+  if (isStore(queue)) return keptStoreMessage(queue, kept, kind, jobs);
   const name = shellWord(queue);
   const content = jobs === 0 ? "its settings" : `${jobs} ${jobs === 1 ? "job" : "jobs"}`;
   const routine =
@@ -75,4 +79,15 @@ export function keptFileMessage(queue: string, kept: string, { kind, jobs, needs
     `hearsay queue import ${name} restore/jobs.jsonl${needsNewIds ? " --new-ids" : ""}`,
   ];
   return `the queue ${JSON.stringify(queue)} was deleted, so an older file with ${content} was set aside as ${kept}.${routine} To restore it, run this with the application's variables: ${steps.join(" && ")}`;
+}
+
+function keptStoreMessage(queue: string, kept: string, kind: DeletedFileKind, keys: number): string {
+  const cause =
+    kind === "superseded" ? "had two copies that had diverged, and continues from the other" : "was deleted";
+  const steps = [
+    "mkdir -p -m 700 restore",
+    `cp ${shellWord(kept)} restore/${shellWord(fileNameOf(queue))}`,
+    `HEARSAY_SEEDS= HEARSAY_PEERS= hearsay keys export ${shellWord(storeOfQueue(queue)!)} restore/keys.jsonl --data-dir restore --allow-incomplete`,
+  ];
+  return `${titleOf(queue)} ${cause}, so a file with ${keys} ${keys === 1 ? "key" : "keys"} was set aside as ${kept}. To read it, run: ${steps.join(" && ")}`;
 }

@@ -328,7 +328,7 @@ export class Journal implements Compactable {
     // If another process had used the file, its history would have advanced. So a file with an older history is a
     // backup that was restored with its whole folder. It is preserved, because the merge drops those of its jobs that
     // have been removed since.
-    if (state.size > 0 && compareHistories(state.history, this.#writtenHistory) < 0) this.#locked?.keepIfOther?.();
+    if (state.hasData && compareHistories(state.history, this.#writtenHistory) < 0) this.#locked?.keepIfOther?.();
     this.#owner.absorb(state);
   }
 
@@ -341,7 +341,7 @@ export class Journal implements Compactable {
     if (this.#locked?.wasEmpty)
       report("file-empty", `${path} had no bytes, so any jobs that it held must come from other replicas`);
     if (condition === "torn") report("file-torn", `${path} ends with an incomplete write, which was discarded`);
-    if (condition === "damaged") this.#damage.found(store.size, head);
+    if (condition === "damaged") this.#damage.found(store, head);
     return restored;
   }
 

@@ -4,8 +4,8 @@ import type { QueueRecord } from "../model/records.js";
 import { recordsOf, type Store } from "../model/store.js";
 
 /**
- * Like `Store.snapshot`. Jobs that were promoted or requeued in the same millisecond start in the order of those
- * changes, which no record stores. So they come last, in that order.
+ * Like `Store.snapshot`, with the keys. Jobs that were promoted or requeued in the same millisecond start in the order
+ * of those changes, which no record stores. So they come last, in that order.
  */
 export function orderedSnapshot(store: Store): Iterable<QueueRecord> {
   const moved: StoredJob[] = [];
@@ -14,7 +14,9 @@ export function orderedSnapshot(store: Store): Iterable<QueueRecord> {
     moved.push(job);
     return [];
   });
+  const keys = store.keys.snapshot();
   function* records(): Iterable<QueueRecord> {
+    yield* keys;
     yield* unmoved;
     moved.sort((one, other) => Math.abs(other.turn) - Math.abs(one.turn));
     while (moved.length > 0) yield* recordsOf(moved.pop()!);

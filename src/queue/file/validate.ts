@@ -36,13 +36,16 @@ export function mustOwn(file: FileIdentity, { name, network, adoptFrom }: FileOw
   );
 }
 
-/** Refuses a store with a job above the payload limit, which could be neither replicated nor run. */
+/** Refuses a store with a job or value above the payload limit, which could be neither replicated nor run. */
 export function mustFit(store: Store, { jobMaxBytes }: FileOwner): void {
   let largest = 0;
   for (const job of store.jobs())
     if (largePartsOf(job) > jobMaxBytes) largest = Math.max(largest, contentBytes(job.record));
+  for (const record of store.keys.index.from(""))
+    if (3 * (record.key.length + record.value.length) > jobMaxBytes) largest = Math.max(largest, contentBytes(record));
+  const what = store.size > 0 ? "job" : "key";
   if (largest > jobMaxBytes)
-    throw new Error(`it has a job of ${largest} bytes: raise maxPayloadBytes by ${largest - jobMaxBytes} or more`);
+    throw new Error(`it has a ${what} of ${largest} bytes: raise maxPayloadBytes by ${largest - jobMaxBytes} or more`);
 }
 
 /** Checks a file like {@link mustOwn} and {@link mustFit}, without restoring its whole state. */

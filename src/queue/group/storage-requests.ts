@@ -10,6 +10,7 @@ import type { Presence, Present } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
 import type { Writable } from "../../core/writable.js";
+import { isStore } from "../model/store-name.js";
 import type { QueueOptions } from "../types.js";
 import { repeatDelayMs } from "./condition.js";
 
@@ -17,6 +18,8 @@ const listName = "\u0001hearsay/storage";
 const processKey = "process";
 const tombstonesKeyPrefix = "endings/";
 const queueKeyPrefix = "queue/";
+/** A directory of release 1.2 ignores the requests under this prefix. It would drop the keys of a store. */
+const storeKeyPrefix = "store/";
 /** The symbol is global, because a process may load several copies of this module. */
 const requestsKey = Symbol.for("hearsay.queues.requests");
 
@@ -79,9 +82,16 @@ export interface PublishedTombstones {
 /** A value with its publisher: the ID of the peer, and the name of its process in a data directory. */
 export type Published<Value> = Value & { readonly id: string; readonly process: string };
 
+const keyOfQueue = (queue: string): string => (isStore(queue) ? storeKeyPrefix : queueKeyPrefix) + queue;
+
+function queueOfKey(key: string): string | undefined {
+  const queue = key.slice(key.indexOf("/") + 1);
+  return key === keyOfQueue(queue) ? queue : undefined;
+}
+
 /** Whether a queue's name has a prefix, as those of BullMQ's queues do. A native handle may open such a queue too. */
 export function isBullmqName(queue: string): boolean {
-  return queue.includes(":");
+  return queue.includes(":") && !isStore(queue);
 }
 
 /**
@@ -156,7 +166,7 @@ export class Requests {
     else parts.set(owner, part);
     if (parts.size === 0) this.#own.delete(queue);
     else this.#own.set(queue, parts);
-    this.#unpublished.add(queueKeyPrefix + queue);
+    this.#unpublished.add(keyOfQueue(queue));
     this.#refreshSoon();
   }
 
@@ -250,8 +260,8 @@ export class Requests {
       if (value === undefined) this.#tombstones.delete(name);
       else this.#tombstones.set(name, { ...(value as PublishedTombstones), ...publisher });
     }
-    if (!key.startsWith(queueKeyPrefix)) return;
-    const queue = key.slice(queueKeyPrefix.length);
+    const queue = queueOfKey(key);
+    if (queue === undefined) return;
     const requests = replace(this.#byQueue.get(queue) ?? []);
     if (requests.length === 0) this.#byQueue.delete(queue);
     else this.#byQueue.set(queue, requests);
@@ -263,7 +273,7 @@ export class Requests {
     // network has one.
     if (!this.#hasDirectories && (this.#traits !== undefined || this.processes.length > 0)) {
       this.#hasDirectories = true;
-      for (const queue of this.#own.keys()) this.#unpublished.add(queueKeyPrefix + queue);
+      for (const queue of this.#own.keys()) this.#unpublished.add(keyOfQueue(queue));
     }
     try {
       for (const key of this.#unpublished) this.#publish(key);
@@ -282,7 +292,7 @@ export class Requests {
   #ownValue(key: string): object | undefined {
     if (key === processKey) return this.#traits;
     if (key.startsWith(tombstonesKeyPrefix)) return this.#ownTombstones.get(key);
-    const queue = key.slice(queueKeyPrefix.length);
+    const queue = queueOfKey(key)!;
     return this.#own.has(queue) && (this.#hasDirectories || isBullmqName(queue)) ? this.own(queue) : undefined;
   }
 

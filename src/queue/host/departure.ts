@@ -42,7 +42,7 @@ export async function passOn(queue: StoredQueue, context: StorageContext, isRunn
   if (!store.isBlank || isSeated || isBinding(store.voters)) await handOver(queue, context, true);
   // If the other replicas have gone meanwhile, jobs that are only in memory would end with this one. So it waits for a
   // new replica, and hands over again.
-  while (isRunning() && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
+  while (isRunning() && queue.replica?.copy.isOnDisk === false && store.hasData && queue.otherReplicas === 0) {
     await settle(context);
     await handOver(queue, context, true);
   }

@@ -246,7 +246,7 @@ export class StoredQueues {
    */
   #makeWay(queue: StoredQueue): void {
     const { leader, store } = queue.replica!;
-    if (store.size > 0 && leader?.handover.areSuccessorsFilled === false) this.#reviewLater();
+    if (store.hasData && leader?.handover.areSuccessorsFilled === false) this.#reviewLater();
     else void this.#leave(queue);
   }
 

@@ -55,6 +55,15 @@ export class Capacity {
     return `${this.#usageAndLimits}. Failed jobs take up capacity${scope}: retry or remove them, and keep fewer with keepFailed, or removeOnFail in BullMQ`;
   }
 
+  /** Like {@link whyFull}, for a key-value store. */
+  get whyStoreIsFull(): string {
+    const { copy, settings } = this.#writer.term;
+    const budget = settings.sharesHeap
+      ? `the smallest heap among its replicas has ${this.status.maxBytes} bytes for it, which ${this.#setting} raises`
+      : `maxBytes is ${settings.maxBytes}`;
+    return `it has ${copy.store.keys.index.size} keys and ${copy.store.bytes} bytes, and ${budget}. Delete keys, or write them with ttlMs`;
+  }
+
   /** What the queue holds, and its limits. The limit that it is nearest to comes first. */
   get #usageAndLimits(): string {
     const { copy, settings } = this.#writer.term;

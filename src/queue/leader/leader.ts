@@ -8,6 +8,7 @@ import type { Group } from "../group/group.js";
 import type { CopyLog } from "../model/deletion.js";
 import { type MissingJobs, missingJobsOf } from "../model/missing-jobs.js";
 import type { QueueRecord } from "../model/records.js";
+import { isStore } from "../model/store-name.js";
 import type { ReplicaSettings } from "../options.js";
 import { Handover } from "../placement/handover.js";
 import { Placement } from "../placement/placement.js";
@@ -34,6 +35,9 @@ import { Ranges } from "./commands/ranges.js";
 import { Watches } from "./commands/watches.js";
 import { EventSource } from "./event-source.js";
 import { JobWriter } from "./job-writer.js";
+import { keyCommands } from "./keys/key-commands.js";
+import { KeyWriter } from "./keys/key-writer.js";
+import { Locks } from "./keys/locks.js";
 import { Limits } from "./limits.js";
 import { awaitsSeat, withServices } from "./replica-status.js";
 import { Retainer } from "./retention.js";
@@ -60,6 +64,8 @@ export class Leader implements Term {
   readonly #events = new EventSource(this);
   readonly #watches: Watches = new Watches(this, () => this.#replication.links.some((link) => !link.isReconciled));
   readonly #exports = new ExportPages(this);
+  readonly #keys: KeyWriter;
+  readonly #locks: Locks;
 
   constructor(
     { group, copy, settings, totals, replica }: Pick<Term, "group" | "copy" | "settings" | "totals" | "replica">,
@@ -107,7 +113,11 @@ export class Leader implements Term {
     const lacksMajority = (): boolean => this.#replication.consensus.needsMajority && !this.#replication.isReplicated;
     const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer, capacity, lacksMajority);
     const startOf = this.#scheduler.startOf.bind(this.#scheduler);
-    const parts = { term: this, writer, capacity, limits, schedules, claims, admission, ranges: this.#ranges, startOf };
+    const keys = new KeyWriter(this);
+    const ranges = this.#ranges;
+    const parts = { term: this, writer, keys, capacity, limits, schedules, claims, admission, ranges, startOf };
+    this.#keys = keys;
+    this.#locks = new Locks(this, keys);
     this.#capacity = capacity;
     this.#bulks = new Bulks(parts);
     const importer = new Importer(parts);
@@ -116,6 +126,8 @@ export class Leader implements Term {
       ...jobReads(parts),
       ...jobChanges(parts),
       ...queueCommands(parts),
+      ...keyCommands(this, keys, capacity),
+      ...this.#locks.handlers,
       ...claims.handlers,
       ...this.#bulks.handlers,
       ...this.#watches.handlers,
@@ -139,6 +151,8 @@ export class Leader implements Term {
       if (this.changes.isEnded) return;
       this.#replication.advance();
       this.#placement.update();
+      keys.review();
+      this.#locks.review();
       if (this.#scheduler.refresh()) activity.sample();
       this.changes.notify();
       group.statusChanged();
@@ -227,6 +241,7 @@ export class Leader implements Term {
     if (this.changes.isEnded) return;
     this.#placement.merged();
     this.#watches.merged();
+    this.#locks.merged();
     this.#scheduler.merged();
     this.changed();
   }
@@ -256,6 +271,8 @@ export class Leader implements Term {
     this.#bulks.end();
     this.#events.end();
     this.#watches.end();
+    this.#keys.end();
+    this.#locks.end();
     this.changes.end();
   }
 
@@ -322,6 +339,7 @@ export class Leader implements Term {
       ...(voting && { voting: withServices(voting, this.#replication) }),
       ...(founding && { founding }),
       workers: this.#scheduler.workers.length,
+      ...(isStore(this.group.queue) && { keys: store.keys.index.size - this.#locks.count, locks: this.#locks.count }),
     };
   }
 

@@ -21,6 +21,8 @@ import { idleProducerHeapBytes, type Store } from "./store.js";
 const jobsShare = 0.4;
 /** What Node.js, Hearsay and BullMQ take before the first job, which matters in a small heap. */
 const baseBytes = 33_554_432;
+/** The part of the heap for the keys of all stores. It is their own, so that a full store harms no queue. */
+const keysShare = 1 / 8;
 /** The part of the heap for events. They are only in memory, and any replica may drop them by itself. */
 const eventsShare = 1 / 16;
 /** The part of the heap for the results of calls, which any replica may also drop by itself. */
@@ -52,7 +54,7 @@ const virtualHeapBytes = 2_147_483_648;
  * The key is in the global symbol registry, because a process may load both the ES module and the CommonJS copy of this
  * file. Its version number prevents sharing the object with a release whose `HeapShare` has different methods.
  */
-const shareKey = Symbol.for("hearsay.queues.heap.2");
+const shareKey = Symbol.for("hearsay.queues.heap.3");
 
 /**
  * How many bytes of a replica's heap one queue may take, by tier. Evictable jobs have a limit only while they must
@@ -76,6 +78,8 @@ export interface Allowance {
 /** A replica, as one user of the shared heap. */
 export interface Tenant {
   readonly store: Store;
+  /** Whether it is the replica of a key-value store. */
+  readonly hasKeys: boolean;
   /** False if the replica has limits of its own. All its jobs then count as pinned. */
   readonly sharesHeap: boolean;
   /** Whether the replica is loading existing jobs, from its file or from another replica. */
@@ -91,7 +95,7 @@ export interface Tenant {
 }
 
 /** A replica's heap usage in bytes. `producers` is a count instead, and their bytes are included in `pinned`. */
-type Use = Record<"pinned" | "failed" | "completed" | "events" | "calls" | "producers", number>;
+type Use = Record<"pinned" | "failed" | "completed" | "events" | "calls" | "producers" | "keys", number>;
 type HistoryLimits = Pick<Allowance, "failed" | "completed">;
 
 interface Account {
@@ -106,17 +110,18 @@ interface Account {
   producersMax?: number | undefined;
 }
 
-const noUse: Use = { pinned: 0, failed: 0, completed: 0, events: 0, calls: 0, producers: 0 };
+const noUse: Use = { pinned: 0, failed: 0, completed: 0, events: 0, calls: 0, producers: 0, keys: 0 };
 
-function useOf({ store, sharesHeap, stagedBytes }: Tenant): Use {
+function useOf({ store, hasKeys, sharesHeap, stagedBytes }: Tenant): Use {
+  if (hasKeys) return { ...noUse, calls: store.calls.bytes, keys: store.bytes };
   const pinned = store.footprint("pinned").heapBytes + stagedBytes;
   const failed = store.footprint("failed").heapBytes;
   const completed = store.footprint("completed").heapBytes;
   const events = store.events.bytes;
   const calls = store.calls.bytes;
   const producers = store.idleProducers;
-  if (sharesHeap) return { pinned, failed, completed, events, calls, producers };
-  return { pinned: pinned + failed + completed, failed: 0, completed: 0, events, calls, producers };
+  if (sharesHeap) return { pinned, failed, completed, events, calls, producers, keys: 0 };
+  return { pinned: pinned + failed + completed, failed: 0, completed: 0, events, calls, producers, keys: 0 };
 }
 
 /**
@@ -157,6 +162,7 @@ export class HeapShare {
   #producersDividedAt = 0;
   #callsReviewedAt = Number.NEGATIVE_INFINITY;
   #toldPinned = 0;
+  #toldKeys = 0;
   #followerShare = Number.POSITIVE_INFINITY;
 
   /** The share of this thread, or that of a virtual peer. */
@@ -209,13 +215,15 @@ export class HeapShare {
     if (!this.#accounts.delete(tenant)) return;
     this.#follow(account!, Number.POSITIVE_INFINITY);
     this.#book(account!, noUse);
-    this.#enforce(account!);
+    if (tenant.hasKeys) this.#tellStores(tenant);
+    else this.#enforce(account!);
   }
 
   /** Records what a replica holds now. @returns its allowance, or undefined if it does not share the heap */
   update(tenant: Tenant): Allowance | undefined {
     const account = this.#accounts.get(tenant);
     if (account === undefined) return undefined;
+    if (tenant.hasKeys) return this.#updateKeys(tenant, account);
     const { maxBytes, usedBytes } = this;
     this.#follow(account, tenant.sharesHeap ? tenant.followerShare : Number.POSITIVE_INFINITY);
     this.#book(account, useOf(tenant));
@@ -234,6 +242,26 @@ export class HeapShare {
     return this.#accounts.get(tenant)?.producersMax;
   }
 
+  get #keysBytes(): number {
+    return Math.floor(keysShare * this.heapBytes);
+  }
+
+  #updateKeys(tenant: Tenant, account: Account): Allowance | undefined {
+    this.#book(account, useOf(tenant));
+    this.#tellStores(tenant);
+    if (this.#total.calls > callsShare * this.heapBytes) this.#shrinkCalls(tenant.clockMs);
+    if (!tenant.sharesHeap) return undefined;
+    const pinned = Math.max(0, this.#keysBytes - this.#total.keys + account.use.keys);
+    return { share: this.#keysBytes, limitedBy: this.limitedBy === "container" ? this.limitedBy : undefined, pinned };
+  }
+
+  /** Notifies the other stores if the space for keys has changed much. */
+  #tellStores(changed: Tenant): void {
+    if (Math.abs(this.#total.keys - this.#toldKeys) <= newsStep * this.#keysBytes) return;
+    this.#toldKeys = this.#total.keys;
+    for (const tenant of this.#accounts.keys()) if (tenant !== changed && tenant.hasKeys) tenant.allowanceChanged();
+  }
+
   #follow(account: Account, followerShare: number): void {
     if (account.followerShare === followerShare) return;
     account.followerShare = this.#followerShare = followerShare;
@@ -249,6 +277,7 @@ export class HeapShare {
     total.events += use.events - account.use.events;
     total.calls += use.calls - account.use.calls;
     total.producers += use.producers - account.use.producers;
+    total.keys += use.keys - account.use.keys;
     account.use = use;
     if (use.producers <= (account.producersMax ?? -1)) account.producersMax = undefined;
     if (account.limits !== undefined && !exceeds(use, account.limits)) account.limits = undefined;

@@ -7,6 +7,7 @@ import type { MessageHeaders } from "../../api/messages/message-note.js";
 import type { Backoff } from "../../api/options/retry-backoff.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { VoterList } from "../consensus/voter-list.js";
+import type { KeysRecord, ValueRecord } from "./key-records.js";
 
 /** Identifies a job: the name of its producer, and a number from 1. */
 export interface JobKey {
@@ -340,6 +341,8 @@ export type QueueRecord =
   | AttributeRecord
   | EntryRecord
   | EventRecord
+  | ValueRecord
+  | KeysRecord
   /** Drops the completion records of a producer. */
   | { readonly type: "forget"; readonly producer: string }
   /** Completion records up to this time may have been dropped. */
@@ -410,6 +413,11 @@ export function contentBytes(record: QueueRecord): number {
       return utf8Bytes(record.sender) + utf8Bytes(record.results);
     case "vote":
       return utf8Bytes(record.leader) + utf8Bytes(record.copyId ?? "");
+    case "value":
+    case "storedValue":
+    case "stagedValue":
+      return utf8Bytes(record.key) + utf8Bytes(record.value);
+    case "keys":
     case "voters":
     case "foundings":
       return utf8Bytes(JSON.stringify(record));

@@ -45,6 +45,24 @@ export class SortedList<Item> {
     else this.#blocks.push([item]);
   }
 
+  /** Adds an item, or replaces the one that compares as equal. @returns the item that it has replaced */
+  put(item: Item): Item | undefined {
+    const { last } = this;
+    if (last === undefined || this.#compare(last, item) < 0) return void this.add(item);
+    const hasReached = (other: Item): boolean => this.#compare(other, item) >= 0;
+    const index = this.#blockOf(hasReached);
+    const block = this.#blocks[index]!;
+    const place = firstReaching(block, hasReached);
+    const old = block[place]!;
+    if (this.#compare(old, item) === 0) {
+      block[place] = item;
+      return old;
+    }
+    this.#writable.size++;
+    this.#insertAt(index, place, item);
+    return undefined;
+  }
+
   /** Removes an item that is in the list. The first one needs no search. */
   delete(item: Item): void {
     const head = this.#blocks[0]!;
@@ -96,8 +114,12 @@ export class SortedList<Item> {
   #insert(item: Item): void {
     const isLater = (other: Item): boolean => this.#compare(other, item) > 0;
     const index = this.#blockOf(isLater);
+    this.#insertAt(index, firstReaching(this.#blocks[index]!, isLater), item);
+  }
+
+  #insertAt(index: number, place: number, item: Item): void {
     const block = this.#blocks[index]!;
-    block.splice(firstReaching(block, isLater), 0, item);
+    block.splice(place, 0, item);
     if (block.length > blockMax) this.#blocks.splice(index + 1, 0, block.splice(blockMax / 2));
   }
 

@@ -11,6 +11,7 @@ import { EventLog } from "./event-log.js";
 import { addTo, type Footprint, footprintOf, footprintOfText, noFootprint, type Tier, tierOf } from "./footprint.js";
 import type { History } from "./history.js";
 import { JobIndex, type StoredJob } from "./job-index.js";
+import { KeyTable } from "./key-table.js";
 import { RangeSet } from "./range-set.js";
 import {
   type AttributeRecord,
@@ -91,6 +92,7 @@ export class Store {
   /** The jobs that have a removal record, but no completion record yet. Only replication knows of them. */
   readonly removed = new Set<StoredJob>();
   readonly entries = new Entries();
+  readonly keys: KeyTable = new KeyTable();
   readonly events = new EventLog();
   readonly calls: CallResults = new CallResults();
   readonly pause: PauseRecord = neverPaused;
@@ -124,15 +126,17 @@ export class Store {
   /** What counts toward `maxBytes`. */
   get bytes(): number {
     const { pinned, failed, completed } = this.#tiers;
-    return pinned.bytes + failed.bytes + completed.bytes + this.entries.bytes;
+    return pinned.bytes + failed.bytes + completed.bytes + this.entries.bytes + this.keys.index.bytes;
   }
 
-  /** What the jobs of a tier take, in a new object. Entries and completion records count as pinned. */
+  /** What the jobs of a tier take, in a new object. Entries, keys and completion records count as pinned. */
   footprint(tier: Tier): Footprint {
     if (tier !== "pinned") return { ...this.#tiers[tier] };
     const { bytes, tombstoneBytes } = this.entries;
     const rest = footprintOfText(bytes, 0);
     const idle = this.#idle.size;
+    rest.bytes += this.keys.index.bytes;
+    rest.heapBytes += this.keys.index.bytes;
     rest.heapBytes += 2 * tombstoneBytes + rangeHeapBytes * (this.#ranges - idle);
     rest.heapBytes += producerHeapBytes * (this.#producers.size - idle) + idleProducerHeapBytes * idle;
     return addTo(rest, this.#tiers.pinned);
@@ -151,22 +155,27 @@ export class Store {
     return this.#idle.values().next().value?.doneAt ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The number of jobs that must not be lost. Completed jobs don't count, because they are kept only as history. */
+  /** Whether there is a job or a key. */
+  get hasData(): boolean {
+    return this.size + this.keys.index.size > 0;
+  }
+
+  /** The number of jobs and keys that must not be lost. Completed jobs don't count, because they are only history. */
   get uncompleted(): number {
-    return this.size - this.index.completed.size;
+    return this.size - this.index.completed.size + this.keys.index.size;
   }
 
   /**
    * Whether the store says nothing about the queue's past: it was emptied, or knows of no job, not even a completed
-   * one.
+   * one, and of no write to a key.
    */
   get isBlank(): boolean {
-    return this.isCleared || this.#producers.size === 0;
+    return this.isCleared || (this.#producers.size === 0 && this.keys.version === 0);
   }
 
-  /** Whether the queue has no job, setting or schedule. Its database's label matters only while it is open or has those. */
+  /** Whether the queue has no job, key, setting or schedule. Its database's label matters only while it is open or has those. */
   get isEmpty(): boolean {
-    if (this.size > 0 || this.pause.isPaused) return false;
+    if (this.hasData || this.pause.isPaused) return false;
     if (this.entries.values("label").some(([name]) => name !== databaseLabel)) return false;
     return (["setting", "schedule"] as const).every((kind) => this.entries.values(kind).length === 0);
   }
@@ -181,6 +190,7 @@ export class Store {
     return (
       this.bytes +
       this.entries.tombstoneBytes +
+      this.keys.stagedBytes +
       this.calls.bytes +
       this.#removedBytes +
       recordOverheadBytes * (this.size + this.removed.size + this.#producers.size / 2) +
@@ -213,8 +223,10 @@ export class Store {
     );
   }
 
-  /** Whether this entry, or the job of this record, is still stored. */
+  /** Whether this entry or version of a key, or the job of this record, is still stored. */
   holds(record: QueueRecord): boolean {
+    if (record.type === "value" || record.type === "stagedValue")
+      return this.keys.index.get(record.key)?.version === record.version;
     return record.type === "entry" ? this.entries.holds(record) : "seq" in record && !!this.getEvenRemoved(record);
   }
 
@@ -250,6 +262,14 @@ export class Store {
   /** @returns false if the record is outdated */
   apply(record: QueueRecord): boolean {
     switch (record.type) {
+      case "value":
+      case "storedValue":
+      case "stagedValue":
+      case "keys": {
+        const isApplied = this.keys.apply(record);
+        if (this.keys.version > 0) this.#writable.isCleared = false;
+        return isApplied;
+      }
       case "event":
         return this.events.apply(record);
       case "calls":
@@ -329,6 +349,7 @@ export class Store {
   *finishLoad(): Iterable<void> {
     this.#isLoading = false;
     this.#writable.size = 0;
+    this.keys.dropTransfer();
     for (const { jobs } of this.#producers.values())
       for (const job of jobs.values()) {
         if (job.list === undefined) continue;
@@ -345,6 +366,7 @@ export class Store {
   markIncomplete(): void {
     this.#writable.horizon = neverForgotten;
     this.#writable.history = [];
+    this.keys.markIncomplete();
   }
 
   /**
@@ -355,12 +377,13 @@ export class Store {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
   }
 
-  /** The pause, the entries, the results of commands, the number of replicas, the voters and the foundings. */
+  /** The pause, the entries, the results of commands, the floor of versions, and the replicas and foundings. */
   values(): QueueRecord[] {
     return [
       this.pause,
       ...this.entries.records(),
       ...this.calls.records(),
+      ...this.keys.floorRecords(),
       { type: "replicaCount", count: this.replicaCount },
       { type: "voters", list: this.voters },
       { type: "foundings", list: this.foundings },
@@ -381,8 +404,8 @@ export class Store {
   }
 
   /**
-   * The jobs and values, read lazily. The caller must append to the snapshot all records that are applied after this
-   * call.
+   * The jobs and values, read lazily, without the keys. The caller must append to the snapshot all records that are
+   * applied after this call.
    *
    * @param withEvents - whether the snapshot is for another replica. Files have no events
    */
@@ -532,7 +555,7 @@ export class Store {
   }
 
   /**
-   * Drops the jobs. The completion records stay, because an outdated file with those jobs may return together with this
+   * Drops the jobs and keys. The completion records stay, because an outdated file with those jobs may return together with this
    * one.
    */
   #clear(): void {
@@ -550,6 +573,7 @@ export class Store {
     this.removed.clear();
     this.#removedBytes = 0;
     this.events.trim(0);
+    this.keys.clear();
     this.markIncomplete();
   }
 

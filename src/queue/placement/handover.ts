@@ -199,7 +199,7 @@ export class Handover {
 
   async #releaseSelf(): Promise<Reply<"release">> {
     const { copy, group } = this.#term;
-    if (copy.store.size > 0 || copy.store.pause.isPaused || Object.keys(copy.store.entries.settings).length > 0) {
+    if (copy.store.hasData || copy.store.pause.isPaused || Object.keys(copy.store.entries.settings).length > 0) {
       this.#successorWait ??= this.#awaitSuccessor();
       await this.#successorWait;
     }

@@ -366,7 +366,38 @@ interface Signatures {
   /** Carries an event. The value is its ID. */
   emit: [object, number];
   trimEvents: [{ keep: number }, number];
+  /** Replies with the key's record, and the time that it has left. Without a record, the value is its version. */
+  getKey: [{ key: string; isBare?: boolean | undefined }, number];
+  /** Replies with a page of records. In the value, `after` is set if more follow. */
+  listKeys: [{ prefix: string; after: string | undefined }, { now: number; after: string | undefined }];
+  /** Carries the key and its value. The value is the new version. Here and below, null says that `ifVersion` has failed. */
+  setKey: [KeyWrite, number | null];
+  /** The value says whether the key existed. */
+  deleteKey: [KeyWrite & { key: string }, boolean | null];
+  incrementKey: [KeyWrite & { key: string; by: number }, number | null];
+  /** `waits`: the caller takes a place in the line if it does not get the lock. */
+  takeLock: [
+    { name: string; claim: string; ttlMs: number; waits: boolean },
+    { token?: number; freeInMs?: number | undefined },
+  ];
+  /** The value says whether the caller still has the lock. */
+  renewLock: [{ name: string; token: number }, boolean];
+  /** Frees the lock, or gives up the place in its line. */
+  releaseLock: [{ name: string; claim: string }, never];
 }
+
+interface KeyWrite {
+  ifVersion?: number | undefined;
+  ttlMs?: number | undefined;
+}
+
+/** The commands for the keys of a store. */
+export type KeyCommandName = "getKey" | "listKeys" | "setKey" | "deleteKey" | "incrementKey";
+/** The commands for the locks of a store. */
+export type LockCommandName = "takeLock" | "renewLock" | "releaseLock";
+
+/** The interval at which a process that waits for a lock sends `takeLock`, which keeps its place in the line. */
+export const lockPollMs = 1_000;
 
 /** The interval at which a process that waits for jobs sends `endings`, in case a `wake` was lost. */
 export const watchRenewalMs = 30_000;
@@ -493,4 +524,12 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   throttle: "work",
   emit: "work",
   trimEvents: "work",
+  getKey: "read",
+  listKeys: "read",
+  setKey: "change",
+  deleteKey: "change",
+  incrementKey: "change",
+  takeLock: "change",
+  renewLock: "read",
+  releaseLock: "change",
 };

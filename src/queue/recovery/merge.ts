@@ -37,6 +37,7 @@ import { doubted, quarantined, removal } from "../model/transitions.js";
 import type { Vote } from "../protocol/messages.js";
 import { reportDoubts } from "./doubt-report.js";
 import { hasPast, horizonFor, isStranger, type Origin, unitedFoundings } from "./foundings.js";
+import { KeyMerge } from "./key-merge.js";
 import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import type { MergedLog, MergeTarget } from "./merge-target.js";
 import { Union } from "./union.js";
@@ -63,6 +64,7 @@ export class Merge {
   readonly agreed = new JobRevisions();
   /** The leader's events that the replica has too. */
   readonly sharedEvents = new Set<QueueRecord>();
+  readonly keys: KeyMerge;
   readonly #term: MergeTarget;
   readonly #log: MergedLog;
   readonly #history: History;
@@ -104,6 +106,7 @@ export class Merge {
     this.#copyId = copyId;
     this.#votes = votes;
     this.#held = held;
+    this.keys = new KeyMerge(term, log, vote);
   }
 
   /** Whether the other copy has a history. */
@@ -116,11 +119,13 @@ export class Merge {
     return this.#replicaCount;
   }
 
-  /**
-   * How the other copy relates to the leader's. An elected leader has all that was confirmed, so a copy that claims to
-   * be ahead of it counts as diverged.
-   */
+  /** How the other copy relates to the leader's. */
   get relation(): Relation {
+    return this.keys.decide(this.#relationOfLogs);
+  }
+
+  /** An elected leader has all that was confirmed, so a copy that claims to be ahead of it counts as diverged. */
+  get #relationOfLogs(): Relation {
     const relation = relationOf(this.#log.history, this.#history, this.#isOneLog);
     return relation === "ahead" && this.#log.begunAt !== undefined ? "diverged" : relation;
   }
@@ -191,10 +196,12 @@ export class Merge {
     const { store } = term.copy;
     const { relation } = this;
     const isSpent = this.#isSpent("ahead");
+    const keyRecords = this.keys.stage(relation, this.#sharesList && this.#relationOfLogs !== "diverged");
     term.atomically(() => {
       this.#begin();
       const horizon = horizonFor(this.#origin, store);
       term.write({ type: "foundings", list: unitedFoundings(store, this.#origin) });
+      for (const record of keyRecords) term.write(record);
       for (const [job, listed] of this.#differing) this.#decide(job, listed, relation);
       // A job that the replica lacks needs a decision only if the replica's copy is ahead, or has dropped completion
       // records. Otherwise the job is simply new to it.
@@ -209,9 +216,10 @@ export class Merge {
       }
       for (const job of this.#lateRuns.splice(0)) this.#dropIfUnplanned(job);
       if (hasCopy || this.#horizon > store.horizon) term.write({ type: "horizon", at: this.#horizon });
-      if (relation === "ahead") term.write({ type: "history", spans: this.#history });
-      else if (relation === "diverged" && this.#history.length > 0)
-        term.write({ type: "history", spans: unionOf(this.#log.history, this.#history) });
+      if (relation === "behind" || this.#history.length === 0) return;
+      // An elected leader's history must keep its own term, even if another copy of a store has won.
+      const isTaken = relation === "ahead" && this.#log.begunAt === undefined;
+      term.write({ type: "history", spans: isTaken ? this.#history : unionOf(this.#log.history, this.#history) });
     });
     this.#differing.clear();
     this.#values.length = 0;

@@ -9,7 +9,7 @@ import type { Merge } from "../recovery/merge.js";
 
 /** The leader's copy at one position. The records that are written afterwards must follow it. */
 export interface FollowerSnapshot {
-  /** The jobs that the follower lacks, completion records and events. They are read lazily, and applied page by page. */
+  /** The jobs and keys that the follower lacks, completion records and events. They are applied page by page. */
   readonly additions: RecordSource;
   /** The records that replace the follower's own states and values. They are one group. */
   readonly replacements: QueueRecord[];
@@ -38,6 +38,8 @@ export function followerSnapshot(
       for (const record of changesOf(job)) replacements.push(record);
     }
   });
+  const keys = merge === undefined ? store.keys.transferTo() : merge.keys.transfer();
+  if (keys !== undefined) replacements.push(keys.end);
   replacements.push({ type: "resetValues" });
   for (const record of store.values()) replacements.push(record);
   // The horizon comes last, because it is true only for a replica that has all jobs.
@@ -52,7 +54,7 @@ export function followerSnapshot(
   const events = [...store.events.after(0)].filter((event) => !merge?.sharedEvents.has(event));
   const completions = store.completions();
   function* additions(): Iterable<QueueRecord> {
-    for (const part of [first, completions, events]) yield* part;
+    for (const part of [first, completions, events, keys?.staged ?? []]) yield* part;
     for (const job of lacking) if (store.getEvenRemoved(job.record) === job) yield* recordsOf(job);
   }
   return { additions: sourceOf(additions()), replacements };

@@ -7,6 +7,7 @@ import { fits, isSentTo, whyTooLarge } from "../group/members.js";
 import { type Deletion, emptiesCopy, erasedAtOf } from "../model/deletion.js";
 import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
+import { recordsOfTransfer } from "../model/key-table.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import { changesOf, recordsOf } from "../model/store.js";
@@ -177,6 +178,7 @@ export class Follower {
       copyId,
       voters,
       foundings,
+      keys: store.keys.head.highest > 0 ? store.keys.head : undefined,
       reason,
       deletion: this.#replica.deletionIn(lineage),
       erasedAt: erasedAtOf(store),
@@ -184,7 +186,8 @@ export class Follower {
     };
   }
 
-  #list(session: Session, { op, lacksFrom, records = [] }: Request<"open" | "list" | "fetch">): Reply<"list"> {
+  #list(session: Session, request: Request<"open" | "list" | "fetch">): Reply<"list"> {
+    const { op, lacksFrom, keysAfter, records = [] } = request;
     const copy = this.#copy;
     const { store } = copy;
     const leader = this.#group.leader!;
@@ -198,7 +201,9 @@ export class Follower {
       session.listing = sourceOf(store.snapshot(list, true));
     }
     if (lacksFrom !== undefined) this.#noteMerged(session, lacksFrom);
-    if (op === "fetch") {
+    if (keysAfter !== undefined) {
+      session.listing = sourceOf(recordsOfTransfer(store.keys.transferTo(keysAfter)));
+    } else if (op === "fetch") {
       const jobs = records.flatMap((key) => (key.type === "key" && store.getEvenRemoved(key)) || []);
       session.listing = sourceOf(jobs.flatMap(recordsOf));
     }

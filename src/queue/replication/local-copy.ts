@@ -9,12 +9,14 @@ import { covers, type Deletion, emptyingRecords, erasedAtOf, lastErasedAt, recor
 import { erasedLabel } from "../model/entries.js";
 import { knownListOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
+import { recordsOfTransfer } from "../model/key-table.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import { quarantined } from "../model/transitions.js";
 import type { ReplicaSettings } from "../options.js";
 import type { Vote } from "../protocol/messages.js";
 import { horizonFor, unitedFoundings } from "../recovery/foundings.js";
+import { isReplacedBy, type KeyCopy } from "../recovery/key-choice.js";
 import { mergedJob, recordsOfSummary, summaryOf } from "../recovery/merge-job.js";
 import { nextRunsAfter } from "../schedules/next-runs.js";
 import { Holdings } from "./holdings.js";
@@ -162,18 +164,22 @@ export class LocalCopy {
   }
 
   /**
-   * Has the file set aside if it has jobs or settings. Call it before a deletion empties the copy.
+   * Has the file set aside if it has jobs, keys or settings. Call it before a deletion empties the copy.
    *
    * @param needsNewIds - see `DeletedFile`
    */
   keepFile(needsNewIds = false): void {
     const { store } = this;
-    if (store.size === 0 && (store.isCleared || store.entries.values("setting").length === 0)) return;
+    if (!store.hasData && (store.isCleared || store.entries.values("setting").length === 0)) return;
     const wasRestored = this.#deletionsBeforeFile.some(
       (one) => one.lineage === store.voters.lineage && covers(one, store),
     );
     this.#hasKeptFile = true;
-    this.journal?.keepDeleted({ kind: wasRestored ? "restored" : "stale", jobs: store.size, needsNewIds });
+    this.journal?.keepDeleted({
+      kind: wasRestored ? "restored" : "stale",
+      jobs: store.size + store.keys.index.size,
+      needsNewIds,
+    });
   }
 
   /** When the queue was last obliterated. The store may not have that change yet. */
@@ -231,6 +237,8 @@ export class LocalCopy {
     // difference is not saved, since the machine's clock may be right at the next start.
     this.clock.set(Math.max(this.#group.schedule.clockMs() + skewMs, this.store.horizon + 1, this.store.loadedUntil));
     this.#isOpen = true;
+    this.store.keys.onSuperseded = (jobs) =>
+      this.journal?.keepDeleted({ kind: "superseded", jobs, needsNewIds: false });
     this.#openedAt = this.monotonicMs;
     this.successorWait.opened(this.store, this.#group.schedule.now);
   }
@@ -294,13 +302,18 @@ export class LocalCopy {
     return this.barrier();
   }
 
-  /**
-   * Merges another store into this copy, by versions. That store belongs to a replica that this one replaces, or comes
-   * from a file whose lock this replica has regained. Unless the voter list is binding, the history is emptied, which
-   * tells the next leader that this copy may have diverged. Either store may have jobs whose completion records the
-   * other has dropped, and those become doubtful.
-   */
+  /** Takes in the state of a replica that this one replaces, or of a file whose lock this replica has regained. */
   absorb(other: Store): void {
+    if (this.store.keys.version + other.keys.version > 0) this.#absorbKeys(other);
+    else this.#absorbJobs(other);
+  }
+
+  /**
+   * Merges the jobs by versions. Unless the voter list is binding, the history is emptied, which tells the next leader
+   * that this copy may have diverged. Either copy may have jobs whose completion records the other has dropped, and
+   * those become doubtful.
+   */
+  #absorbJobs(other: Store): void {
     const { store } = this;
     const votes = this.#votesWith(other);
     const foundings = unitedFoundings(store, other);
@@ -324,6 +337,19 @@ export class LocalCopy {
     for (const job of doubtful.flatMap(({ record }) => store.get(record) ?? []))
       store.apply(quarantined(job, this.now));
     for (const record of votes) store.apply(record);
+  }
+
+  /** Keys are never merged, so the more advanced copy stays whole, with its history. */
+  #absorbKeys(other: Store): void {
+    const { store } = this;
+    const [vote, voters] = this.#votesWith(other) as [QueueRecord, Extract<QueueRecord, { type: "voters" }>];
+    const copyOf = ({ keys, history }: Store): KeyCopy => ({ head: keys.head, history });
+    const records: Iterable<QueueRecord>[] = [[{ type: "keys", step: "floor", version: other.keys.head.highest }]];
+    if (isReplacedBy(copyOf(store), copyOf(other), voters.list.term)) {
+      records.push(recordsOfTransfer(other.keys.transferTo(store.keys.head)));
+      records.push([{ type: "resetValues" }, ...other.values(), { type: "history", spans: other.history }]);
+    }
+    for (const part of [...records, [vote, voters]]) for (const record of part) store.apply(record);
   }
 
   /**

@@ -23,6 +23,13 @@ export const gitIgnore: string = `# The files of Hearsay's data directory.
 /*.queue.replaced*
 /*.queue.restored*
 /*.queue.stale
+/*.keys
+/*.keys.lock
+/*.keys.damaged*
+/*.keys.replaced*
+/*.keys.restored*
+/*.keys.stale
+/*.keys.superseded*
 /*${draft}
 `;
 

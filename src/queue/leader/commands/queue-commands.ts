@@ -30,7 +30,8 @@ type Names =
   | "trimEvents";
 
 /** The handlers of the commands about the whole queue, bound to one leader's parts. */
-export function queueCommands({ term, writer, admission, limits, schedules, ranges }: LeaderParts): Handlers<Names> {
+export function queueCommands(parts: LeaderParts): Handlers<Names> {
+  const { term, writer, keys, admission, limits, schedules, ranges } = parts;
   const { copy, group } = term;
   const { store } = copy;
   const { entries } = store;
@@ -88,7 +89,8 @@ export function queueCommands({ term, writer, admission, limits, schedules, rang
           if (kind !== "label" || !isDatabaseLabel(name)) writer.deleteEntry(kind, name);
       for (const job of [...store.index.parked]) writer.discard(job);
       for (const state of jobListStates) for (const job of sliceOf(term, { state }, 0, visitsMax)) writer.purge(job);
-      if (store.size > 0) return { value: true };
+      for (const { key } of Iterator.from(store.keys.index.from("")).take(visitsMax).toArray()) keys.write(key, "");
+      if (store.hasData) return { value: true };
       writer.deleteEntry("label", erasedLabel);
       setPaused(false);
       return { value: false };

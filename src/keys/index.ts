@@ -1,0 +1,43 @@
+/** `hearsay/keys`: a small linearizable store of keys and locks, in the data directories. */
+import type { Peer } from "../api/peer.js";
+import { KeysHandle } from "./handle.js";
+import { openStore } from "./open-store.js";
+import type { Keys, KeysOptions } from "./types.js";
+
+export type {
+  DeleteOptions,
+  IncrementOptions,
+  KeyCallOptions,
+  KeyEntry,
+  KeyState,
+  Keys,
+  KeysOptions,
+  ListOptions,
+  Lock,
+  LockOptions,
+  SetOptions,
+} from "./types.js";
+
+/**
+ * Opens a store of keys and locks.
+ *
+ * ```ts
+ * const peer = await createPeer({ dataDir: "/var/lib/shop" });
+ * const keys = await openKeys<number>(peer, "limits");
+ * const used = await keys.increment(user, { ttlMs: 60_000 });
+ * ```
+ *
+ * The data directories of the network keep the store, as they keep queues. A peer without a directory uses theirs.
+ *
+ * @typeParam Value - the type of the values, which nothing checks at run time. Default: `unknown`
+ * @param name - 1 to 180 bytes of UTF-8, without `*` at the end
+ * @throws HearsayError as a rejection: `bad-option`, also if the peer has neither a data directory nor peers to join;
+ *   `storage` if the store's file can't be used; `bad-topic`, `closed`
+ */
+export async function openKeys<Value = unknown>(
+  peer: Peer,
+  name: string,
+  options: KeysOptions = {},
+): Promise<Keys<Value>> {
+  return new KeysHandle<Value>(await openStore(peer, name, options));
+}

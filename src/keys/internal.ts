@@ -1,0 +1,4 @@
+/** What shards and the operator's tools use of stores beyond their public API. */
+
+export { checkCanStore, checkStoreName, openStore } from "./open-store.js";
+export type { KeyText, ListedText, StoreClient } from "./store-client.js";
