@@ -22,12 +22,20 @@ export {
 export { Transfer } from "./client/transfer.js";
 export { isBinding, type VoterList } from "./consensus/voter-list.js";
 export { Endpoint, type LockUser } from "./endpoint/endpoint.js";
-export { checkDeletable } from "./entry/delete-queue.js";
+export { checkDeletable, deleteVisited } from "./entry/delete-queue.js";
 export { measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.js";
 export { checkedJob } from "./entry/handle.js";
+export { checkNotStore, listQueuesAndStores } from "./entry/open-queue.js";
+export { recoverQueue } from "./entry/recover-queue.js";
 export { refuseFolder } from "./entry/removed-options.js";
 export { checkedScheduleName, checkedSettings, timingOf } from "./entry/stored-options.js";
-export { listQueuesWithin, visitQueue, withVisitor } from "./entry/visit-queue.js";
+export {
+  checkHasReplica,
+  listQueuesAndStoresWithin,
+  listQueuesWithin,
+  visitQueue,
+  withVisitor,
+} from "./entry/visit-queue.js";
 export { DiskBytes } from "./file/disk-bytes.js";
 export { DiskFolder } from "./file/disk-folder.js";
 export type { FileBytes } from "./file/file-bytes.js";

@@ -6,24 +6,27 @@ import { abortable } from "../../api/scheduling/waiting.js";
 import type { Endpoint } from "../endpoint/endpoint.js";
 import { Requests } from "../group/storage-requests.js";
 import { registryOf } from "../local-queues.js";
+import { isStore, titleOf } from "../model/store-name.js";
 import { checkName, optionsOf, waitMsOf } from "../options.js";
 import type { Queue, QueueCallOptions, QueueStatus } from "../types.js";
 import { visitQueue } from "./visit-queue.js";
 
-/** What `deleteQueue` has done. */
+/** What `deleteQueue` or `deleteStore` has done. */
 export interface DeletionResult {
   /**
-   * False if the empty queue is still listed. That is so while a process has it open, or while one of its replicas is
+   * False if the empty queue or store is still listed. That is so while a process has it open, or while one of its replicas is
    * down and the queue needs no majority.
    */
   readonly isGone: boolean;
 }
 
 /**
- * @throws HearsayError `busy` if the queue has workers or running jobs, which suggests that the caller has named the
- * wrong queue
+ * @throws HearsayError `busy` if the queue has workers or running jobs, or the store has held locks, which suggests
+ * that the caller has named the wrong one
  */
-export function checkDeletable({ name, workers, counts }: QueueStatus): void {
+export function checkDeletable({ name, workers, counts, locks = 0 }: QueueStatus): void {
+  if (locks > 0)
+    throw new HearsayError("busy", `${titleOf(name)} is in use: stop the holders of its locks before you delete it`);
   if (workers > 0 || counts.running > 0)
     throw new HearsayError(
       "busy",
@@ -53,11 +56,14 @@ export async function deleteQueue(peer: Peer, name: string, options: QueueCallOp
   checkName(name);
   checkNames(options, optionsOf.call);
   const call = { waitMs: waitMsOf(options), signal: options.signal };
-  return visitQueue(peer, name, call, async (queue) => {
-    const endpoint = registryOf<Endpoint>(peer).byName.get(name)!;
-    await erase(endpoint, queue, call);
-    return { isGone: await replicasEnd(peer, endpoint, call) };
-  });
+  return visitQueue(peer, name, call, (queue) => deleteVisited(peer, queue, call));
+}
+
+/** Deletes the queue or store of a visitor's handle. */
+export async function deleteVisited(peer: Peer, queue: Queue, call: QueueCallOptions): Promise<DeletionResult> {
+  const endpoint = registryOf<Endpoint>(peer).byName.get(queue.name)!;
+  await erase(endpoint, queue, call);
+  return { isGone: await replicasEnd(peer, endpoint, call) };
 }
 
 async function erase({ client }: Endpoint, queue: Queue, call: QueueCallOptions): Promise<void> {
@@ -68,10 +74,8 @@ async function erase({ client }: Endpoint, queue: Queue, call: QueueCallOptions)
     const { value: hasMore, refusal } = await client.command(queue, "erase", { evenRunning: false }, call);
     if (refusal !== undefined) {
       if (!status.isPaused) await queue.resume(call);
-      throw new HearsayError(
-        "busy",
-        `the queue ${JSON.stringify(queue.name)} was resumed or got a worker during its deletion`,
-      );
+      const cause = isStore(queue.name) ? "granted a lock" : "was resumed or got a worker";
+      throw new HearsayError("busy", `${titleOf(queue.name)} ${cause} during its deletion`);
     }
     if (!hasMore) return;
   }

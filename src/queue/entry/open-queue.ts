@@ -27,6 +27,12 @@ export interface OpenOptions {
   readonly role?: "bullmq" | "keys" | "visitor" | undefined;
 }
 
+/** @throws HearsayError `bad-topic` if this is the name of a queue that holds a store */
+export function checkNotStore(name: string): void {
+  if (isStore(name))
+    throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for a store of hearsay/keys`);
+}
+
 /** Implements the public `openQueue`, for real and virtual peers. */
 export async function openQueue<Value = unknown, Result = unknown>(
   peer: Peer,
@@ -42,8 +48,7 @@ export async function openQueue<Value = unknown, Result = unknown>(
   checkName(name);
   if (isCatalog(name))
     throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for the catalog of queues`);
-  if (isStore(name) && role !== "keys" && role !== "visitor")
-    throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for a store of hearsay/keys`);
+  if (role !== "keys" && role !== "visitor") checkNotStore(name);
   const settings = replicaSettingsOf(options);
   const defaults = defaultsOf(options);
   const { store, copies, maxJobs, maxBytes, adoptFrom } = options;
@@ -81,6 +86,14 @@ export async function openQueue<Value = unknown, Result = unknown>(
  * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
  */
 export async function listQueues(peer: Peer, options: Pick<QueueCallOptions, "signal"> = {}): Promise<QueueListing[]> {
+  return (await listQueuesAndStores(peer, options)).filter(({ name }) => !isStore(name));
+}
+
+/** Like {@link listQueues}, with the queues that hold stores. */
+export async function listQueuesAndStores(
+  peer: Peer,
+  options: Pick<QueueCallOptions, "signal">,
+): Promise<QueueListing[]> {
   checkNames(options, { signal: true });
   const presence = peer.presence(`${queuePrefix}*`);
   await presence.ready(options);
@@ -97,7 +110,7 @@ export async function listQueues(peer: Peer, options: Pick<QueueCallOptions, "si
     const name = entry.map.slice(queuePrefix.length);
     const replicas = (queues.get(name)?.replicas ?? 0) + Number(member?.replica !== undefined);
     const workers = (queues.get(name)?.workers ?? 0) + Number(member?.worker === "active");
-    if (replicas + workers > 0 && !isCatalog(name) && !isStore(name)) queues.set(name, { name, replicas, workers });
+    if (replicas + workers > 0 && !isCatalog(name)) queues.set(name, { name, replicas, workers });
   }
   return [...queues.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
 }

@@ -4,10 +4,11 @@ import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { abortable } from "../../api/scheduling/waiting.js";
 import { DirectoryStorage } from "../host/directory-storage.js";
+import { isStore, titleOf } from "../model/store-name.js";
 import { waitMsOf } from "../options.js";
 import type { Queue, QueueCallOptions, QueueListing } from "../types.js";
 import { openOnDisk } from "./file-storage.js";
-import { listQueues } from "./open-queue.js";
+import { checkNotStore, listQueuesAndStores } from "./open-queue.js";
 
 /**
  * Like `listQueues`, with a timeout.
@@ -15,13 +16,18 @@ import { listQueues } from "./open-queue.js";
  * @throws HearsayError as a rejection: `timeout` if the peer has not finished joining; `aborted`, `closed`
  */
 export async function listQueuesWithin(peer: Peer, options: QueueCallOptions): Promise<QueueListing[]> {
+  return (await listQueuesAndStoresWithin(peer, options)).filter(({ name }) => !isStore(name));
+}
+
+/** Like {@link listQueuesWithin}, with the queues that hold stores. */
+export async function listQueuesAndStoresWithin(peer: Peer, options: QueueCallOptions): Promise<QueueListing[]> {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   if (hooks === undefined) throw new HearsayError("bad-option", "this call needs a peer from `await createPeer()`");
   if (hooks.schedule.isEnded) throw closedError();
   const waitMs = waitMsOf(options);
   return abortable(options.signal, ({ resolve, reject }) => {
     const stop = new AbortController();
-    listQueues(peer, { signal: stop.signal }).then(resolve, reject);
+    listQueuesAndStores(peer, { signal: stop.signal }).then(resolve, reject);
     const cancelTimeout = hooks.schedule.after(waitMs, () =>
       reject(new HearsayError("timeout", `this peer has not received the list of queues within ${waitMs} ms`)),
     );
@@ -32,7 +38,8 @@ export async function listQueuesWithin(peer: Peer, options: QueueCallOptions): P
 /**
  * Opens a queue as a client for the duration of `use`.
  *
- * @throws HearsayError as a rejection: `no-responder` if it has no replica, so that a mistyped name fails at once
+ * @throws HearsayError as a rejection: `no-responder` if it has no replica, so that a mistyped name fails at once;
+ *   `bad-topic` if it holds a store, which must get no jobs
  */
 export async function visitQueue<Result>(
   peer: Peer,
@@ -40,16 +47,19 @@ export async function visitQueue<Result>(
   options: QueueCallOptions,
   use: (queue: Queue) => Promise<Result>,
 ): Promise<Result> {
-  const listing = (await listQueuesWithin(peer, options)).find((known) => known.name === name);
-  if (!listing?.replicas) {
-    const directory = DirectoryStorage.of(peer);
-    const error = directory?.errorOf(name);
-    if (error !== undefined) throw new HearsayError("storage", error);
-    // The queue has a file but no replica while the directory's holder changes.
-    if (!directory?.hasFile(name))
-      throw new HearsayError("no-responder", `no replica of the queue ${JSON.stringify(name)} is running`);
-  }
+  checkNotStore(name);
+  await checkHasReplica(peer, name, options);
   return withVisitor(peer, name, use);
+}
+
+/** @throws HearsayError as a rejection: `no-responder` if a queue or store has no replica; `storage` if its file is unusable */
+export async function checkHasReplica(peer: Peer, name: string, options: QueueCallOptions): Promise<void> {
+  if ((await listQueuesAndStoresWithin(peer, options)).find((known) => known.name === name)?.replicas) return;
+  const directory = DirectoryStorage.of(peer);
+  const error = directory?.errorOf(name);
+  if (error !== undefined) throw new HearsayError("storage", error);
+  // The queue has a file but no replica while the directory's holder changes.
+  if (!directory?.hasFile(name)) throw new HearsayError("no-responder", `no replica of ${titleOf(name)} is running`);
 }
 
 /** Like {@link visitQueue}, for a queue that is known to exist. */

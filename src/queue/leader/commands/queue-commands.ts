@@ -6,6 +6,7 @@ import type { EventRecord, JobRecord } from "../../model/records.js";
 import { nameOf, recordBytes } from "../../model/records.js";
 import { jobListStates } from "../../options.js";
 import type { Handlers } from "../../protocol/commands.js";
+import { firstKey } from "../keys/key-commands.js";
 import type { LeaderParts } from "../leader-parts.js";
 import { historyOf } from "./finish-counts.js";
 import { sliceOf, visitsMax } from "./selections.js";
@@ -84,6 +85,8 @@ export function queueCommands(parts: LeaderParts): Handlers<Names> {
     erase({ evenRunning }) {
       if (!store.pause.isPaused) return { refusal: "wrong-state" };
       if (store.index.running.size > 0 && !evenRunning) return { refusal: "claimed" };
+      // A lock that vanished could be granted again while its holder still runs.
+      if (store.keys.index.countBefore(firstKey) > 0) return { refusal: "claimed" };
       for (const kind of ["schedule", "setting", "label", "history"] as const)
         for (const [name] of entries.values(kind))
           if (kind !== "label" || !isDatabaseLabel(name)) writer.deleteEntry(kind, name);
