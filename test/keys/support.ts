@@ -5,6 +5,7 @@ import { type Keys, type KeysOptions, type ListOptions, openKeys } from "../../s
 import { DirectoryStorage } from "../../src/queue/host/directory-storage.js";
 import { queueOfStore } from "../../src/queue/model/store-name.js";
 import { diskOf } from "../../src/sim/data-directory/virtual-disk.js";
+import { scheduleOf } from "../queue/support/world.js";
 
 export const oneMachine = { dataDir: "a", peers: 2 };
 export const threeMachines = { dataDir: ["a", "b", "c"] };
@@ -26,14 +27,16 @@ export async function deployment(options: TestNetworkOptions) {
     return peer;
   };
   const until = <Value>(call: Promise<Value>) => network.until(call, { limitMs: 300_000 });
+  const running = () => network.peers.filter((peer) => !scheduleOf(peer).isEnded);
   return {
     network,
+    running,
     warnings,
     until,
     peers: network.peers.map(watched),
     open: (peer: Peer, name = "app", keysOptions?: KeysOptions) => until(openKeys(peer, name, keysOptions)),
     start: (dataDir: string | undefined, more?: TestPeerOptions) => watched(network.addPeer({ dataDir, ...more })),
-    leader: (store = "app") => network.peers.find((peer) => replicaAt(peer, store)?.leader !== undefined)!,
+    leader: (store = "app") => running().find((peer) => replicaAt(peer, store)?.leader !== undefined)!,
     disk: (dataDir: string) => diskOf(network, dataDir),
     /** The values of a listing, by key. */
     async contentOf(keys: Keys, listOptions?: ListOptions | string) {
