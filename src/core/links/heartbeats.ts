@@ -108,7 +108,7 @@ export class Heartbeats {
       watched.announcedAt = never;
       // Treat the neighbor's silence as unusual again, so that it is probed. The exception is a neighbor that has stopped
       // its heartbeats in a large network: it now probes its neighbors one after another, so its silence is normal until
-      // our probe turn, and probing it meanwhile would only add traffic.
+      // it gets to this peer, and probing it meanwhile would only add traffic.
       if (nextMs > 0 || hasEnded) watched.expectedAt = longAgo;
       return false;
     }
