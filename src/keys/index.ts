@@ -4,7 +4,16 @@ import { KeysHandle } from "./handle.js";
 import { openStore } from "./open-store.js";
 import type { Keys, KeysOptions } from "./types.js";
 
-export type { DeletionResult, RecoveryOptions, RecoveryResult } from "../queue/index.js";
+export type {
+  DeletionResult,
+  FoundingWait,
+  RecoveryOptions,
+  RecoveryResult,
+  ReplicaRole,
+  ReplicaStatus,
+  VoterStatus,
+  VotingStatus,
+} from "../queue/index.js";
 export { deleteStore, listStores, recoverStore } from "./operations.js";
 export type { LocalStore, StoreListing, StoreStatus } from "./store-status.js";
 export { localStores } from "./store-status.js";

@@ -9,6 +9,7 @@ const queue = ["queue/Queue", "queue/AddOptions", "queue/QueueOptions", "queue/Q
 const messages = ["PublishOptions", "SubscribeOptions", "MessageListenOptions", "ReceivedMessage"];
 const requests = ["RequestOptions", "AnswerOptions", "DispatchOptions", "WorkOptions", "AskOptions", "Question"];
 const shards = ["shards/ShardsOptions", "shards/Shards", "shards/Shard", "shards/HostOptions", "shards/ShardContext"];
+const keys = ["keys/Keys", "keys/Lock", "keys/SetOptions"];
 const testNetwork = ["TestNetwork", "TestNetworkOptions", "TestPeerOptions"];
 const start = "PeerOptions";
 
@@ -18,6 +19,7 @@ export const scopes = {
   "guarantees.md": ["Peer", "RequestOptions", "PublishOptions", "queue/Queue", "queue/QueueOptions", ...shards, start],
   "api/create-peer.md": [start, "Peer"],
   "api/events.md": ["Logger"],
+  "api/keys.md": keys,
   "api/messages.md": ["Peer", ...messages],
   "api/peer.md": ["Peer", start, "AskOptions", "FindOptions"],
   "api/queue.md": queue,
@@ -27,6 +29,7 @@ export const scopes = {
   "api/test-network.md": testNetwork,
   "api/tunables.md": ["PeerConfig", start],
   "guides/development.md": ["Peer", start],
+  "guides/keys.md": keys,
   "guides/membership.md": ["Peer", "ElectOptions", "OwnersOptions", "FindOptions", start],
   "guides/migrating.md": ["Peer", ...messages],
   "guides/publish-subscribe.md": ["Peer", ...messages, "HistoryConfig", start],
@@ -75,6 +78,6 @@ export const otherMeanings = {
 };
 
 /** These pages only say which call does what, so each name in their first table must lead somewhere: to the first type that has it. */
-export const maps = "README bullmq messages peer queue requests shards shared-maps test-network tunables"
+export const maps = "README bullmq keys messages peer queue requests shards shared-maps test-network tunables"
   .split(" ")
   .map((name) => `api/${name}.md`);
