@@ -23,7 +23,7 @@ export interface CustodySources extends CopySources {
   readonly atLeast: number;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;
-  /** Acts on the end of the lease, if that has gone unnoticed so far. */
+  /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
   catchUp(): LeaseState;
 }
 
@@ -45,6 +45,11 @@ export class Custody {
   /** The shards that are opening, open or closing. */
   get #held(): number[] {
     return [...this.copies].flatMap(([shard, { phase }]) => (phase === "closed" ? [] : shard));
+  }
+
+  /** Whether there was another host at the last call of {@link greet}. */
+  get hasContacts(): boolean {
+    return this.#known.size > 0;
   }
 
   knows(process: string): boolean {

@@ -43,6 +43,7 @@ export class Host {
   /** Resolves when nothing is left to finish. Shards that only answer calls may still be open. */
   readonly #left = Promise.withResolvers<void>();
   readonly #reviewSoon: () => void;
+  readonly #wasFrozen: () => boolean;
   readonly #cleanups: (() => void)[];
   #phase: "starting" | "hosting" | "leaving" | "ended" = "starting";
   #cancelTimer = (): void => {};
@@ -55,6 +56,7 @@ export class Host {
     this.#settings = settings;
     this.#reporter = reporter;
     this.#reviewSoon = runtime.once(() => this.#review());
+    this.#wasFrozen = runtime.watchFreezes();
     this.#contacts = new Contacts(runtime, roster, settings.name, grantMs);
     this.#quorum = new Quorum(runtime, this.#contacts, settings.atLeast, (state) => this.#leaseChanged(state));
     this.#health = new Health(settings.name, reporter);
@@ -131,7 +133,10 @@ export class Host {
   /** A process that resumes reads its sockets before it runs its timers, so everything that uses a copy calls this first. */
   #catchUp(): LeaseState {
     if (this.#phase === "ended" || this.#runtime.isEnded) return "none";
-    return this.#quorum.check();
+    const lease = this.#quorum.check();
+    // The other hosts have probably opened the shards meanwhile, and calls arrive here before they can say so.
+    if (this.#wasFrozen() && this.#custody.hasContacts) this.#abortAll("aborted", "this process has been frozen");
+    return lease;
   }
 
   #isWanted(shard: number): boolean {

@@ -23,7 +23,7 @@ export interface RouterSources {
   readonly count: number;
   readonly atLeast: number;
   readonly copies: ReadonlyMap<number, Copy>;
-  /** Acts on the end of the lease, if that has gone unnoticed so far. */
+  /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
   catchUp(): LeaseState;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;

@@ -1,6 +1,6 @@
 /**
- * What shards need of their peer beyond its public methods: timers that follow virtual time, the logger, the metrics and
- * a limit. All their own requests go through the public API.
+ * What shards need of their peer beyond its public methods: timers that follow virtual time, its stalls, the logger, the
+ * metrics and a limit. All their own requests go through the public API.
  */
 import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
 import { Lease } from "../api/membership/lease.js";
@@ -10,6 +10,8 @@ export type { ShardCounts };
 
 /** The longest time for which the application's functions are called back to back. */
 const sliceMs = 8;
+/** Without a declared pause, a process that stalls for longer than this is usually declared dead. */
+const survivableMaxMs = 5_000;
 
 /** The timers and the logger of one peer. No timer fires after the peer has ended. */
 export class Runtime {
@@ -42,6 +44,21 @@ export class Runtime {
 
   newLease(durationMs: number): Lease {
     return new Lease(this.#hooks.schedule, durationMs);
+  }
+
+  /** Returns a check for whether, since the previous check, the process has stalled for longer than other peers wait. */
+  watchFreezes(): () => boolean {
+    const { schedule } = this.#hooks;
+    let checkedAt = schedule.now;
+    return () =>
+      schedule.runner.call(({ inspection }, now) => {
+        const since = checkedAt;
+        checkedAt = now;
+        return (
+          now - since >= survivableMaxMs &&
+          inspection.wasFrozen(since, Math.max(survivableMaxMs, inspection.maxPauseMs))
+        );
+      });
   }
 
   /** The counts of the shards with this name. They outlast a host, because a counter must not decrease. */

@@ -80,6 +80,25 @@ test("a host that resumes after it was declared dead closes no shard that the ot
   expect([await rooms.countAll(), loadsOf(frozen!, ...others), errorsOf(...others)]).toEqual([[2], [2, 2, 2], []]);
 });
 
+test("a host that resumes after it was declared dead runs no call on its old memory", async () => {
+  const rooms = await Rooms.start({ count: 2 });
+  const [frozen, other] = await rooms.hosts(2);
+  const [shard] = frozen!.running;
+  rooms.network.freeze(frozen!.peer);
+  await rooms.network.advance(10_000);
+  for (const count of [1, 2]) expect(await rooms.count(shard!)).toBe(count);
+  rooms.network.thaw(frozen!.peer);
+  expect([await rooms.count(shard!, frozen!.shards), errorsOf(other!)]).toEqual([3, []]);
+});
+
+test("the only host keeps its memory through a long freeze", async () => {
+  const rooms = await Rooms.start({ count: 2 });
+  const host = await rooms.host();
+  await rooms.countAll();
+  await rooms.stall(host, 60_000);
+  expect([await rooms.countAll(host.shards), errorsOf(host)]).toEqual([[2], []]);
+});
+
 test("while hosts pause in turns, a call waits only for its own host", async () => {
   const rooms = await Rooms.start({ count: 2 });
   const [first, second] = await rooms.hosts(2, patient);

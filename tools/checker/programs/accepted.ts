@@ -13,4 +13,10 @@ export const accepted: readonly Accepted[] = [
     programs: /take-one .*send-two/,
     changes: ["unread message: FAULT lost in silence -> none"],
   },
+  {
+    subject: "shards",
+    reason: "A host that was frozen for too long stops its tasks, until the others answer or it has declared them dead.",
+    programs: /cut-and-stall/,
+    changes: ["cut-and-stall, seconds with a task running twice: less"],
+  },
 ];
