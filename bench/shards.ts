@@ -1,6 +1,12 @@
-/** Measures `hearsay/shards` in real processes: a call against a plain request, and many shards at rest and in a move. */
+/**
+ * Measures `hearsay/shards` in real processes: a call against a plain request, a write of `serve` against such a call,
+ * and many shards at rest and in a move.
+ */
 
 import { type ChildProcess, fork } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { allEnded, nextMessage, order } from "./children.js";
@@ -9,7 +15,7 @@ import { type QueueRow, row } from "./queue/rows.js";
 import { median, sum } from "./statistics.js";
 
 /** What the benchmark can measure. */
-export const shardParts = ["calls", "scale"] as const;
+export const shardParts = ["calls", "serve", "scale"] as const;
 
 /** Options of the benchmark. */
 export interface ShardsBenchOptions {
@@ -36,22 +42,30 @@ export async function benchShards(options: ShardsBenchOptions): Promise<QueueRow
   const { parts, hosts } = options;
   return [
     ...(parts.includes("calls") ? await withProcesses(2, options, calls) : []),
+    ...(parts.includes("serve") ? [...(await served(1, options)), ...(await served(3, options))] : []),
     ...(parts.includes("scale") ? await withProcesses(hosts, options, scale) : []),
   ];
 }
 
+/** @param dataDirs - are used in turn. The caller gets one only if all share it */
 async function withProcesses(
   hosts: number,
   options: ShardsBenchOptions,
   measure: (caller: ChildProcess, hosts: ChildProcess[], options: ShardsBenchOptions) => Promise<QueueRow[]>,
+  dataDirs: readonly string[] = [],
 ): Promise<QueueRow[]> {
   const path = fileURLToPath(new URL("shards/member.mjs", import.meta.url));
   const start = (...words: string[]) =>
     fork(path, [String(options.shards), ...words], { env: workerEnvironment(), execArgv: [] });
-  const all = [start()];
+  const isOneMachine = dataDirs.length === 1;
+  const all = [start("", isOneMachine ? dataDirs[0]! : "")];
   try {
     const address = await nextMessage<string>(all[0]!);
-    all.push(...Array.from({ length: hosts }, () => start(address)));
+    all.push(
+      ...Array.from({ length: hosts }, (_, host) =>
+        start(isOneMachine ? "" : address, dataDirs[host % dataDirs.length] ?? ""),
+      ),
+    );
     await Promise.all(all.slice(1).map((child) => nextMessage(child)));
     return await measure(all[0]!, all.slice(1), options);
   } finally {
@@ -75,8 +89,37 @@ async function settled(caller: ChildProcess, hosts: number, shards: number): Pro
   throw new BenchError(`the shards have not spread over ${hosts} hosts`);
 }
 
-/** Both kinds take turns on the same processes. The first rounds only warm them up. */
 async function calls(caller: ChildProcess, hosts: ChildProcess[], options: ShardsBenchOptions): Promise<QueueRow[]> {
+  return compare(caller, hosts, options, {
+    kind: "shard",
+    baseline: "plain",
+    what: "against a plain request",
+    most: 1.1,
+  });
+}
+
+async function served(directories: number, options: ShardsBenchOptions): Promise<QueueRow[]> {
+  const folder = mkdtempSync(join(tmpdir(), "hearsay-bench-"));
+  const dataDirs = Array.from({ length: directories }, (_, index) => join(folder, `${index}`));
+  const what = `a write of serve on ${directories === 1 ? "one directory" : "three"} against a shard in memory`;
+  const measure = async (caller: ChildProcess, hosts: ChildProcess[]): Promise<QueueRow[]> => {
+    await tell(hosts, "serve");
+    return compare(caller, hosts, options, { kind: "stored", baseline: "shard", what, most: 2 });
+  };
+  try {
+    return await withProcesses(3, options, measure, dataDirs);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** Both kinds of calls take turns on the same processes. The first rounds only warm them up. */
+async function compare(
+  caller: ChildProcess,
+  hosts: ChildProcess[],
+  options: ShardsBenchOptions,
+  { kind, baseline, what, most }: { kind: string; baseline: string; what: string; most: number },
+): Promise<QueueRow[]> {
   const all = [caller, ...hosts];
   await tell(hosts, "host");
   await settled(caller, hosts.length, options.shards);
@@ -86,18 +129,16 @@ async function calls(caller: ChildProcess, hosts: ChildProcess[], options: Shard
     [1, 500],
   ] as const) {
     options.progress(`${atOnce} calls at a time`);
-    const costs = { plain: [] as number[], shard: [] as number[] };
+    const costs = { [kind]: [] as number[], [baseline]: [] as number[] };
     for (let round = -3; round <= options.rounds; round++) {
-      for (const kind of round % 2 === 0 ? (["plain", "shard"] as const) : (["shard", "plain"] as const)) {
+      for (const turn of round % 2 === 0 ? [baseline, kind] : [kind, baseline]) {
         const before = await total(all, "cpuMs");
-        await order(caller, { type: "call", kind, calls: count, atOnce });
-        if (round > 0) costs[kind].push((1_000 * ((await total(all, "cpuMs")) - before)) / count);
+        await order(caller, { type: "call", kind: turn, calls: count, atOnce });
+        if (round > 0) costs[turn]!.push((1_000 * ((await total(all, "cpuMs")) - before)) / count);
       }
     }
-    const values = { hearsay: median(costs.shard), baseline: median(costs.plain) };
-    rows.push(
-      row(`CPU per call, ${atOnce} at a time, against a plain request, µs`, values, ["timesBaseline", "≤", 1.1]),
-    );
+    const values = { hearsay: median(costs[kind]!), baseline: median(costs[baseline]!) };
+    rows.push(row(`CPU per call, ${atOnce} at a time, ${what}, µs`, values, ["timesBaseline", "≤", most]));
   }
   return rows;
 }

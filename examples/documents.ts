@@ -1,8 +1,8 @@
 /**
  * Documents that live in memory, and survive a crash in PostgreSQL. `POST /<name>` appends the line in the body, and
- * `GET /<name>` shows the lines. The status 200 confirms that a line is stored. After any other outcome, it may or may
- * not be. Run `npm install pg`, and set `PGHOST` and its other variables. Start several, each with its own `PORT`, and
- * with the others' addresses in `HEARSAY_PEERS`. Runs until SIGTERM or Ctrl-C.
+ * `GET /<name>` shows the lines. The status 200 confirms that a line is stored, and 413 that the document is too full for
+ * it. After any other outcome, it may or may not be stored. Run `npm install pg`, and set `PGHOST` and its other variables.
+ * Start several, each with its own `PORT`, and with the others' addresses in `HEARSAY_PEERS`. Runs until SIGTERM or Ctrl-C.
  *
  * After a freeze or in a partition, two hosts can run one shard. So each write names the version that it replaces, and
  * the database refuses it if the document has changed. A read comes from memory, and can lack the other host's lines
@@ -11,7 +11,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { createPeer, json } from "hearsay";
+import { AnswerError, createPeer, type HearsayError, json } from "hearsay";
 import { openShards } from "hearsay/shards";
 import pg from "pg";
 
@@ -20,8 +20,12 @@ type Document = { version: number; lines: string[] };
 type Entry = { last: Promise<unknown>; document?: Document | undefined; idleTimer?: NodeJS.Timeout };
 
 const idleMs = Number(process.env.IDLE_MS ?? 60_000);
+/** A reply holds the whole document, so it must fit into the peer's `maxPayloadBytes`. */
+const documentMaxBytes = 1_000_000;
 
-const database = new pg.Pool({ connectionTimeoutMillis: 30_000, statement_timeout: 30_000, allowExitOnIdle: true });
+// The server enforces `statement_timeout`, so only `query_timeout` ends a query whose connection has gone silent.
+const timeouts = { connectionTimeoutMillis: 30_000, statement_timeout: 30_000, query_timeout: 30_000 };
+const database = new pg.Pool({ ...timeouts, allowExitOnIdle: true });
 database.on("error", (error: Error) => console.error(`an idle connection to PostgreSQL has failed: ${error.message}`));
 // Without the lock, hosts that start together would collide in creating the table.
 await database.query(`SELECT pg_advisory_xact_lock(hashtext('documents'));
@@ -48,6 +52,7 @@ async function append(key: string, entry: Entry, line: string): Promise<string[]
     entry.document ??= await load(key);
     if (line === "") return entry.document.lines;
     const next = { version: entry.document.version + 1, lines: [...entry.document.lines, line] };
+    if (json(next.lines).length > documentMaxBytes) throw new AnswerError("full", "the document is full");
     // After a conflict or an error, only the database knows the document.
     entry.document = undefined;
     if (!(await store(key, next))) continue;
@@ -87,7 +92,7 @@ const server = createServer(async (request, response) => {
     const line = request.method === "POST" ? await text(request) : "";
     reply(200, (await documents.request(request.url!.slice(1), line)).payload);
   } catch (error) {
-    reply(503, String(error));
+    reply((error as HearsayError).detail?.code === "full" ? 413 : 503, String(error));
   }
 });
 server.listen(Number(process.env.PORT ?? 0), "127.0.0.1", () => {

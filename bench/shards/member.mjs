@@ -3,15 +3,17 @@ import { readFileSync } from "node:fs";
 import { createPeer, json } from "hearsay";
 import { openShards } from "hearsay/shards";
 
-const [count, contact] = process.argv.slice(2);
+const [count, contact, dataDir] = process.argv.slice(2);
 // A busy machine stalls processes, which must not count as deaths.
 const peer = await createPeer({
   insecure: true,
   listen: "127.0.0.1",
   peers: contact ? [contact] : [],
   maxPauseMs: 60_000,
+  dataDir: dataDir || undefined,
 });
 const rooms = openShards(peer, "rooms", { count: Number(count) });
+const stored = openShards(peer, "stored", { count: Number(count) });
 const payload = json({ player: "ann", move: "e2-e4" });
 const keys = Array.from({ length: 1_024 }, (_, index) => `room-${index}`);
 const usedMs = ({ user, system }) => (user + system) / 1_000;
@@ -24,6 +26,13 @@ const orders = {
   host() {
     peer.answer("plain", () => payload);
     rooms.host(() => ({ answer: () => payload }));
+  },
+  serve() {
+    stored.serve((call) => {
+      call.state ??= { moves: 0, filler: "x".repeat(200) };
+      call.state.moves++;
+      return payload;
+    });
   },
   /** Time in which this process had no core does not count, so each gap is limited to the CPU time in it. */
   watch() {
@@ -45,7 +54,11 @@ const orders = {
   },
   async call({ kind, calls, atOnce }) {
     let next = 0;
-    const call = kind === "plain" ? () => peer.request("plain", payload) : (key) => rooms.request(key, payload);
+    const call = {
+      plain: () => peer.request("plain", payload),
+      shard: (key) => rooms.request(key, payload),
+      stored: (key) => stored.request(key, payload),
+    }[kind];
     const loop = async () => {
       while (next < calls) await call(keys[next++ % keys.length]);
     };

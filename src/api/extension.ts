@@ -25,6 +25,7 @@ export interface ShardCounts {
   open: number;
   moves: number;
   failedOpens: number;
+  failedWrites: number;
 }
 
 /** The internal API that one peer exposes to extensions. */

@@ -258,6 +258,11 @@ export class Metrics {
     for (const [name, help, count] of [
       ["hearsay_shard_moves_total", "Shards that this process has taken, also at their first start.", "moves"],
       ["hearsay_shard_failed_opens_total", "Calls of a shard's open that have thrown or timed out.", "failedOpens"],
+      [
+        "hearsay_shard_failed_writes_total",
+        "States of serve that the store has refused or not confirmed.",
+        "failedWrites",
+      ],
     ] as const) {
       this.#counterBy("shards", name, `${help} ${label}`, read(count));
     }

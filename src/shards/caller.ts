@@ -6,7 +6,7 @@ import { onAbort } from "../api/scheduling/waiting.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import { type Answer, type DrainTask, HearsayError, type PeerState } from "../index.js";
 import { shardOfKey } from "./assignment.js";
-import { checkKey, publicName, refusedHeader, writeCall } from "./protocol.js";
+import { checkKey, publicName, readFailure, refusedHeader, writeCall } from "./protocol.js";
 import type { Roster } from "./roster.js";
 import type { Runtime } from "./runtime.js";
 import type { ShardRequestOptions } from "./types.js";
@@ -65,11 +65,12 @@ export class Caller {
             const answer = await peer.request(this.#topic, call, { key, where, timeoutMs, signal, headers });
             refusal = answer.headers[refusedHeader];
             if (refusal === undefined) return answer;
-          } catch (error) {
-            const { code } = error as HearsayError;
+          } catch (thrown) {
+            const error = readFailure(thrown as HearsayError);
+            const { code } = error;
             if (code === "timeout" && refusal !== undefined) throw this.#timedOut(shard, limitMs, refusal);
             if (code !== "no-responder" && !(retry && code === "gone")) throw error;
-            refusal = "its host has gone";
+            refusal = code === "gone" ? error.message : "its host has gone";
           }
         } else if (peer.isDraining && view.hosts.every((host) => host.peer.isSelf)) throw this.#noHost();
         task ??= this.#addWaiting();

@@ -30,6 +30,8 @@ export interface CopySources {
   readonly name: string;
   readonly open: OpenShard;
   readonly timeoutMs: number;
+  /** See `HostSettings.isStored`. */
+  readonly isStored: boolean;
   /** The phase has changed. */
   changed(): void;
 }
@@ -206,6 +208,7 @@ export class Copy {
     run.calls++;
     try {
       const value = await result;
+      if (this.#sources.isStored) return value;
       // A call that began before a stall must not be confirmed if another host has taken the shard meanwhile.
       const decision = run.isOver ? undefined : this.#sources.quorum.awaitDecision();
       if (decision !== undefined) await decision;
@@ -262,7 +265,8 @@ function allowManyListeners(signal: AbortSignal): void {
   }
 }
 
-function reasonOf(thrown: unknown): string {
+/** The text of what the application has thrown, for a message. */
+export function reasonOf(thrown: unknown): string {
   return withoutPasswords(textOf(thrown, "shard")).slice(0, errorCharactersMax);
 }
 

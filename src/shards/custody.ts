@@ -6,6 +6,7 @@
 import { json, type PeerState } from "../index.js";
 import type { Contacts, Report } from "./contacts.js";
 import { Copy, type CopySources } from "./copy.js";
+import { readPlacement } from "./placement.js";
 import { type Control, type Holdings, refusals } from "./protocol.js";
 import { type LeaseState, mayHideLease } from "./quorum.js";
 
@@ -13,6 +14,8 @@ import { type LeaseState, mayHideLease } from "./quorum.js";
 const takesPerTurn = 100;
 /** A survey that a contact has not answered by then is repeated. */
 const surveyTimeoutMs = 5_000;
+/** Stored shards wait only this long for a silent host, unless it lists them as its own. */
+const storedSurveyTimeoutMs = 1_000;
 /** The pause before a new contact is told again which shards run here, if it does not know this host yet. */
 const noticePauseMs = 100;
 
@@ -93,20 +96,22 @@ export class Custody {
    * @returns what has kept the round from opening all of them, if anything has
    */
   async round(shards: readonly number[]): Promise<string | undefined> {
-    const { contacts, count, atLeast, catchUp } = this.#sources;
+    const { runtime, contacts, count, atLeast, isStored, catchUp } = this.#sources;
     const resets = this.#resets;
     // `catchUp` comes first, because it may change the count.
     const isCurrent = (): boolean => catchUp() === "held" && resets === this.#resets;
     this.#claimed = shards;
     try {
-      const { reports, missing } = await contacts.survey(surveyTimeoutMs);
-      if (missing !== undefined) return missing;
+      const timeoutMs = isStored ? storedSurveyTimeoutMs : surveyTimeoutMs;
+      const deadline = runtime.peer.now() + timeoutMs;
+      const { reports, missing } = await contacts.survey(timeoutMs);
+      if (missing !== undefined && !(isStored && runtime.peer.now() >= deadline)) return missing;
       const stranger = reports.find((one) => one.count !== count && one.claimed.length + one.running.length > 0);
       if (stranger !== undefined) return stranger.peer.address;
       const alike = reports.filter((report) => report.count === count);
       if (!isCurrent() || alike.length < atLeast - 1) return `${atLeast} hosts`;
       if (mayHideLease([contacts.memory, ...alike], atLeast)) return "the lease of a dead host to end";
-      return await this.#openFree(shards, alike, isCurrent);
+      return await this.#openFree(shards, alike, missing !== undefined, isCurrent);
     } finally {
       this.#claimed = [];
     }
@@ -116,10 +121,15 @@ export class Custody {
   async #openFree(
     shards: readonly number[],
     reports: readonly Report[],
+    isIncomplete: boolean,
     isCurrent: () => boolean,
   ): Promise<string | undefined> {
-    const { runtime, contacts, isWanted } = this.#sources;
+    const { runtime, contacts, name, isWanted } = this.#sources;
     const busy = new Map<number, PeerState>();
+    for (const { peer, shards } of isIncomplete ? readPlacement(runtime.peer, name) : []) {
+      const isSilent = !peer.isSelf && !reports.some((report) => report.peer.id === peer.id);
+      if (isSilent) for (const shard of shards) busy.set(shard, peer);
+    }
     for (const { peer, claimed, running, parked } of reports) {
       for (const shard of [...claimed, ...running]) busy.set(shard, peer);
       // A host of release 1.2 can't finish its drain until the owners have released the states that it has saved.

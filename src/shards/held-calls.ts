@@ -8,6 +8,11 @@ import type { ShardQuestion } from "./types.js";
 const callsMax = 10_000;
 const callsMaxBytes = 67_108_864;
 
+/** Whether a host has so many waiting calls that it must refuse the next. */
+export function isBacklogFull({ calls, bytes }: { readonly calls: number; readonly bytes: number }): boolean {
+  return calls >= callsMax || bytes >= callsMaxBytes;
+}
+
 /** The reply to a call that has not started, so that its caller sends it again. */
 export function refusal(reason: string): Reply {
   return { payload: "", headers: { [refusedHeader]: reason } };
@@ -16,8 +21,7 @@ export function refusal(reason: string): Reply {
 /** Holds calls by shard, in their order of arrival. */
 export class HeldCalls {
   readonly #byShard = new Map<number, Set<() => void>>();
-  #calls = 0;
-  #bytes = 0;
+  readonly #backlog = { calls: 0, bytes: 0 };
 
   /** The shards that calls wait for. */
   get shards(): number[] {
@@ -31,19 +35,19 @@ export class HeldCalls {
   /** @param resume - handles the call when it is released, its caller has given up, or the peer shuts down */
   hold(shard: number, question: ShardQuestion, resume: () => Result): Result {
     const { signal, drainSignal, payload } = question;
-    if (this.#calls >= callsMax || this.#bytes >= callsMaxBytes) return refusal("too many calls wait at its host");
+    if (isBacklogFull(this.#backlog)) return refusal("too many calls wait at its host");
     const held = this.#byShard.get(shard) ?? new Set();
     this.#byShard.set(shard, held);
-    this.#calls++;
-    this.#bytes += payload.length;
+    this.#backlog.calls++;
+    this.#backlog.bytes += payload.length;
     return new Promise((resolve) => {
       const release = (): void => {
         signal.removeEventListener("abort", release);
         drainSignal.removeEventListener("abort", release);
         held.delete(release);
         if (held.size === 0) this.#byShard.delete(shard);
-        this.#calls--;
-        this.#bytes -= payload.length;
+        this.#backlog.calls--;
+        this.#backlog.bytes -= payload.length;
         resolve(resume());
       };
       held.add(release);

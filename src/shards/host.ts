@@ -14,18 +14,20 @@ import { Router } from "./router.js";
 import type { Runtime } from "./runtime.js";
 import type { OpenShard } from "./types.js";
 
-/** The validated arguments of `openShards` and `Shards.host`. */
+/** The validated arguments of `openShards` and `Shards.host` or `Shards.serve`. */
 export interface HostSettings {
   readonly name: string;
   readonly count: number;
   readonly atLeast: number;
   readonly open: OpenShard;
+  /** Whether a store confirms each call, as with `serve`. A second copy of a shard then fails calls, but loses nothing. */
+  readonly isStored: boolean;
   readonly timeoutMs: number;
   readonly onError: ((error: Error) => void) | undefined;
 }
 
 /**
- * One call of `Shards.host`. It is `starting` until it knows the other hosts, then `hosting`, `leaving` until its shards
+ * One call of `Shards.host` or `Shards.serve`. It is `starting` until it knows the other hosts, then `hosting`, `leaving` until its shards
  * have closed, and `ended`. Every change leads to a review, and an idle host has no timer, except that of its lease.
  */
 export class Host {

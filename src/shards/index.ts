@@ -1,8 +1,9 @@
-/** `hearsay/shards`: spreads a fixed number of shards over the processes that host them. */
+/** `hearsay/shards`: spreads a fixed number of shards over the processes that host them, and stores the state of each key. */
 
 export { openShards } from "./open-shards.js";
 export type {
   HostOptions,
+  KeyHandler,
   OpenShard,
   Shard,
   ShardContext,
@@ -11,4 +12,5 @@ export type {
   ShardRequestOptions,
   Shards,
   ShardsOptions,
+  StatefulCall,
 } from "./types.js";

@@ -4,29 +4,39 @@ import { checkedCount, timeLimit } from "../api/options/limits.js";
 import { checkNames, type Known } from "../api/options/option-names.js";
 import { checkTopic } from "../api/topics/topic.js";
 import { HearsayError, type Peer, text } from "../index.js";
+import { checkCanStore } from "../keys/internal.js";
 import { shardOfKey } from "./assignment.js";
 import { Caller } from "./caller.js";
 import { refusal } from "./held-calls.js";
-import { Host } from "./host.js";
+import { Host, type HostSettings } from "./host.js";
 import { readPlacement } from "./placement.js";
 import { checkKey, countMax, publicName } from "./protocol.js";
+import { Reporter } from "./reporter.js";
 import { Roster } from "./roster.js";
 import { Runtime } from "./runtime.js";
-import type { HostOptions, OpenShard, Shards, ShardsOptions } from "./types.js";
+import { StateStore } from "./state-store.js";
+import { storedShards } from "./stored-shards.js";
+import type { HostOptions, KeyHandler, Shards, ShardsOptions } from "./types.js";
 
 /** The name must fit into a topic, behind a prefix. */
 const nameMaxBytes = 200;
+/** With `serve`, it must also fit into the name of a store. */
+const servedNameMaxBytes = 173;
 /** What one shard can add to the reply to a survey, and room for the rest of that reply. */
 const surveyBytes = { perShard: 10, rest: 8_192 };
 
 const opened = new WeakMap<object, Map<string, { readonly shards: Shards; readonly atLeast: number }>>();
 
 /**
- * Opens a set of shards, to call them or to host them. A shard has one host at a time.
+ * Opens a set of shards, to call them or to host them. A shard has one host at a time, and with `serve` each key has a
+ * stored state.
  *
  * ```ts
  * const rooms = openShards(peer, "rooms", { count: 64 });
- * rooms.host((shard) => ({ answer: () => json(shard) }));
+ * rooms.serve<number>((call) => {
+ *   call.state = (call.state ?? 0) + 1;
+ *   return json(call.state);
+ * });
  * const reply = await rooms.request("room-7");
  * ```
  *
@@ -38,7 +48,7 @@ const opened = new WeakMap<object, Map<string, { readonly shards: Shards; readon
 // biome-ignore lint/suspicious/noExplicitAny: shards use topics of their own, whatever those of the peer are.
 export function openShards(peer: Peer<any>, name: string, options: ShardsOptions): Shards {
   const runtime = new Runtime(peer);
-  checkName(name);
+  checkName(name, nameMaxBytes);
   checkNames(options, { count: true, atLeast: true } satisfies Known<ShardsOptions>);
   const count = checkedCount("count", options.count);
   const atLeast = checkedCount("atLeast", options.atLeast ?? 1);
@@ -56,25 +66,42 @@ function shardsOf(runtime: Runtime, name: string, count: number, atLeast: number
   const roster = new Roster(runtime, name, count);
   let host: Host | undefined;
   const caller = new Caller(runtime, roster, name, (shard) => host?.isOpen(shard) === true);
+  function checkedSettings(options: HostOptions): Omit<HostSettings, "open" | "isStored"> {
+    const settings = { name, count, atLeast, ...checkedHostOptions(options) };
+    if (runtime.isEnded) throw closedError();
+    checkPeer(runtime, count);
+    if (host?.isEnded !== false) return settings;
+    throw new HearsayError("bad-option", `this peer already hosts the shards ${JSON.stringify(name)}`);
+  }
+  function start(settings: HostSettings): () => Promise<void> {
+    // The responder outlasts its host. Otherwise a responder for `*` would get the calls that are still on their way.
+    if (host === undefined) {
+      peer.answer(publicName(name), (question) =>
+        host?.isEnded === false ? host.answer(question) : refusal("its host has gone"),
+      );
+    }
+    const started = new Host(runtime, roster, settings);
+    host = started;
+    return () => started.leave();
+  }
   return {
     name,
     count,
     host(open, options = {}) {
-      const settings = { name, count, atLeast, ...checkedHostOptions(open, options) };
-      if (runtime.isEnded) throw closedError();
-      checkPeer(runtime, count);
-      if (host?.isEnded === false) {
-        throw new HearsayError("bad-option", `this peer already hosts the shards ${JSON.stringify(name)}`);
-      }
-      // The responder outlasts its host. Otherwise a responder for `*` would get the calls that are still on their way.
-      if (host === undefined) {
-        peer.answer(publicName(name), (question) =>
-          host?.isEnded === false ? host.answer(question) : refusal("its host has gone"),
-        );
-      }
-      const started = new Host(runtime, roster, settings);
-      host = started;
-      return () => started.leave();
+      if (typeof open !== "function") throw new HearsayError("bad-option", "host needs a function that opens a shard");
+      return start({ ...checkedSettings(options), open, isStored: false });
+    },
+    serve(handler, options = {}) {
+      if (typeof handler !== "function") throw new HearsayError("bad-option", "serve needs a function that answers");
+      const settings = checkedSettings(options);
+      checkName(name, servedNameMaxBytes);
+      checkCanStore(peer);
+      const reporter = new Reporter(runtime, name, settings.onError);
+      const store = new StateStore(runtime, reporter, name);
+      const open = storedShards({ ...settings, runtime, reporter, store, handler: handler as KeyHandler });
+      const leave = start({ ...settings, open, isStored: true });
+      // The last host keeps answering its own calls while its peer drains, and the store then ends with the peer.
+      return () => leave().then(() => (peer.isDraining ? undefined : store.close()));
     },
     request: (key, payload = "", options = {}) => caller.request(key, payload, options),
     shardOf(key) {
@@ -85,23 +112,22 @@ function shardsOf(runtime: Runtime, name: string, count: number, atLeast: number
   };
 }
 
-function checkName(name: string): void {
+function checkName(name: string, maxBytes: number): void {
   checkTopic(name, "name");
   const bytes = text(name).length;
-  if (bytes > nameMaxBytes) {
-    throw new HearsayError("bad-topic", `the name has ${bytes} bytes of UTF-8, and the limit is ${nameMaxBytes}`);
+  if (bytes > maxBytes) {
+    throw new HearsayError("bad-topic", `the name has ${bytes} bytes of UTF-8, and the limit is ${maxBytes}`);
   }
   if (name.endsWith("*")) throw new HearsayError("bad-topic", "the name of shards can't end with *");
 }
 
-function checkedHostOptions(open: OpenShard, options: HostOptions) {
+function checkedHostOptions(options: HostOptions) {
   checkNames(options, { timeoutMs: true, onError: true } satisfies Known<HostOptions>);
   const { timeoutMs = 10_000, onError } = options;
-  if (typeof open !== "function") throw new HearsayError("bad-option", "host needs a function that opens a shard");
   if (onError !== undefined && typeof onError !== "function") {
     throw new HearsayError("bad-option", "onError must be a function");
   }
-  return { open, timeoutMs: timeLimit(timeoutMs), onError };
+  return { timeoutMs: timeLimit(timeoutMs), onError };
 }
 
 function checkPeer({ peer, maxPayloadBytes }: Runtime, count: number): void {

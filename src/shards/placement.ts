@@ -1,4 +1,4 @@
-/** Shows where the shards are, for `Shards.placement` and the dashboard. No decision depends on it. */
+/** Shows where the shards are, for `Shards.placement` and the dashboard. Safety never depends on it. */
 import type { Peer } from "../index.js";
 import { countMax, publicName } from "./protocol.js";
 import type { Runtime } from "./runtime.js";

@@ -1,6 +1,6 @@
 /** The names and messages that processes exchange about shards. Specification: docs/internals/protocol/shards.md. */
 import { Buffer } from "node:buffer";
-import { HearsayError, type PeerState, type Question } from "../index.js";
+import { AnswerError, HearsayError, type HearsayErrorCode, type PeerState, type Question } from "../index.js";
 import type { ShardQuestion } from "./types.js";
 
 /** Limit for `count`. It keeps the list of a host's shards within one value of a presence list. */
@@ -9,6 +9,20 @@ const keyMaxLength = 1_024;
 
 /** Marks the reply to a call that has not started. Its value is the reason. */
 export const refusedHeader = "hearsay-refused";
+
+const failurePrefix = "hearsay-";
+
+/** What a host of `serve` throws for a failure that is not the handler's, so that the caller rejects with this code. */
+export function callFailure(code: HearsayErrorCode, message: string): AnswerError {
+  return new AnswerError(failurePrefix + code, message);
+}
+
+/** Restores the code of a {@link callFailure}. Other errors stay as they are. */
+export function readFailure(error: HearsayError): HearsayError {
+  const code = error.detail?.code;
+  if (!code?.startsWith(failurePrefix)) return error;
+  return new HearsayError(code.slice(failurePrefix.length) as HearsayErrorCode, error.message);
+}
 
 /** The topic of calls, and the presence list that shows where the shards are. */
 export function publicName(name: string): string {

@@ -64,7 +64,7 @@ export class Runtime {
   /** The counts of the shards with this name. They outlast a host, because a counter must not decrease. */
   countsOf(name: string): ShardCounts {
     const { shardCounts } = this.#hooks;
-    if (!shardCounts.has(name)) shardCounts.set(name, { open: 0, moves: 0, failedOpens: 0 });
+    if (!shardCounts.has(name)) shardCounts.set(name, { open: 0, moves: 0, failedOpens: 0, failedWrites: 0 });
     return shardCounts.get(name)!;
   }
 

@@ -25,6 +25,8 @@ describe("the examples", () => {
       "data-directory.ts",
       // It needs PostgreSQL: test/shards/documents.system.test.ts.
       "documents.ts",
+      // It runs in several processes: test/shards/game-rooms.system.test.ts.
+      "game-rooms.ts",
       "faults.ts",
       "one-job.ts",
       "one-loader.ts",
@@ -37,26 +39,26 @@ describe("the examples", () => {
     ]);
   });
 
-  test.each([["sharded-cache-server", "PUT"]])(
-    "%s closes a keep-alive connection that is in use at SIGTERM, and exits",
-    async (name, method) => {
-      const env = { ...process.env, PORT: "0", HEARSAY_LISTEN: "127.0.0.1" };
-      const child = killedAtEnd(spawn(process.execPath, ["--import", "tsx", `examples/${name}.ts`], { env }));
-      const [line] = await inTime(once(createInterface(child.stdout), "line"), "the start");
-      const url: string = line.split(" ")[0];
-      const agent = new Agent({ keepAlive: true });
-      const running = request(`${url}/tea`, { method, agent, headers: { expect: "100-continue" } });
-      await inTime(once(running, "continue"), "the start of the request");
+  test.each([
+    ["game-rooms", "POST"],
+    ["sharded-cache-server", "PUT"],
+  ])("%s closes a keep-alive connection that is in use at SIGTERM, and exits", async (name, method) => {
+    const env = { ...process.env, PORT: "0", HEARSAY_LISTEN: "127.0.0.1", HEARSAY_DATA_DIR: tempFolder() };
+    const child = killedAtEnd(spawn(process.execPath, ["--import", "tsx", `examples/${name}.ts`], { env }));
+    const [line] = await inTime(once(createInterface(child.stdout), "line"), "the start");
+    const url: string = line.split(" ")[0];
+    const agent = new Agent({ keepAlive: true });
+    const running = request(`${url}/tea`, { method, agent, headers: { expect: "100-continue" } });
+    await inTime(once(running, "continue"), "the start of the request");
 
-      const exit = once(child, "exit");
-      child.kill("SIGTERM");
-      await expect.poll(() => fetch(url, { method: "HEAD" }).catch(() => "closed")).toBe("closed");
-      const [response] = await inTime(once(running.end("green"), "response"), "the response");
-      response.resume();
-      expect(response.headers.connection).toBe("close");
-      expect(await inTime(exit, "the exit")).toEqual([0, null]);
-    },
-  );
+    const exit = once(child, "exit");
+    child.kill("SIGTERM");
+    await expect.poll(() => fetch(url, { method: "HEAD" }).catch(() => "closed")).toBe("closed");
+    const [response] = await inTime(once(running.end("green"), "response"), "the response");
+    response.resume();
+    expect(response.headers.connection).toBe("close");
+    expect(await inTime(exit, "the exit")).toEqual([0, null]);
+  });
 
   test("a write on one server invalidates the other's cache", async () => {
     expect(await runExample("cache-invalidation")).toBe("before: 3\nafter: 4\n");

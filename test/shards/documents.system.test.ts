@@ -160,6 +160,14 @@ describe.skipIf(!isInstalled("postgresql", `${programs}/postgres`, "--version"))
     await expect.poll(() => stored(key)).toEqual(lines);
   });
 
+  test("refuse a line that would make them too large for a reply, and stay readable", async () => {
+    const { start, stored } = await deployment();
+    const { call } = await start("a");
+    const line = "x".repeat(600_000);
+    expect([(await call("notes", line))?.length, await call("notes", line)]).toEqual([1, undefined]);
+    expect([(await call("notes", "short"))?.length, (await stored("notes")).length]).toEqual([2, 2]);
+  });
+
   test("are read from memory, until they have been idle", async () => {
     for (const [idleMs, lines] of [
       [3_600_000, ["first"]],

@@ -9,6 +9,7 @@ import { addPeerOf, type ShardRelease } from "../../tools/checker/shards/release
 import { type AddCandidate, runsAfterHealedClaim } from "../api/membership/healed-claim.js";
 import { Runs } from "../api/membership/runs.js";
 import { type Host, type HostPlan, loadsOf, Rooms } from "./rooms.js";
+import { callAll, networkOf, serve } from "./served.js";
 
 describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.version}`, () => {
   let release: ShardRelease;
@@ -64,6 +65,24 @@ describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.v
       expect([loadsOf(...hosts), errors[0]?.code]).toEqual([[1, 1], "aborted"]);
     },
   );
+
+  test("a rolling restart from save to serve fails no call and no drain", async () => {
+    const network = await networkOf("a", "b", "c");
+    const olds = [0, 1].map(() => addPeerOf(release, network));
+    const sets = olds.map((peer) => release.openShards(peer, "rooms", { count: 12 }));
+    for (const set of sets) set.host(old().open!);
+    await network.advance(5_000);
+    const rooms = release.openShards(addPeerOf(release, network), "rooms", { count: 12 });
+    for (const [index, peer] of olds.entries()) {
+      serve(network.peers[index]!, (call) => {
+        call.state = 1;
+        return "1";
+      });
+      expect(await callAll(network, { rooms })).toEqual([1]);
+      await network.until(peer.drain(), { limitMs: 2_000 });
+      expect(await callAll(network, { rooms })).toEqual([1]);
+    }
+  });
 
   test("they take the shards of a host that still has save, and so stands back", async () => {
     const rooms = await Rooms.start({ count: 4 });

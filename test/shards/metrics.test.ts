@@ -22,5 +22,6 @@ test("a host's metrics count open shards, moves and failed opens, and outlast it
     'hearsay_shards_open{shards="rooms"} 0',
     'hearsay_shard_moves_total{shards="rooms"} 1',
     'hearsay_shard_failed_opens_total{shards="rooms"} 1',
+    'hearsay_shard_failed_writes_total{shards="rooms"} 0',
   ]);
 });

@@ -8,6 +8,7 @@ import { checkVersions, type Options, refuse } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import type { Outcome } from "./report.js";
 import { isShardPlan } from "./shards/plan.js";
+import { isServedPlan } from "./shards/served-plan.js";
 import { type AnyWorkload, type Workload, workloads } from "./workloads.js";
 
 /** The complete input of one run, and the seed that it was drawn from. */
@@ -54,7 +55,7 @@ export function* plansOf(options: Options, workload: AnyWorkload): Iterable<Draw
 /** All other plans with a queue count as `queues`. */
 function workloadOf(plan: Plan): Workload {
   if (isMachinePlan(plan)) return "machines";
-  if (isShardPlan(plan)) return "shards";
+  if (isShardPlan(plan) || isServedPlan(plan)) return "shards";
   return plan.queue === undefined ? "peers" : "queues";
 }
 

@@ -51,6 +51,32 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     ...bug("one host harms only itself", 1_000_011, "health", "const triesMax = 3;", "const triesMax = 3e9;"),
     needs: (plan) => has(plan, "break"),
   },
+  // A write of `serve` replaces any version.
+  "served-version-ignored": bug("stored state is kept", 3_000_000, "state-store", "text, { ifVersion })", "text, {})"),
+  // A reply does not wait for the write.
+  "served-reply-early": bug(
+    "stored state is kept",
+    3_000_000,
+    "stored-key",
+    "loaded.text = outcome.text;",
+    "loaded.text = outcome.text; call.reply.resolve(Promise.try(outcome.reveal));",
+  ),
+  // A read is answered from memory.
+  "served-read-unchecked": bug(
+    "no stale read",
+    3_000_000,
+    "stored-key",
+    "isChanged || batch.at(-1)![0].number > loaded.checkedCalls",
+    "isChanged",
+  ),
+  // A call that the store has not confirmed counts as one that has not started.
+  "served-call-resent": bug(
+    "at most once",
+    3_000_000,
+    "stored-key",
+    "...loaded.finished.splice(0)]) reply.reject(error);",
+    '...loaded.finished.splice(0)]) reply.resolve(refusal(""));',
+  ),
   // A leader that is cut off keeps its task for its whole declared pause.
   "leader-pause-assumed": {
     violates: "one leader at a time",

@@ -3,6 +3,7 @@ import { droppingItems, reduce, tryingVariants } from "../../src/sim/scenario/de
 import type { Call, Plan, Stages, Step } from "./common/plan.js";
 import { isMachinePlan, type MachinePlan, type Operation } from "./machines/plan.js";
 import { isShardPlan } from "./shards/plan.js";
+import { isServedPlan } from "./shards/served-plan.js";
 
 /** The fields that are never removed, because a call or a slot would be invalid or endless without them. */
 const requiredFields: readonly string[] = [
@@ -44,7 +45,8 @@ function simplerMachinePlans(plan: MachinePlan): MachinePlan[] {
 
 function simplerPlans(plan: Plan): Plan[] {
   if (isMachinePlan(plan)) return simplerMachinePlans(plan);
-  if (isShardPlan(plan)) return withoutOneItem(plan.changes).map((changes) => ({ ...plan, changes }));
+  if (isShardPlan(plan) || isServedPlan(plan))
+    return withoutOneItem<object>(plan.changes).map((changes) => ({ ...plan, changes }));
   return [
     ...variants(plan.steps, simplerSteps).map((steps) => ({ ...plan, steps })),
     ...variants(plan.slots, withoutOneField).map((slots) => ({ ...plan, slots })),

@@ -11,6 +11,8 @@ import { simulateMachines } from "./machines/simulate.js";
 import { exhausted } from "./rate-limits.js";
 import { type Outcome, type Tally, writeHistory } from "./report.js";
 import { isShardPlan } from "./shards/plan.js";
+import { isServedPlan } from "./shards/served-plan.js";
+import { simulateServed } from "./shards/served-run.js";
 import { simulateShards } from "./shards/simulate.js";
 import { simulate } from "./simulate.js";
 import type { OtherLibrary } from "./simulator.js";
@@ -37,8 +39,10 @@ async function run(
 
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
-  if (isShardPlan(plan)) {
-    const { lines, ...outcome } = await simulateShards(plan, library && (await import(library.url)));
+  if (isShardPlan(plan) || isServedPlan(plan)) {
+    const { lines, ...outcome } = isServedPlan(plan)
+      ? await simulateServed(plan)
+      : await simulateShards(plan, library && (await import(library.url)));
     if (trace !== undefined) writeHistory(trace, { lines });
     parentPort!.postMessage({ ...outcome, exhausted: [...exhausted] } satisfies Outcome);
     return;

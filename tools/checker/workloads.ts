@@ -15,6 +15,7 @@ import { drawStallPlan } from "./queues/draw-stalls.js";
 import { withDrawnWaits } from "./queues/waits.js";
 import { drawUnhealthyPlan, isUnhealthySeed } from "./shards/draw-unhealthy.js";
 import { drawShardPlan } from "./shards/plan.js";
+import { drawServedPlan, isServedSeed } from "./shards/served-plan.js";
 
 /** A workload that has plans. */
 export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines" | "shards";
@@ -29,6 +30,11 @@ function drawPeerPlan(randomSeed: number): Plan {
   return withDrawnIncident(withDrawnSharedAddress(withDrawnHandoffs(drawPlan(randomSeed))));
 }
 
+function drawAnyShardPlan(randomSeed: number): Plan {
+  if (isServedSeed(randomSeed)) return drawServedPlan(randomSeed);
+  return isUnhealthySeed(randomSeed) ? drawUnhealthyPlan(randomSeed) : drawShardPlan(randomSeed);
+}
+
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
   peers: drawPeerPlan,
@@ -37,7 +43,7 @@ export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>>
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),
   directories: (randomSeed) => withDrawnWaits(drawDirectoryPlan(randomSeed)),
   machines: drawMachinePlan,
-  shards: (randomSeed) => (isUnhealthySeed(randomSeed) ? drawUnhealthyPlan : drawShardPlan)(randomSeed),
+  shards: drawAnyShardPlan,
 };
 
 /** The workloads that are checked against the guarantees, without a second build. */

@@ -8,7 +8,14 @@
 const queue = ["queue/Queue", "queue/AddOptions", "queue/QueueOptions", "queue/QueueSettings", "queue/Job"];
 const messages = ["PublishOptions", "SubscribeOptions", "MessageListenOptions", "ReceivedMessage"];
 const requests = ["RequestOptions", "AnswerOptions", "DispatchOptions", "WorkOptions", "AskOptions", "Question"];
-const shards = ["shards/ShardsOptions", "shards/Shards", "shards/Shard", "shards/HostOptions", "shards/ShardContext"];
+const shards = [
+  "shards/ShardsOptions",
+  "shards/Shards",
+  "shards/Shard",
+  "shards/HostOptions",
+  "shards/ShardContext",
+  "shards/StatefulCall",
+];
 const keys = ["keys/Keys", "keys/Lock", "keys/SetOptions"];
 const testNetwork = ["TestNetwork", "TestNetworkOptions", "TestPeerOptions"];
 const start = "PeerOptions";
@@ -57,7 +64,7 @@ export const receiversOfPages = {
   "guides/queues.md": { job: "queue/Job" },
   "guides/recipes.md": { job: "queue/Job" },
   "guides/requests.md": { question: "Question" },
-  "guides/shards.md": { rooms: "shards/Shards", question: "shards/ShardQuestion" },
+  "guides/shards.md": { rooms: "shards/Shards", call: "shards/StatefulCall" },
   "operate/queues.md": { BackendOptions: "bullmq/BackendOptions" },
   "guides/shared-state.md": { settings: "Latest", room: "Presence" },
 };

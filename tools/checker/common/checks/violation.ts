@@ -139,6 +139,12 @@ export const guarantees = [
   "one host at a time",
   // A shard opens without the checkpoint of its previous host only after a crash, a close or a split.
   "state moves with its shard",
+  // With `serve`, every state that a reply or `whenStored` has shown is part of all later ones.
+  "stored state is kept",
+  // With `serve`, a read sees every update that was confirmed before it began.
+  "no stale read",
+  // With `serve`, a handler that throws leaves the state as it was, and its `whenStored` never runs.
+  "a throw changes nothing",
   // After the faults, each shard runs once, and the hosts differ by at most one shard.
   "shards are spread evenly",
   // A host that stalls or can't open its shards aborts no task of the others, and keeps no shard closed for long.
