@@ -18,6 +18,7 @@ import { gossipTable } from "./gossip/rows.js";
 import { gossipSystems, isRival, usualGossipSystems } from "./gossip/systems.js";
 import { benchGossip, type GossipOptions } from "./gossip.js";
 import { BenchError } from "./harness/workspace.js";
+import { benchKeys, type KeysBenchOptions, keyLoads, keyParts, keysTable } from "./keys.js";
 import { benchMaps, mapsTable } from "./maps.js";
 import { compareCommand } from "./messaging/compare.js";
 import { everydayCommand } from "./messaging/everyday.js";
@@ -248,6 +249,22 @@ program
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
   .action(async ({ json, ...plan }: QueueFlags) => {
     report(await benchQueue({ ...plan, progress }), queueTable, json);
+  });
+
+program
+  .command("keys")
+  .description("hearsay/keys on one directory beside Redis, and on three beside etcd, with every write synced (Linux)")
+  .option("--parts <list>", `some of ${keyParts.join(", ")}`, someOf("Parts", keyParts), [...keyParts])
+  .option("--loads <list>", "small: 200 B; large: 100 kB; many: --keys", someOf("Loads", keyLoads), [...keyLoads])
+  .option("--keys <n>", "many, growth: keys of 200 bytes", integer(10, 5_000_000), 1_000_000)
+  .option("--rounds <n>", "rounds for each median", integer(1, 100), 3)
+  .option("--seconds <n>", "length of a turn", integer(1, 60), 1)
+  .option("--dir <dir>", "where the systems write their files; use a disk, not tmpfs", tmpdir())
+  .option("--no-rivals", "leave out Redis and etcd")
+  .option("--json", "print one JSON object for each figure")
+  .option("--profile <dir>", "write a CPU profile of each of Hearsay's processes to this folder")
+  .action(async ({ json, ...plan }: { json?: boolean } & Omit<KeysBenchOptions, "progress">) => {
+    report(await benchKeys({ ...plan, progress }), keysTable, json);
   });
 
 program
