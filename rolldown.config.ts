@@ -87,7 +87,7 @@ export default [
     // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
     // Every peer would also build the tables of encodings that it never uses.
     treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !isDecoding(id) },
-    input: { ...entries, "cli/main": "src/cli/main.ts", "queue/hearsay-storage": "src/queue/hearsay-storage.ts" },
+    input: { ...entries, "cli/main": "src/cli/main.ts", "keys/hearsay-storage": "src/keys/hearsay-storage.ts" },
     // Lets the bundler add exports to an entry file. A test checks that each entry exports the same names as its
     // source.
     preserveEntrySignatures: "allow-extension",

@@ -61,6 +61,7 @@ check_special_seeds() {
   step "unhealthy shard checker" npm run -s check -- --workload shards --runs "$1" --random-seed 1000000
   step "suspended shard checker" npm run -s check -- --workload shards --runs "$1" --random-seed 2000000
   step "served shard checker" npm run -s check -- --workload shards --runs "$1" --random-seed 3000000
+  step "locking shard checker" npm run -s check -- --workload shards --runs "$1" --random-seed 5000000
   step "zone checker" npm run -s check -- --runs "$1" --random-seed 900000
   step "slow zone checker" npm run -s check -- --runs "$1" --random-seed 910000
   # These plans lower the size from which a network counts as large.

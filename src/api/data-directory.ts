@@ -119,7 +119,41 @@ export interface DataDirectory {
  * The hook that starts a peer's queue storage in its data directory. `import "hearsay"` does not include the queues, so
  * they set it when they are loaded.
  */
-export const queueStorage: { start?: (peer: object) => void } = {};
+export const queueStorage: {
+  start?: (peer: object) => void;
+  /** Whether the peer's directory remembers that it shares its queues with other directories. */
+  isOneOfSeveral?: (peer: object) => boolean;
+} = {};
+
+/** What elections use of a `Lock` of `hearsay/keys`. */
+export interface StoreLock {
+  readonly signal: AbortSignal;
+  release(): Promise<void>;
+}
+
+/** What elections, shards and node-cron use of a store of `hearsay/keys`. */
+export interface LeaderStore {
+  get(key: string, options: { waitMs: number; signal: AbortSignal }): Promise<{ readonly version: number }>;
+  set(
+    key: string,
+    value: string,
+    options: { waitMs: number; ifVersion?: number | undefined; ttlMs?: number; signal?: AbortSignal },
+  ): Promise<number | undefined>;
+  delete(key: string, options: { waitMs: number; ifVersion: number }): Promise<boolean>;
+  list(options: {
+    waitMs: number;
+    prefix: string;
+    signal: AbortSignal;
+  }): AsyncIterable<{ readonly key: string; readonly version: number }>;
+  lock(name: string, options: { waitMs: number; ttlMs: number; signal: AbortSignal }): Promise<StoreLock>;
+}
+
+/** Like {@link queueStorage}, for `openKeys`. */
+export const keyStores: {
+  open?: (peer: object, name: string) => Promise<LeaderStore>;
+  /** Whether an attempt to load that code has failed, as it does in a bundle. */
+  isMissing?: boolean;
+} = {};
 
 /** Marks a peer that leaves the queue files to other processes. It is global, because a process may load several copies. */
 export const optOutKey = Symbol.for("hearsay.queues.directory.opted-out");

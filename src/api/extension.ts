@@ -11,6 +11,7 @@ import type { HandlerWarnings } from "./events/handler-warnings.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
 import type { StorageEvent } from "./events/storage-event.js";
 import type { Interceptors } from "./interceptors.js";
+import type { Exclusion } from "./membership/exclusion.js";
 import type { Bytes } from "./messages/payload.js";
 import type { PeerServices } from "./peer-services.js";
 import type { DeclaredPause } from "./scheduling/declared-pause.js";
@@ -76,6 +77,11 @@ export class ExtensionHooks {
   get serviceNames(): readonly string[] {
     const recorded = this.dataDirectory?.profile.services ?? [];
     return recorded.length > 0 || this.#service === undefined ? [...recorded].sort() : [this.#service];
+  }
+
+  /** What keeps exclusive work to one process, without the option `atLeast`. */
+  get exclusion(): Exclusion {
+    return this.#services.membership.exclusion;
   }
 
   /** See `PeerServices.isUnconfigured`. */

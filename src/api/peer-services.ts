@@ -6,7 +6,6 @@ import type { AdmissionTest } from "../core/session/reliable-receiver.js";
 import { Caller } from "./calls/caller.js";
 import { Server } from "./calls/server.js";
 import { CoreEventSink } from "./core-event-sink.js";
-import type { DataDirectory } from "./data-directory.js";
 import { closedError, unconfiguredText } from "./errors.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
@@ -18,6 +17,7 @@ import type { UnsentEvent } from "./events/send-events.js";
 import { type StorageEvent, storageText } from "./events/storage-event.js";
 import { Interceptors } from "./interceptors.js";
 import { SharedMaps } from "./maps/shared-maps.js";
+import type { Surroundings } from "./membership/exclusion.js";
 import { Membership } from "./membership/membership.js";
 import { MultipartAssembler } from "./outbound/multipart.js";
 import { Publications } from "./outbound/publications.js";
@@ -36,6 +36,13 @@ import { LiveSubscription, type SubscriptionRequest } from "./subscribe/subscrip
 import { adminReaders, type Reader, SubscriptionIndex } from "./subscribe/subscription-index.js";
 import { UnclaimedMessages } from "./subscribe/unclaimed-messages.js";
 import { TopicCounts, type TopicState } from "./topics/topic-counts.js";
+
+/** What the services need of `PeerTraits`. */
+interface ServiceTraits extends Surroundings {
+  readonly id: PeerId;
+  readonly maxPayloadBytes: number;
+  readonly stableName?: string | undefined;
+}
 
 /**
  * The services of one peer. They and the core depend on each other, so there are three phases:
@@ -97,7 +104,8 @@ export class PeerServices {
   }
 
   /** Connects the services to the core, and creates those that need it. */
-  start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number, directory?: DataDirectory, stableName?: string): void {
+  start(peer: object, runner: PeerRunner, traits: ServiceTraits): void {
+    const { id, maxPayloadBytes } = traits;
     const { schedule, unicast, interceptors, counts, handlerWarnings } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
       this.emit(event.type === "no-worker" ? this.queueHints.explain(event) : event);
@@ -127,9 +135,9 @@ export class PeerServices {
       credit: (from, credit) => this.caller.credit(from, credit),
       takeDiverted: (answer) => this.internalCalls.takeDiverted(answer),
     });
-    this.internalCalls = new InternalCalls(this, directory);
+    this.internalCalls = new InternalCalls(this, traits.dataDirectory);
     this.caller = new Caller(context, this.server);
-    this.membership = new Membership(this, table, stableName);
+    this.membership = new Membership(this, table, peer, traits);
     table.onChange((isOfPeers) => {
       this.caller.providers.invalidate(isOfPeers);
       this.membership.tableChanged(isOfPeers);

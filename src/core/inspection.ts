@@ -12,7 +12,7 @@ import type { MessageId } from "./model/batch.js";
 import type { Contact, PeerId } from "./model/identity.js";
 import type { Entry } from "./model/message.js";
 import type { Accusation } from "./model/record.js";
-import { maxPauseMsOf } from "./model/reserved-tags.js";
+import { hasDataDir, maxPauseMsOf } from "./model/reserved-tags.js";
 import { isInUse, type Tree } from "./plumtree/trees.js";
 import { longAgo } from "./timing/timers.js";
 import type { Components } from "./wiring/components.js";
@@ -70,6 +70,11 @@ export class Inspection {
     const { hasFullDirectory, joinStatus, overlay, directory } = this.#components;
     if (!hasFullDirectory || now >= joinStatus.startedAt + youngMs) return false;
     return overlay.passive.some(({ id }) => directory.table.get(id) === undefined);
+  }
+
+  /** Whether the member list has a peer with a data directory, even one that has ended. */
+  get listsDataDirectory(): boolean {
+    return Iterator.from(this.#components.directory.table.records()).some(hasDataDir);
   }
 
   get config(): PeerConfig {

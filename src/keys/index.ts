@@ -1,4 +1,5 @@
 /** `hearsay/keys`: a small linearizable store of keys and locks, in the data directories. */
+import { keyStores } from "../api/data-directory.js";
 import type { Peer } from "../api/peer.js";
 import { KeysHandle } from "./handle.js";
 import { openStore } from "./open-store.js";
@@ -54,3 +55,5 @@ export async function openKeys<Value = unknown>(
 ): Promise<Keys<Value>> {
   return new KeysHandle<Value>(await openStore(peer, name, options));
 }
+
+keyStores.open = (peer, name) => openKeys(peer as Peer, name);

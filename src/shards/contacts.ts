@@ -116,8 +116,23 @@ export class Contacts {
     return String(this.#tokens.get(process));
   }
 
-  /** Asks all contacts what they hold. */
-  async survey(timeoutMs: number): Promise<Survey> {
+  /** Asks for a lease. @returns the contact's token, or undefined without an answer */
+  async ping(process: string, timeoutMs: number): Promise<string | undefined> {
+    const peer = this.#peerOf(process);
+    const answer = peer && (await this.ask(peer, { type: "ping" }, timeoutMs));
+    return typeof answer === "object" ? answer.text() : undefined;
+  }
+
+  isLive(process: string): boolean {
+    return isLive(this.#peerOf(process));
+  }
+
+  /**
+   * Asks all contacts what they hold.
+   *
+   * @param registered - further processes without whose answer the survey is incomplete
+   */
+  async survey(timeoutMs: number, registered: readonly string[]): Promise<Survey> {
     const { peer } = this.#runtime;
     // After a long absence, the member list is incomplete until the peer has joined again. No key has an owner then.
     if (peer.owner(this.#topic) === undefined) return { reports: [], missing: "the member list" };
@@ -128,7 +143,7 @@ export class Contacts {
     const heard = new Set([...answers, ...empty].map((one) => processOf(one.peer)));
     const { peers } = this.#roster.view;
     let unheard = missing.find((one) => !empty.includes(one))?.peer.address as string | undefined;
-    for (const process of new Set([...this.required, ...reports.flatMap(({ contacts }) => contacts)])) {
+    for (const process of new Set([...this.required, ...registered, ...reports.flatMap(({ contacts }) => contacts)])) {
       const [id, epoch] = process.split("/");
       const known = peers.get(id!);
       const isSame = known?.epoch === Number(epoch);
@@ -154,6 +169,11 @@ export class Contacts {
     const { reason, message } = result?.missing[0] ?? {};
     if (Object.values<string | undefined>(refusals).includes(message)) return "refused";
     return reason === "dead" || reason === "left" || reason === "no-handler" ? "ended" : result?.answers[0];
+  }
+
+  #peerOf(process: string): PeerState | undefined {
+    const peer = this.#roster.view.peers.get(process.split("/")[0]!);
+    return peer && processOf(peer) === process ? peer : undefined;
   }
 
   #introduce(peer: PeerState): void {

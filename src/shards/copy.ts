@@ -4,7 +4,7 @@ import { withoutPasswords } from "../api/messages/redaction.js";
 import { errorCharactersMax, textOf } from "../api/messages/thrown.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import { HearsayError, type HearsayErrorCode } from "../index.js";
-import type { Quorum } from "./quorum.js";
+import type { HostPermit } from "./permit.js";
 import type { Reporter } from "./reporter.js";
 import type { Runtime, ShardCounts } from "./runtime.js";
 import type { OpenShard, Shard, ShardQuestion } from "./types.js";
@@ -26,7 +26,7 @@ export interface CopySources {
   readonly runtime: Runtime;
   readonly reporter: Reporter;
   readonly counts: ShardCounts;
-  readonly quorum: Pick<Quorum, "awaitDecision">;
+  readonly permit: Pick<HostPermit, "awaitDecision">;
   readonly name: string;
   readonly open: OpenShard;
   readonly timeoutMs: number;
@@ -210,7 +210,7 @@ export class Copy {
       const value = await result;
       if (this.#sources.isStored) return value;
       // A call that began before a stall must not be confirmed if another host has taken the shard meanwhile.
-      const decision = run.isOver ? undefined : this.#sources.quorum.awaitDecision();
+      const decision = run.isOver ? undefined : this.#sources.permit.awaitDecision();
       if (decision !== undefined) await decision;
       if (run.isOver) throw this.#error("failed", "was closed before the call had finished");
       return this.#checked(value);

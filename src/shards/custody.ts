@@ -6,9 +6,9 @@
 import { json, type PeerState } from "../index.js";
 import type { Contacts, Report } from "./contacts.js";
 import { Copy, type CopySources } from "./copy.js";
+import { type HostPermit, type LeaseState, mayHideLease } from "./permit.js";
 import { readPlacement } from "./placement.js";
 import { type Control, type Holdings, refusals } from "./protocol.js";
-import { type LeaseState, mayHideLease } from "./quorum.js";
 
 /** Beginning to take a thousand shards at once would block the event loop. */
 const takesPerTurn = 100;
@@ -22,6 +22,7 @@ const noticePauseMs = 100;
 /** What the custody needs from its host. */
 export interface CustodySources extends CopySources {
   readonly contacts: Contacts;
+  readonly permit: HostPermit;
   readonly count: number;
   readonly atLeast: number;
   /** Whether this host should run the shard now. */
@@ -96,20 +97,22 @@ export class Custody {
    * @returns what has kept the round from opening all of them, if anything has
    */
   async round(shards: readonly number[]): Promise<string | undefined> {
-    const { runtime, contacts, count, atLeast, isStored, catchUp } = this.#sources;
+    const { runtime, contacts, permit, count, atLeast, isStored, catchUp } = this.#sources;
     const resets = this.#resets;
     // `catchUp` comes first, because it may change the count.
     const isCurrent = (): boolean => catchUp() === "held" && resets === this.#resets;
     this.#claimed = shards;
     try {
+      const registered = await permit.registered();
+      if (registered === undefined) return "the store of their locks";
       const timeoutMs = isStored ? storedSurveyTimeoutMs : surveyTimeoutMs;
       const deadline = runtime.peer.now() + timeoutMs;
-      const { reports, missing } = await contacts.survey(timeoutMs);
+      const { reports, missing } = await contacts.survey(timeoutMs, registered);
       if (missing !== undefined && !(isStored && runtime.peer.now() >= deadline)) return missing;
       const stranger = reports.find((one) => one.count !== count && one.claimed.length + one.running.length > 0);
       if (stranger !== undefined) return stranger.peer.address;
       const alike = reports.filter((report) => report.count === count);
-      if (!isCurrent() || alike.length < atLeast - 1) return `${atLeast} hosts`;
+      if (!isCurrent() || alike.length < atLeast - 1) return atLeast > 1 ? `${atLeast} hosts` : "this host's lock";
       if (mayHideLease([contacts.memory, ...alike], atLeast)) return "the lease of a dead host to end";
       return await this.#openFree(shards, alike, missing !== undefined, isCurrent);
     } finally {

@@ -4,9 +4,9 @@ import { Contacts } from "./contacts.js";
 import type { Copy, Result } from "./copy.js";
 import { Custody } from "./custody.js";
 import { Health } from "./health.js";
+import { grantMs, HostPermit, type LeaseState, type PermitSettings } from "./permit.js";
 import { PlacementWriter } from "./placement.js";
 import { type Control, internalName, processOf, refusals } from "./protocol.js";
-import { grantMs, type LeaseState, Quorum } from "./quorum.js";
 import { Reporter } from "./reporter.js";
 import type { Roster } from "./roster.js";
 import { Rounds } from "./rounds.js";
@@ -15,10 +15,8 @@ import type { Runtime } from "./runtime.js";
 import type { OpenShard } from "./types.js";
 
 /** The validated arguments of `openShards` and `Shards.host` or `Shards.serve`. */
-export interface HostSettings {
-  readonly name: string;
+export interface HostSettings extends PermitSettings {
   readonly count: number;
-  readonly atLeast: number;
   readonly open: OpenShard;
   /** Whether a store confirms each call, as with `serve`. A second copy of a shard then fails calls, but loses nothing. */
   readonly isStored: boolean;
@@ -36,7 +34,7 @@ export class Host {
   readonly #settings: HostSettings;
   readonly #reporter: Reporter;
   readonly #contacts: Contacts;
-  readonly #quorum: Quorum;
+  readonly #permit: HostPermit;
   readonly #health: Health;
   readonly #custody: Custody;
   readonly #rounds: Rounds;
@@ -60,7 +58,7 @@ export class Host {
     this.#reviewSoon = runtime.once(() => this.#review());
     this.#wasFrozen = runtime.watchFreezes();
     this.#contacts = new Contacts(runtime, roster, settings.name, grantMs);
-    this.#quorum = new Quorum(runtime, this.#contacts, settings.atLeast, (state) => this.#leaseChanged(state));
+    this.#permit = new HostPermit(runtime, this.#contacts, settings, (state) => this.#leaseChanged(state));
     this.#health = new Health(settings.name, reporter);
     const sources = {
       ...settings,
@@ -68,7 +66,7 @@ export class Host {
       reporter,
       contacts: this.#contacts,
       counts: runtime.countsOf(settings.name),
-      quorum: this.#quorum,
+      permit: this.#permit,
       changed: this.#reviewSoon,
       isWanted: (shard: number) => this.#isWanted(shard),
       catchUp: () => this.#catchUp(),
@@ -117,7 +115,7 @@ export class Host {
     }
     if (this.#phase !== "starting") return;
     this.#phase = "hosting";
-    this.#quorum.renew();
+    this.#permit.renew();
     this.#reviewSoon();
   }
 
@@ -135,14 +133,14 @@ export class Host {
   /** A process that resumes reads its sockets before it runs its timers, so everything that uses a copy calls this first. */
   #catchUp(): LeaseState {
     if (this.#phase === "ended" || this.#runtime.isEnded) return "none";
-    const lease = this.#quorum.check();
+    const lease = this.#permit.check();
     // The other hosts have probably opened the shards meanwhile, and calls arrive here before they can say so.
     if (this.#wasFrozen() && this.#custody.hasContacts) this.#abortAll("aborted", "this process has been frozen");
     return lease;
   }
 
   #isWanted(shard: number): boolean {
-    if (this.#phase !== "hosting" || this.#runtime.isEnded || this.#quorum.check() === "none") return false;
+    if (this.#phase !== "hosting" || this.#runtime.isEnded || this.#permit.check() === "none") return false;
     return this.#roster.view.owners[shard]?.peer.isSelf === true;
   }
 
@@ -155,7 +153,7 @@ export class Host {
     const lease = this.#catchUp();
     const healthAt = this.#announce(now);
     const { view } = this.#roster;
-    if (this.#custody.greet()) this.#quorum.renew();
+    if (this.#custody.greet()) this.#permit.renew();
     if (view.count !== this.#settings.count) this.#abortAll("aborted", `other hosts have count ${view.count}`);
     // The handlers of the last process may still call its shards while it drains, so those with nothing to finish stay
     // open. Hosts with another count take over only when this one has gone.
@@ -181,13 +179,14 @@ export class Host {
     const health = this.#health;
     const owned = [...this.#custody.copies].flatMap(([shard, copy]) => (this.#isWanted(shard) ? copy : []));
     const nextAt = health.review(this.#roster.view, owned, now);
-    const isLeaving = this.#phase === "leaving" || health.isStandingBack;
+    const isLeaving = this.#phase === "leaving" || health.isStandingBack || this.#permit.lacksLock;
     this.#reporter.tryWrite(() => this.#roster.enter(isLeaving, health.isFailing));
     return nextAt;
   }
 
   #leaseChanged(state: LeaseState): void {
-    if (state === "none") this.#abortAll("alone", `fewer than ${this.#settings.atLeast} hosts are in contact`);
+    if (this.#permit.isReleased) this.#custody.abortAll("the peer has been closed");
+    else if (state === "none") this.#abortAll("alone", this.#permit.shortage!);
     if (state === "lapsed") {
       // A task works without calls, so it could run beside its successor.
       for (const copy of this.#custody.copies.values()) if (copy.isRunning && !copy.answersCalls) void copy.close();
@@ -206,7 +205,7 @@ export class Host {
 
   #end(): void {
     this.#phase = "ended";
-    this.#quorum.stop();
+    this.#permit.stop();
     this.#cancelTimer();
     for (const cleanUp of this.#cleanups) cleanUp();
     this.#router.end();

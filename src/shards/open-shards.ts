@@ -25,7 +25,7 @@ const servedNameMaxBytes = 173;
 /** What one shard can add to the reply to a survey, and room for the rest of that reply. */
 const surveyBytes = { perShard: 10, rest: 8_192 };
 
-const opened = new WeakMap<object, Map<string, { readonly shards: Shards; readonly atLeast: number }>>();
+const opened = new WeakMap<object, Map<string, { readonly shards: Shards; readonly atLeast: number | undefined }>>();
 
 /**
  * Opens a set of shards, to call them or to host them. A shard has one host at a time, and with `serve` each key has a
@@ -51,7 +51,7 @@ export function openShards(peer: Peer<any>, name: string, options: ShardsOptions
   checkName(name, nameMaxBytes);
   checkNames(options, { count: true, atLeast: true } satisfies Known<ShardsOptions>);
   const count = checkedCount("count", options.count);
-  const atLeast = checkedCount("atLeast", options.atLeast ?? 1);
+  const atLeast = options.atLeast === undefined ? undefined : checkedCount("atLeast", options.atLeast);
   if (count > countMax) throw new HearsayError("bad-option", `count is ${count}, and the limit is ${countMax}`);
   if (runtime.isEnded) throw closedError();
   const byName = opened.get(peer) ?? new Map();
@@ -61,13 +61,13 @@ export function openShards(peer: Peer<any>, name: string, options: ShardsOptions
   throw new HearsayError("bad-option", `this peer has opened the shards ${JSON.stringify(name)} with other options`);
 }
 
-function shardsOf(runtime: Runtime, name: string, count: number, atLeast: number): Shards {
+function shardsOf(runtime: Runtime, name: string, count: number, atLeast: number | undefined): Shards {
   const { peer } = runtime;
   const roster = new Roster(runtime, name, count);
   let host: Host | undefined;
   const caller = new Caller(runtime, roster, name, (shard) => host?.isOpen(shard) === true);
   function checkedSettings(options: HostOptions): Omit<HostSettings, "open" | "isStored"> {
-    const settings = { name, count, atLeast, ...checkedHostOptions(options) };
+    const settings = { name, count, atLeast: atLeast ?? 1, ...checkedHostOptions(options) };
     if (runtime.isEnded) throw closedError();
     checkPeer(runtime, count);
     if (host?.isEnded !== false) return settings;
@@ -89,7 +89,9 @@ function shardsOf(runtime: Runtime, name: string, count: number, atLeast: number
     count,
     host(open, options = {}) {
       if (typeof open !== "function") throw new HearsayError("bad-option", "host needs a function that opens a shard");
-      return start({ ...checkedSettings(options), open, isStored: false });
+      const settings = checkedSettings(options);
+      if (atLeast === undefined) runtime.exclusion.require(`a shard of ${JSON.stringify(name)}`, "openShards");
+      return start({ ...settings, open, isStored: false, mayLock: atLeast === undefined });
     },
     serve(handler, options = {}) {
       if (typeof handler !== "function") throw new HearsayError("bad-option", "serve needs a function that answers");

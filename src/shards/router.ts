@@ -3,8 +3,8 @@ import type { Question } from "../index.js";
 import { shardOfKey } from "./assignment.js";
 import type { Copy, Result } from "./copy.js";
 import { HeldCalls, refusal } from "./held-calls.js";
+import type { HostPermit, LeaseState } from "./permit.js";
 import { readCall } from "./protocol.js";
-import type { LeaseState } from "./quorum.js";
 import type { Runtime } from "./runtime.js";
 import type { ShardQuestion } from "./types.js";
 
@@ -21,7 +21,7 @@ interface Line {
 export interface RouterSources {
   readonly runtime: Runtime;
   readonly count: number;
-  readonly atLeast: number;
+  readonly permit: Pick<HostPermit, "shortage">;
   readonly copies: ReadonlyMap<number, Copy>;
   /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
   catchUp(): LeaseState;
@@ -72,11 +72,11 @@ export class Router {
   }
 
   #route(shard: number, call: ShardQuestion): Result {
-    const { runtime, atLeast, copies, catchUp, isWanted } = this.#sources;
+    const { runtime, permit, copies, catchUp, isWanted } = this.#sources;
     const lease = catchUp();
     const copy = copies.get(shard);
     if (this.#isReady(copy, lease)) return copy!.answer(call);
-    if (lease === "none" && atLeast > 1) return refusal(`fewer than ${atLeast} hosts are in contact`);
+    if (lease === "none" && permit.shortage !== undefined) return refusal(permit.shortage);
     if (!isWanted(shard) || runtime.isClosing) return refusal("the shard is moving");
     if (copy?.phase === "closed" && copy.failure !== undefined) return refusal(copy.failure.error.message);
     copy?.watchOpening();

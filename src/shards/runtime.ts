@@ -1,10 +1,11 @@
 /**
  * What shards need of their peer beyond its public methods: timers that follow virtual time, its stalls, the logger, the
- * metrics and a limit. All their own requests go through the public API.
+ * metrics, a limit, and the locks of elections. All their own requests go through the public API.
  */
 import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
 import { Lease } from "../api/membership/lease.js";
 import { HearsayError, type Peer } from "../index.js";
+import { processOf } from "./protocol.js";
 
 export type { ShardCounts };
 
@@ -42,8 +43,17 @@ export class Runtime {
     return this.#hooks.maxPayloadBytes;
   }
 
-  newLease(durationMs: number): Lease {
-    return new Lease(this.#hooks.schedule, durationMs);
+  get schedule(): ExtensionHooks["schedule"] {
+    return this.#hooks.schedule;
+  }
+
+  get exclusion(): ExtensionHooks["exclusion"] {
+    return this.#hooks.exclusion;
+  }
+
+  /** The name of this process. */
+  get process(): string {
+    return processOf(this.#hooks.peer(this.peer.id)!);
   }
 
   /** Returns a check for whether, since the previous check, the process has stalled for longer than other peers wait. */
@@ -101,7 +111,7 @@ export class Runtime {
    */
   afterRunning(delayMs: number, code: () => void): () => void {
     if (this.isEnded) return () => {};
-    const lease = this.newLease(delayMs);
+    const lease = new Lease(this.schedule, delayMs);
     lease.renew(this.peer.now());
     const check = (): void => {
       const leftMs = lease.endsAt - this.peer.now();

@@ -45,6 +45,10 @@ export interface VirtualPeerOptions {
   readonly service?: string | undefined;
   /** Whether the peer acts as one that was given seeds or peers. Default: whether `beginning` has any. */
   readonly hasContacts?: boolean | undefined;
+  /** See `Surroundings`. Default: whether it has a data directory, and acts as one without seeds or peers. */
+  readonly isOnOneMachine?: boolean | undefined;
+  /** See `Surroundings`. */
+  readonly knowsDirectories?: (() => boolean) | undefined;
   /** The seeds and peers that it acts as if it was given. Default: those of `beginning`. */
   readonly contacts?: Contacts | undefined;
   /** Whether the pause in the peer's tags is final, even if they have none. Default: whether they have one. */
@@ -85,13 +89,16 @@ export class VirtualPeer {
     this.process.clockAheadMs = clockAheadMs;
     const { maxPayloadBytes, directory } = config;
     const maxPauseMs = maxPauseMsOf({ tags: self.tags ?? {} });
+    const { hasContacts = beginning.seeds.length + beginning.peers.length > 0 } = options;
     const traits = {
       id: self.contact.id,
       network: self.network,
       maxPayloadBytes,
       directory: directory.directory,
       isObserver: isObserver({ tags: self.tags ?? {} }),
-      hasContacts: options.hasContacts ?? beginning.seeds.length + beginning.peers.length > 0,
+      hasContacts,
+      isOnOneMachine: options.isOnOneMachine ?? (options.dataDirectory !== undefined && !hasContacts),
+      knowsDirectories: options.knowsDirectories,
       contacts: options.contacts ?? contactsOf(beginning.peers, beginning.seeds.length > 0),
       maxPauseMs: maxPauseMs > 0 || options.hasPauseOption ? maxPauseMs : undefined,
       dataDirectory: options.dataDirectory,

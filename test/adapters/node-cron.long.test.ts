@@ -18,7 +18,7 @@ describe("exactly one process may run a task", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "Date"] });
     network = await createTestNetwork({ peers: 6 });
     // The first two take part in the network, and in no tasks.
-    coordinators = network.peers.slice(2).map((peer) => new HearsayRunCoordinator(peer));
+    coordinators = network.peers.slice(2).map((peer) => new HearsayRunCoordinator(peer, { atLeast: 1 }));
     await pass(1_000);
   });
   afterEach(async () => {
@@ -51,7 +51,7 @@ describe("exactly one process may run a task", () => {
   });
 
   test("while another process joins, and they ask at different times", async () => {
-    const all = [...coordinators, new HearsayRunCoordinator(network.addPeer())];
+    const all = [...coordinators, new HearsayRunCoordinator(network.addPeer(), { atLeast: 1 })];
     const asked = new Map<number, Promise<boolean>[]>();
     for (let step = 0; step < 150; step++) {
       for (const [index, one] of all.entries()) {
@@ -75,7 +75,7 @@ describe("exactly one process may run a task", () => {
 
   test("in a rolling restart, even if the first process to ask leaves before the decision", async () => {
     const [leaving, ...staying] = coordinators;
-    staying.push(new HearsayRunCoordinator(network.addPeer()));
+    staying.push(new HearsayRunCoordinator(network.addPeer(), { atLeast: 1 }));
     await pass(500);
     const first = runs.map((run) => leaving!.shouldRun(run).catch(() => false));
     await pass(200);
@@ -224,7 +224,7 @@ describe("exactly one process may run a task", () => {
     expect((await winners([first!])).flat()).toHaveLength(runs.length);
     network.crash(network.peers[5]!);
     const left = network.until(network.peers[4]!.close());
-    const late = [1, 2, 3].map(() => new HearsayRunCoordinator(network.addPeer()));
+    const late = [1, 2, 3].map(() => new HearsayRunCoordinator(network.addPeer(), { atLeast: 1 }));
     await left;
     await pass(1_000);
     expect((await winners([others[0]!, ...late])).flat()).toEqual([]);

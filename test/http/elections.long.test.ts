@@ -12,7 +12,7 @@ test("the log, the endpoint and a member list query say which process runs a tas
   const logger = { debug() {}, info: (line) => lines.push(line), warn() {}, error() {} };
   const worker = closedAtEnd(await createPeer({ ...plain, peers: [first.peer.address], logger }));
   const long = "é".repeat(127);
-  for (const name of ["backup\u001b", long, `${long}!`]) worker.elect(name, () => {});
+  for (const name of ["backup\u001b", long, `${long}!`]) worker.elect(name, () => {}, { atLeast: 1 });
   const entries = async () => directorySchema.parse(await json(await get("/api/v1/directory"))).peers;
   const cut = `${"é".repeat(100)}…`;
   await expect

@@ -13,7 +13,7 @@ test("a host's metrics count open shards, moves and failed opens, and outlast it
   expect(await read()).toEqual([]);
   let tries = 0;
   const open = () => (++tries === 1 ? JSON.parse("{") : { answer: () => "" });
-  const rooms = openShards(peer, "rooms", { count: 1 });
+  const rooms = openShards(peer, "rooms", { count: 1, atLeast: 1 });
   const withdraw = rooms.host(open, { onError() {} });
   await rooms.request("room-7");
   expect(await read()).toContain('hearsay_shards_open{shards="rooms"} 1');

@@ -107,7 +107,7 @@ describe("a graceful move", () => {
 
   test("gives each onClose its own timeout, however long those before it have blocked the process", async () => {
     await using peer = await createPeer({ listen: "127.0.0.1" });
-    const shards = openShards(peer, "rooms", { count: 30 });
+    const shards = openShards(peer, "rooms", { count: 30, atLeast: 1 });
     const codes: string[] = [];
     let closed = 0;
     const onClose = async () => {

@@ -91,7 +91,7 @@ export class Rooms {
     const peer = given ?? (release ? addPeerOf(release, this.network, traits) : this.network.addPeer(traits));
     const shards = (release?.openShards ?? openShards)(peer, "rooms", {
       count: count ?? this.#options.count,
-      atLeast: atLeast ?? this.#options.atLeast,
+      atLeast: atLeast ?? this.#options.atLeast ?? 1,
     });
     const running = new Set<number>();
     const errors: HearsayError[] = [];

@@ -43,7 +43,7 @@ test("with atLeast, shards wait for enough hosts, survive a declared pause, and 
 
 test("one process alone answers its own calls, with their key, payload, headers and errors", async () => {
   await using network = await createTestNetwork({ peers: 1 });
-  const rooms = openShards(network.peers[0]!, "rooms", { count: 8 });
+  const rooms = openShards(network.peers[0]!, "rooms", { count: 8, atLeast: 1 });
   rooms.host((shard) => ({
     answer({ key, payload, headers }) {
       if (key === "") throw new AnswerError("no-room");
@@ -58,8 +58,8 @@ test("one process alone answers its own calls, with their key, payload, headers 
 test("bad arguments are refused with their cause", async () => {
   await using network = await createTestNetwork({ peers: 1 });
   const peer = network.peers[0]!;
-  const rooms = openShards(peer, "rooms", { count: 8 });
-  expect(openShards(peer, "rooms", { count: 8 })).toBe(rooms);
+  const rooms = openShards(peer, "rooms", { count: 8, atLeast: 1 });
+  expect(openShards(peer, "rooms", { count: 8, atLeast: 1 })).toBe(rooms);
   expect(() => openShards(peer, "rooms", { count: 9 })).toThrow("with other options");
   expect(() => openShards(peer, "other", { count: 4_097 })).toThrow("the limit is 4096");
   expect(() => openShards(peer, "other", { count: 0 })).toThrow("count must be");
@@ -67,9 +67,9 @@ test("bad arguments are refused with their cause", async () => {
   expect(() => openShards(peer, "other*", { count: 1 })).toThrow("can't end with *");
   expect(() => openShards({} as never, "other", { count: 1 })).toThrow("needs a peer");
   expect(() => rooms.host({} as never)).toThrow("needs a function");
-  expect(() => openShards(network.addPeer({ observer: true }), "rooms", { count: 8 }).host(() => {})).toThrow(
-    "observer",
-  );
+  expect(() =>
+    openShards(network.addPeer({ observer: true }), "rooms", { count: 8, atLeast: 1 }).host(() => {}),
+  ).toThrow("observer");
   rooms.host(() => {});
   expect(() => rooms.host(() => {})).toThrow("already hosts");
   for (const key of [7, "a\0b", "\ud800", "x".repeat(1_025)]) {

@@ -21,6 +21,10 @@ function has(plan: Plan, operation: ShardOperation["do"]): boolean {
   return isShardPlan(plan) && plan.shards.hasElection === true && plan.changes.some((one) => one.do === operation);
 }
 
+function takesLocks(plan: Plan): boolean {
+  return isShardPlan(plan) && plan.shards.directories !== undefined;
+}
+
 /** The bugs, by their names for `--plant`. */
 export const shardBugs: Readonly<Record<string, ShardBug>> = {
   // An owner does not wait for the previous host.
@@ -37,13 +41,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   "shard-closed-early": bug("result or stated error", 1, "copy", "if (run.calls > 0) {", "if (run.calls < 0) {"),
   // The others do not wait for the lease of a host that is cut off.
   "shard-lease-ignored": {
-    ...bug(
-      "one host at a time",
-      20,
-      "quorum",
-      "this.#lease.renew(sentAt);",
-      "this.#lease.renew(sentAt + 3 * leaseMs);",
-    ),
+    ...bug("one host at a time", 20, "permit", "{ atLeast, leaseMs, ", "{ atLeast, leaseMs: 4 * leaseMs, "),
     needs: (plan) => isShardPlan(plan) && plan.shards.atLeast !== undefined,
   },
   // A host that can't open its shards keeps them.
@@ -77,6 +75,21 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     "...loaded.finished.splice(0)]) reply.reject(error);",
     '...loaded.finished.splice(0)]) reply.resolve(refusal(""));',
   ),
+  // A survey asks only the hosts that gossip shows.
+  "shard-registry-ignored": {
+    ...bug("one host at a time", 5_000_002, "contacts", "...this.required, ...registered, ", "...this.required, "),
+    needs: takesLocks,
+  },
+  // A leader runs its task without its lock.
+  "leader-lock-ignored": {
+    violates: "one leader at a time",
+    foundBy: 5_000_002,
+    workload: "shards",
+    needs: takesLocks,
+    edits: [
+      { file: "src/api/membership/election.ts", from: 'return this.#checkLock() === "none";', to: "return false;" },
+    ],
+  },
   // A leader that is cut off keeps its task for its whole declared pause.
   "leader-pause-assumed": {
     violates: "one leader at a time",

@@ -13,6 +13,7 @@ import { drawMachinePlan } from "./machines/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
 import { drawStallPlan } from "./queues/draw-stalls.js";
 import { withDrawnWaits } from "./queues/waits.js";
+import { drawLockPlan, isLockSeed } from "./shards/draw-locks.js";
 import { drawUnhealthyPlan, isUnhealthySeed } from "./shards/draw-unhealthy.js";
 import { drawShardPlan } from "./shards/plan.js";
 import { drawServedPlan, isServedSeed } from "./shards/served-plan.js";
@@ -31,6 +32,7 @@ function drawPeerPlan(randomSeed: number): Plan {
 }
 
 function drawAnyShardPlan(randomSeed: number): Plan {
+  if (isLockSeed(randomSeed)) return drawLockPlan(randomSeed);
   if (isServedSeed(randomSeed)) return drawServedPlan(randomSeed);
   return isUnhealthySeed(randomSeed) ? drawUnhealthyPlan(randomSeed) : drawShardPlan(randomSeed);
 }

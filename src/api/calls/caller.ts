@@ -144,17 +144,17 @@ export class Caller {
   }
 
   /**
-   * Asks a peer for a sign of life, without a timeout. Every release answers an empty `find` at once, also behind a
-   * backlog of requests.
+   * Asks a peer for a sign of life. Every release answers an empty `find` at once, also behind a backlog of requests.
    *
-   * @param ended - may be called during a core input
-   * @returns a function that gives up the question
+   * @returns whether it has answered in time
    */
-  ping(id: PeerId, ended: (isAnswered: boolean) => void): () => void {
-    const { unicast } = this.#sources;
-    const handler = { answered: () => ended(true), missing: () => ended(false) };
-    const token = unicast.question(id, "none", contentOf({ type: "find" }), Number.POSITIVE_INFINITY, handler);
-    return () => unicast.forget(token);
+  ping(id: PeerId, timeoutMs: number): Promise<boolean> {
+    const { unicast, schedule } = this.#sources;
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const end = schedule.resuming(resolve);
+    const handler = { answered: () => end(true), missing: () => end(false) };
+    unicast.question(id, "none", contentOf({ type: "find" }), timeoutMs, handler);
+    return promise;
   }
 
   /** Rejects all pending calls with `closed`, after the core has stopped. */

@@ -7,7 +7,7 @@
 import type { PeerId } from "../../core/model/identity.js";
 import type { Topics } from "../../core/topics/topics.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import { type Quorum, settleMs } from "./quorum.js";
+import { type Electorate, settleMs } from "./electorate.js";
 
 /** How long a claim waits for the topics of a live peer, which may show that this peer has the task. */
 const unknownMaxMs = 5_000;
@@ -28,7 +28,7 @@ export interface ClaimSources {
 /** The polls of one claim. No method may be called during a core input. */
 export class Claim {
   readonly #sources: ClaimSources;
-  readonly #quorum: Quorum | undefined;
+  readonly #electorate: Electorate | undefined;
   readonly #startedAt: number;
   readonly #turn: "first" | "again";
   readonly #cancelDeadline: () => void;
@@ -39,11 +39,11 @@ export class Claim {
 
   /**
    * @param turn - `again` for the repetition of a claim that has stalled
-   * @param quorum - undefined without the option `atLeast`
+   * @param electorate - undefined without the option `atLeast`
    */
-  constructor(turn: "first" | "again", quorum: Quorum | undefined, sources: ClaimSources) {
+  constructor(turn: "first" | "again", electorate: Electorate | undefined, sources: ClaimSources) {
     this.#sources = sources;
-    this.#quorum = quorum;
+    this.#electorate = electorate;
     this.#startedAt = sources.schedule.now;
     this.#turn = turn;
     this.#cancelDeadline = sources.schedule.after(unknownMaxMs, () => {
@@ -68,7 +68,7 @@ export class Claim {
    * to answer any poll in time must not prevent the task, so a contact that has settled is enough too.
    */
   get isPolled(): boolean {
-    return this.#stage === "polled" || (this.#hasMissedAnswers && this.#quorum!.contactMs >= settleMs);
+    return this.#stage === "polled" || (this.#hasMissedAnswers && this.#electorate!.contactMs >= settleMs);
   }
 
   /** Call it once the claim is advertised. */
@@ -124,7 +124,7 @@ export class Claim {
   #onPollEnded(silent: readonly PeerId[], spreadAt: number): void {
     if (this.#stage !== "polling") return;
     const { schedule } = this.#sources;
-    const answers = this.#quorum?.answersWithout(silent) ?? "all";
+    const answers = this.#electorate?.answersWithout(silent) ?? "all";
     this.#hasMissedAnswers ||= answers !== "all";
     const next = (): void => (answers === "too-few" ? this.#poll() : this.#finishPolling());
     if (this.#hasMissedAnswers) this.#cancelStep = schedule.after(Math.max(0, spreadAt - schedule.now), next);

@@ -14,10 +14,13 @@ import { closedError, HearsayError } from "../errors.js";
 import type { ElectedEvent } from "../events/membership-events.js";
 import type { DrainTask } from "../scheduling/drain-hooks.js";
 import { Claim } from "./claim.js";
-import { noticeMaxMs } from "./contacts.js";
+import { Electorate, type ElectorateSources, type ElectorateState } from "./electorate.js";
+import type { Exclusion } from "./exclusion.js";
+import { KeptLock } from "./kept-lock.js";
+import type { LeaseState } from "./lease.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-filter.js";
-import { Quorum, type QuorumSources, type QuorumState } from "./quorum.js";
+import { noticeMaxMs } from "./pings.js";
 import { markOfRun, type Standing } from "./seniority.js";
 
 /** The task of `Peer.elect`. It has to stop when the signal is aborted. */
@@ -26,13 +29,15 @@ export type ElectedTask = (signal: AbortSignal) => unknown;
 /** One call of `Peer.elect`. */
 export interface Candidacy {
   readonly task: ElectedTask;
-  readonly atLeast: number;
+  /** Undefined leaves the rule to `Exclusion`. */
+  readonly atLeast: number | undefined;
   onError(error: unknown): void;
 }
 
 /** What an election needs from its peer. */
-export interface ElectionSources extends QuorumSources {
+export interface ElectionSources extends ElectorateSources {
   readonly table: Topics;
+  readonly exclusion: Exclusion;
   /** The runs that a shutdown waits for. */
   readonly unfinished: Set<DrainTask>;
   reviewSoon(): void;
@@ -85,7 +90,9 @@ export class Election {
   readonly #sources: ElectionSources;
   #candidacy: Candidacy | undefined;
   /** Undefined without the option `atLeast`. */
-  #quorum: Quorum | undefined;
+  #electorate: Electorate | undefined;
+  /** Set from the end of a claim until the run has ended, if the task needs a lock. */
+  #lock: KeptLock | undefined;
   #isCandidacyAdvertised = false;
   #hasSeenOtherRun = false;
   /** The process that the last `elected` event has named, while it runs the task. */
@@ -121,12 +128,13 @@ export class Election {
   /** Asks for the task. @returns a function that withdraws the candidacy */
   enter(candidacy: Candidacy): () => void {
     this.#candidacy = candidacy;
-    this.#quorum = candidacy.atLeast > 1 ? new Quorum(this.#name, candidacy.atLeast, this.#sources) : undefined;
+    const { atLeast = 1 } = candidacy;
+    this.#electorate = atLeast > 1 ? new Electorate(this.#name, atLeast, this.#sources) : undefined;
     this.#sources.reviewSoon();
     return () => {
       if (this.#candidacy !== candidacy) return;
       this.#candidacy = undefined;
-      this.#quorum?.rest();
+      this.#electorate?.rest();
       this.#abort(new HearsayError("aborted", "this process has withdrawn from the election"));
       this.#sources.reviewSoon();
     };
@@ -143,13 +151,17 @@ export class Election {
     if (isCandidate && self !== undefined) this.#reportLeader([{ peer: self, mark: this.mark }, ...rivals]);
     if (this.#state.phase === "stopping") return;
     if (!isCandidate || this.#isPaused) {
-      this.#quorum?.rest();
+      this.#electorate?.rest();
       this.#stayOut("closed", "the peer is shutting down");
       return;
     }
-    const quorum = this.#reviewQuorum(peers);
+    const quorum = this.#reviewElectorate(peers);
     if (quorum === "short") {
-      this.#stayOut("aborted", `fewer than ${this.#quorum!.atLeast} candidates for the task are in contact`);
+      this.#stayOut("aborted", `fewer than ${this.#electorate!.atLeast} candidates for the task are in contact`);
+      return;
+    }
+    if (this.#lacksStore()) {
+      this.#stayOut("aborted", "this process has lost the task's lock, which needs a majority of the data directories");
       return;
     }
     if (this.#state.phase === "absent") this.#enterPhase({ phase: "standby" });
@@ -172,7 +184,9 @@ export class Election {
       else if (claim.isStale) {
         this.#enterPhase({ phase: "standby" });
         this.#claim("again");
-      } else if (active.length === 0 && isInformed && isAllowed && table.knowsPeers) this.#run(this.#candidacy!);
+      } else if (active.length === 0 && isInformed && isAllowed && table.knowsPeers) {
+        if (this.#checkLock() === "held") this.#run(this.#candidacy!);
+      }
     } else if (active.length === 0 && outranks(rivals.filter(({ peer }) => peer.status === "alive")))
       this.#claim("first");
   }
@@ -193,15 +207,34 @@ export class Election {
     else this.#enterPhase({ phase: "absent" });
   }
 
-  #reviewQuorum(peers: readonly NativePeerState[]): QuorumState {
-    if (this.#quorum === undefined) return "confirmed";
+  /** Whether this process has lost its lock, or could not get one. */
+  #lacksStore(): boolean {
+    if (this.#state.phase === "running") return this.#checkLock() === "none";
+    return this.#needsLock && !this.#sources.exclusion.isReachable;
+  }
+
+  get #needsLock(): boolean {
+    return this.#candidacy?.atLeast === undefined && this.#sources.exclusion.usesStore;
+  }
+
+  /** The first call begins to take the lock. */
+  #checkLock(): LeaseState {
+    const { schedule, exclusion, reviewSoon } = this.#sources;
+    if (!this.#needsLock) return "held";
+    const sources = { name: `elect/${this.#name}`, changed: reviewSoon };
+    this.#lock ??= new KeptLock(schedule, exclusion, sources, this.#state.phase === "running");
+    return this.#lock.check();
+  }
+
+  #reviewElectorate(peers: readonly NativePeerState[]): ElectorateState {
+    if (this.#electorate === undefined) return "confirmed";
     const state = this.#state;
     const others = peers.filter(({ id, epoch, isSelf, isDraining }) => {
       const topics = isSelf || isDraining ? undefined : this.#sources.table.of(id, epoch);
       return (topics?.match("works", this.#candidacyTopic) ?? 0) > 0;
     });
     const isDue = state.phase === "running" || (state.phase === "claiming" && state.claim.isOverdue);
-    return this.#quorum.review(
+    return this.#electorate.review(
       others.map(({ id }) => id),
       isDue ? "now" : state.phase === "claiming" ? "soon" : "none",
     );
@@ -256,16 +289,22 @@ export class Election {
     if (state.phase === this.#state.phase) return;
     if (this.#state.phase === "claiming") this.#state.claim.end();
     if (this.#state.phase === "stopping") this.#state.cancelTimer();
+    if (state.phase !== "running" && state.phase !== "stopping") {
+      this.#lock?.stop();
+      this.#lock = undefined;
+    }
     this.#state = state;
     this.#advertise(this.#topic, this.mark);
     this.#sources.reviewSoon();
   }
 
   #claim(turn: "first" | "again"): void {
+    const { schedule, reviewSoon } = this.#sources;
     // The dead peer may have run the task, and be only cut off. Give it the time to notice that.
-    const diedAt = this.#quorum === undefined ? undefined : this.#sources.candidates.lastDeathAt;
+    const diedAt = this.#electorate === undefined ? undefined : this.#sources.candidates.lastDeathAt;
     const notBefore = diedAt === undefined ? 0 : diedAt + noticeMaxMs;
-    const claim = new Claim(turn, this.#quorum, this.#sources);
+    if (diedAt !== undefined) schedule.after(notBefore - schedule.now, reviewSoon);
+    const claim = new Claim(turn, this.#electorate, this.#sources);
     this.#enterPhase({ phase: "claiming", claim, notBefore });
     claim.begin();
   }

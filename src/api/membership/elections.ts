@@ -12,9 +12,10 @@ import type { DrainHooks, DrainTask } from "../scheduling/drain-hooks.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { checkTopic } from "../topics/topic.js";
 import type { Candidates } from "./candidates.js";
-import { type ContactSources, Contacts } from "./contacts.js";
 import { type ElectedTask, Election, type ElectionSources, leaderAmong, rivalsAmong } from "./election.js";
+import type { Exclusion } from "./exclusion.js";
 import type { NativePeerState } from "./peer-filter.js";
+import { type PingSources, Pings } from "./pings.js";
 
 /** Options of `Peer.elect`. */
 export interface ElectOptions {
@@ -26,8 +27,11 @@ export interface ElectOptions {
    * doesn't run the task: it aborts it within 5 s, not counting its own stalls up to `maxPauseMs`. After any peer's
    * death, a successor waits 5 s. With `atLeast: 2` of two candidates, the task stops when the standby stops or stalls.
    *
-   * The process that runs the task asks others for an answer each second. Default: 1, so a process that is alone runs
-   * the task.
+   * The process that runs the task asks others for an answer each second, and takes no lock. With 1, each side of a
+   * partition runs the task.
+   *
+   * Default: one machine needs none, and on several with data directories a lock takes its place. On several machines
+   * without any, it is required.
    */
   readonly atLeast?: number | undefined;
 }
@@ -36,7 +40,7 @@ export interface ElectOptions {
 export interface ElectionsSources {
   readonly schedule: Schedule;
   readonly drainHooks: Pick<DrainHooks, "addTasks">;
-  readonly caller: ContactSources["caller"];
+  readonly caller: PingSources["caller"];
   emit(event: ElectedEvent): void;
   warn(message: string): void;
   reportStall(message: string): void;
@@ -52,7 +56,7 @@ export class Elections {
   readonly #candidates: Candidates;
   readonly #warnings = new WarningLimit();
 
-  constructor(sources: ElectionsSources, table: Topics, candidates: Candidates) {
+  constructor(sources: ElectionsSources, table: Topics, candidates: Candidates, exclusion: Exclusion) {
     const { schedule } = sources;
     const unfinished = new Set<DrainTask>();
     const reviewSoon = schedule.once(() => this.#review());
@@ -60,7 +64,8 @@ export class Elections {
       schedule,
       table,
       candidates,
-      contacts: new Contacts({ schedule, caller: sources.caller, reviewSoon }),
+      exclusion,
+      pings: new Pings(sources),
       unfinished,
       reviewSoon,
       emit: (event) => sources.emit(event),
@@ -68,6 +73,7 @@ export class Elections {
       reportStall: (message) => sources.reportStall(message),
     };
     this.#candidates = candidates;
+    exclusion.onChange(() => this.invalidate());
     sources.drainHooks.addTasks({ tasks: () => unfinished });
     // An abort listener may call `close` again, before the first call has stored its promise. So it runs later.
     schedule.whenEnded(() => {
@@ -89,10 +95,10 @@ export class Elections {
   add(name: string, task: ElectedTask, options: ElectOptions): () => void {
     checkTopic(name, "name");
     checkNames(options, { onError: true, atLeast: true });
-    const { atLeast = 1, onError = (error) => this.#warnOfFailure(name, error) } = options;
+    const { atLeast, onError = (error) => this.#warnOfFailure(name, error) } = options;
     if (typeof task !== "function") throw new HearsayError("bad-option", "the task must be a function");
     if (typeof onError !== "function") throw new HearsayError("bad-option", "onError must be a function");
-    if (!Number.isSafeInteger(atLeast) || atLeast < 1) {
+    if (atLeast !== undefined && (!Number.isSafeInteger(atLeast) || atLeast < 1)) {
       throw new HearsayError("bad-option", `atLeast must be a whole number of 1 or more, not ${String(atLeast)}`);
     }
     const election = this.#all.get(name) ?? new Election(name, this.#sources);
@@ -102,6 +108,7 @@ export class Elections {
     if (!this.#all.has(name) && this.#all.size >= electionsMax) {
       throw new HearsayError("busy", `this peer takes part in ${electionsMax} elections, which is the limit`);
     }
+    if (atLeast === undefined) this.#sources.exclusion.require(`the task ${JSON.stringify(name)}`, "elect");
     this.#all.set(name, election);
     return election.enter({ task, atLeast, onError });
   }

@@ -1,5 +1,20 @@
-/** The rule of the option `atLeast`, which elections and shards share. */
+/** How long a process may run an elected task or its shards, without hearing from others. */
 import type { Schedule } from "../scheduling/schedule.js";
+
+/**
+ * - `held`: no other process can have replaced this one.
+ * - `lapsed`: only a declared pause extends the lease. This process keeps what it has, but if it is also cut off, the
+ *   others may have replaced it.
+ * - `none`: this process must not act.
+ */
+export type LeaseState = "held" | "lapsed" | "none";
+
+/** A lease that renews itself, and tells its owner of each change. */
+export interface Permit {
+  /** The present state. This reads the clock, because timers are late in a process that was frozen. */
+  check(): LeaseState;
+  stop(): void;
+}
 
 /**
  * The time for which a process may act because enough others have answered it.
@@ -27,6 +42,11 @@ export class Lease {
   /** When the lease ends. A new stall moves that time, so read it again when it is due. */
   get endsAt(): number {
     return this.lapsesAt + this.#schedule.runner.call((core) => core.inspection.pausedMs(this.#askedAt));
+  }
+
+  get state(): LeaseState {
+    const { now } = this.#schedule;
+    return now < this.lapsesAt ? "held" : now < this.endsAt ? "lapsed" : "none";
   }
 
   /** Enough processes have answered questions that were sent at this time or later. */

@@ -6,6 +6,7 @@ import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.js";
 import type { DeclaredPause } from "../scheduling/declared-pause.js";
 import { Candidates } from "./candidates.js";
 import { Elections, type ElectionsSources } from "./elections.js";
+import { Exclusion, type Surroundings } from "./exclusion.js";
 import { Followers } from "./followers.js";
 import { Namesakes } from "./namesakes.js";
 import { OwnershipChanges } from "./ownership-changes.js";
@@ -25,20 +26,28 @@ const followedEvents: ReadonlySet<string> = new Set(["joined", "join", "update",
 export class Membership {
   readonly candidates: Candidates;
   readonly followers: Followers;
+  readonly exclusion: Exclusion;
   readonly elections: Elections;
   readonly #changes: OwnershipChanges;
   readonly #pause: DeclaredPause;
   readonly #namesakes: Namesakes | undefined;
 
-  /** @param stableName - this peer's, if it has one */
-  constructor(sources: MembershipSources, table: Topics, stableName: string | undefined) {
+  constructor(
+    sources: MembershipSources,
+    table: Topics,
+    peer: object,
+    surroundings: Surroundings & { readonly stableName?: string | undefined },
+  ) {
+    const { stableName } = surroundings;
     const { schedule } = sources;
     const candidates = new Candidates(schedule);
     const report = (event: DuplicateNameEvent): void => sources.emitLoss(event);
     this.#pause = sources.pause;
     this.candidates = candidates;
     this.followers = new Followers(schedule);
-    this.elections = new Elections(sources, table, candidates);
+    const warn = (message: string): void => sources.warn(message);
+    this.exclusion = new Exclusion({ peer, surroundings, schedule, table, candidates, warn });
+    this.elections = new Elections(sources, table, candidates, this.exclusion);
     this.#changes = new OwnershipChanges(sources, table);
     table.onOwnRecord(() => this.#ownersChanged());
     if (stableName !== undefined) this.#namesakes = new Namesakes(stableName, { schedule, candidates, report });
@@ -57,6 +66,7 @@ export class Membership {
 
   /** The topic table or (`isOfPeers`) the member list has changed. */
   tableChanged(isOfPeers: boolean): void {
+    this.exclusion.invalidate();
     this.elections.invalidate();
     if (!isOfPeers) return;
     this.candidates.invalidate();

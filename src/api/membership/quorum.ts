@@ -1,111 +1,129 @@
-/** The option `atLeast` of one election: whether enough candidates are in contact for this process to take part. */
-import type { PeerId } from "../../core/model/identity.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { Candidates } from "./candidates.js";
-import type { Contacts } from "./contacts.js";
-
 /**
- * After a partition, single peers answer before gossip has said who runs the task by now. A process that took part at
- * once would start a second run, so its contact must first last this long.
+ * The option `atLeast` of elections and shards: a process may act only while enough others answer its pings.
+ *
+ * The member list can't decide that. A process that is cut off hears no verdicts, and distrusts its own suspicions, so it
+ * lists the others as alive for minutes. So it asks them, and their answers renew a lease.
+ *
+ * Specification: docs/internals/protocol/topics.md, "Leases".
  */
-export const settleMs = 5_000;
-/** A wait for more candidates is logged after this long. Processes that start together need a moment to meet. */
-const reportAfterMs = 5_000;
+import type { Schedule } from "../scheduling/schedule.js";
+import { Lease, type LeaseState, type Permit } from "./lease.js";
 
-/** What a quorum needs from its peer. */
-export interface QuorumSources {
-  readonly schedule: Schedule;
-  readonly contacts: Contacts;
-  readonly candidates: Pick<Candidates, "lastDeathAt">;
-  reportStall(message: string): void;
+/** How often a lease is renewed. */
+export const pingIntervalMs = 1_000;
+
+/** The answer to a ping. */
+export interface Pong {
+  /** When the ping was sent. */
+  readonly sentAt: number;
+  /**
+   * Changes whenever the contact has given this process up. Without one, every answer renews a lapsed lease, which is
+   * enough for a process that has no state to lose to a successor.
+   */
+  readonly token?: string;
 }
 
-/**
- * - `short`: too few candidates are listed, or too few answer. The process must stay out of the election.
- * - `listed`: enough are listed, but their contact is not confirmed. The process may claim the task, but not run it.
- * - `confirmed`: enough are in contact.
- */
-export type QuorumState = "short" | "listed" | "confirmed";
-
-/** How much an election depends on contact: not at all as a standby, soon during a claim, and now while it runs. */
-export type ContactNeed = "none" | "soon" | "now";
-
-/** Counts the candidates of one election. Only a process that claims or runs the task, or is cut off, sends anything. */
-export class Quorum {
+/** What a quorum needs from its election or host. */
+export interface QuorumSources {
+  /** Above 1. It counts this process. */
   readonly atLeast: number;
-  readonly #name: string;
+  /** How long an answer counts, from the sending of its ping. */
+  readonly leaseMs: number;
+  /** The other processes that count. */
+  contacts(): readonly string[];
+  /** @returns undefined without an answer */
+  ping(contact: string): Promise<Pong | undefined>;
+  /** Called as soon as anything finds that the state has changed. */
+  changed(state: LeaseState): void;
+}
+
+/** The pings that were sent at one time. Across rounds, a process and its replacement would count as two. */
+interface Round {
+  readonly size: number;
+  answers: number;
+  /** The contacts whose answers count towards the lease, the fastest first. */
+  readonly confirmers: string[];
+  /** When the earliest of their pings was sent. */
+  sentAt: number;
+}
+
+/** One lease that rests on pings. It sends nothing before {@link renew}. */
+export class Quorum implements Permit {
+  readonly #schedule: Schedule;
   readonly #sources: QuorumSources;
-  #isCutOff = false;
-  /** The other candidates, as of the last review. */
-  #others: readonly PeerId[] = [];
-  /** Since when enough candidates have been in contact without a break. */
-  #confirmedAt: number | undefined;
-  #cancelReport: (() => void) | undefined;
+  readonly #lease: Lease;
+  #state: LeaseState = "none";
+  /** Each contact's last token from before a lapse. */
+  readonly #tokens = new Map<string, string | undefined>();
+  #isStopped = false;
+  #cancelExpiry = (): void => {};
+  #cancelRound = (): void => {};
 
-  constructor(name: string, atLeast: number, sources: QuorumSources) {
-    this.#name = name;
-    this.atLeast = atLeast;
+  constructor(schedule: Schedule, sources: QuorumSources) {
+    this.#schedule = schedule;
     this.#sources = sources;
+    this.#lease = new Lease(schedule, sources.leaseMs);
   }
 
-  /** For how long enough candidates have been in contact without a break. */
-  get contactMs(): number {
-    return this.#confirmedAt === undefined ? 0 : this.#sources.schedule.now - this.#confirmedAt;
+  check(): LeaseState {
+    if (this.#state !== "none") this.#enter(this.#lease.state);
+    return this.#state;
   }
 
-  /** How many of the other candidates have answered a poll, given the peers that have not. */
-  answersWithout(silent: readonly PeerId[]): "all" | "enough" | "too-few" {
-    const missing = new Set(silent);
-    const answers = this.#others.filter((id) => !missing.has(id)).length;
-    if (answers + 1 < this.atLeast) return "too-few";
-    return answers === this.#others.length ? "all" : "enough";
+  /** Pings all contacts now, and from then on regularly. */
+  renew(): void {
+    this.#startRound([]);
   }
 
-  /** @param others - the other candidates in the member list */
-  review(others: readonly PeerId[], need: ContactNeed): QuorumState {
-    const { schedule, reportStall } = this.#sources;
-    this.#others = others;
-    const state = this.#stateWith(others, need);
-    // While a regained contact settles, no candidate is missing.
-    if (state !== "short" || this.#confirmedAt !== undefined) this.#stopReport();
-    else {
-      const task = `the elected task ${JSON.stringify(this.#name)}`;
-      this.#cancelReport ??= schedule.after(reportAfterMs, () =>
-        reportStall(`${task} waits until ${this.atLeast} of its candidates are in contact, counting this process`),
-      );
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelRound();
+    this.#cancelExpiry();
+  }
+
+  /** @param fastest - the confirmers of the last round. While they are enough, the others are not asked */
+  #startRound(fastest: readonly string[]): void {
+    const all = new Set(this.#sources.contacts());
+    for (const contact of this.#tokens.keys()) if (!all.has(contact)) this.#tokens.delete(contact);
+    const needed = this.#sources.atLeast - 1;
+    const preferred = fastest.filter((contact) => all.has(contact)).slice(0, needed);
+    const asked = preferred.length === needed && this.check() === "held" ? preferred : [...all];
+    if (this.#isStopped) return;
+    const round: Round = { size: asked.length, answers: 0, confirmers: [], sentAt: this.#schedule.now };
+    this.#cancelRound();
+    this.#cancelRound = this.#schedule.after(pingIntervalMs, () => this.#startRound(round.confirmers));
+    for (const contact of asked) void this.#ping(contact, round);
+  }
+
+  async #ping(contact: string, round: Round): Promise<void> {
+    const pong = await this.#sources.ping(contact);
+    if (pong === undefined || this.#isStopped || this.#schedule.isEnded) return;
+    const isLapsed = this.check() === "lapsed";
+    if (!isLapsed) this.#tokens.set(contact, pong.token);
+    round.answers++;
+    // After a lapse, only a contact that has never given this process up proves that nobody has replaced it.
+    if (pong.token === this.#tokens.get(contact)) {
+      round.confirmers.push(contact);
+      round.sentAt = Math.min(round.sentAt, pong.sentAt);
     }
-    return state;
+    if (round.confirmers.length >= this.#sources.atLeast - 1) {
+      this.#lease.renew(round.sentAt);
+      this.#enter(this.#lease.state);
+      this.#checkLater();
+    } else if (isLapsed && round.answers === round.size && round.sentAt >= this.#lease.lapsesAt) this.#enter("none");
   }
 
-  /** The process has left the election, for now or for good. */
-  rest(): void {
-    this.#sources.contacts.release(this);
-    this.#confirmedAt = undefined;
-    this.#stopReport();
+  #enter(state: LeaseState): void {
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#sources.changed(state);
   }
 
-  #stateWith(others: readonly PeerId[], need: ContactNeed): QuorumState {
-    const { schedule, contacts, candidates } = this.#sources;
-    const isListed = others.length + 1 >= this.atLeast;
-    // Dead peers may be on the other side of a partition.
-    if (!isListed) this.#isCutOff ||= candidates.lastDeathAt !== undefined;
-    if (!isListed || (need === "none" && !this.#isCutOff)) {
-      contacts.release(this);
-      this.#confirmedAt = undefined;
-      return isListed ? "listed" : "short";
-    }
-    if (!contacts.confirm(this, others, this.atLeast - 1)) {
-      this.#confirmedAt = undefined;
-      this.#isCutOff ||= need === "now";
-      return this.#isCutOff ? "short" : "listed";
-    }
-    this.#confirmedAt ??= schedule.now;
-    this.#isCutOff &&= this.contactMs < settleMs;
-    return this.#isCutOff ? "short" : "confirmed";
-  }
-
-  #stopReport(): void {
-    this.#cancelReport?.();
-    this.#cancelReport = undefined;
+  #checkLater(): void {
+    this.#cancelExpiry();
+    const state = this.check();
+    if (state === "none" || this.#isStopped || this.#schedule.isEnded) return;
+    const at = state === "held" ? this.#lease.lapsesAt : this.#lease.endsAt;
+    this.#cancelExpiry = this.#schedule.after(at - this.#schedule.now, () => this.#checkLater());
   }
 }

@@ -19,6 +19,8 @@ export const reservedTags = {
   zone: "hearsay.zoneName",
   /** `true` for a peer that never owns a key, such as a tool. Applications see `PeerState.isObserver`. */
   observer: "hearsay.observer",
+  /** `true` for a peer with a data directory. One without learns from it, as soon as it has joined, that locks exist. */
+  dataDir: "hearsay.dataDir",
   /** The NAT relays of a peer that can't be dialed. Applications see `PeerState.isDialable`. */
   relays: "hearsay.relays",
 } as const;
@@ -110,6 +112,17 @@ export function maxPauseMsOf(record: Tagged | undefined): number {
 export function withPause(tags: Tags, maxPauseMs: number): Tags {
   const marked = withReservedTags(tags, { maxPauseMs });
   return tagsFault(marked) === undefined ? marked : tags;
+}
+
+/** The tags of a peer with a data directory. The application may use all room for tags, and then they stay as they are. */
+export function withDataDirTag(tags: Tags): Tags {
+  const marked = withReservedTags(tags, { dataDir: true });
+  return tagsFault(marked) === undefined ? marked : tags;
+}
+
+/** Whether a record belongs to a peer with a data directory. */
+export function hasDataDir(record: Tagged): boolean {
+  return record.tags[reservedTags.dataDir] === "true";
 }
 
 /** The tags without a declared pause. */

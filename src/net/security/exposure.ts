@@ -45,6 +45,11 @@ export function interfaceFor(options: SecurityOptions, exposure: Exposure): stri
   return exposure.host ?? (isConfined(options) ? "127.0.0.1" : undefined);
 }
 
+/** Whether a program listens and dials only on loopback. Without a `host`, it listens on all interfaces. */
+export function staysOnLoopback(exposure: Exposure): boolean {
+  return exposure.host !== undefined && causeOf(exposure) === undefined;
+}
+
 function causeOf({ host, advertise, contacts = [] }: Exposure): string | undefined {
   const isFar = (address: Address) => !isLoopback(splitAddress(address).ip);
   if (host !== undefined && !isLoopback(host)) return `other machines can reach ${host || "all interfaces"}`;

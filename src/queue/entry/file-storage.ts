@@ -54,3 +54,4 @@ export function storeDirectory(peer: Peer): void {
 }
 
 queueStorage.start = (peer) => storeDirectory(peer as Peer);
+queueStorage.isOneOfSeveral = (peer) => DirectoryStorage.of(peer as Peer)?.isOneOfSeveral === true;

@@ -79,6 +79,11 @@ export class DirectoryStorage implements StoragePolicy {
       Object.defineProperty(peer, storageKey, { value: new DirectoryStorage(peer, hooks, folder) });
   }
 
+  /** Whether the directory has shared a queue or its catalog with another, and has not been recovered to one copy since. */
+  get isOneOfSeveral(): boolean {
+    return this.#folder.readCopies?.() === 2;
+  }
+
   /** Makes a peer leave the files to the other processes for good, even if its storage has yet to start. */
   static optOut(peer: Peer): void {
     Object.defineProperty(peer, optOutKey, { value: true });

@@ -51,6 +51,16 @@ export class TestDirectories {
     return this.#hasContacts === true;
   }
 
+  /** Whether a peer with this directory is like one on loopback: all peers share that directory, as far as is known. */
+  isOneMachine(name: string | undefined): boolean {
+    return name !== undefined && (name === this.defaultName || !this.hasContacts);
+  }
+
+  /** Whether any peer has had a directory. */
+  get isUsed(): boolean {
+    return this.#firstUsed !== undefined;
+  }
+
   /**
    * Admits a peer that is about to start. The peers of a single machine keep only one copy of each job, and in
    * production no other machine could join them. A test that added one would only appear to have replication, so that
@@ -108,8 +118,10 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
   /**
    * Starts the directory checks and the queue storage, as `createPeer` does for a running peer. If the queue code has
    * not been loaded yet, `openQueue` starts the storage later.
+   *
+   * @param loading - resolves when that code has been loaded
    */
-  start(virtual: VirtualPeer, isObserver: boolean): void {
+  start(virtual: VirtualPeer, isObserver: boolean, loading?: Promise<void>): void {
     this.#virtual = virtual;
     this.#hooks.schedule.whenEnded(() => {
       this.directory.close();
@@ -117,7 +129,9 @@ export class TestDirectoryUser implements VirtualDirectoryUser {
       this.resume();
     });
     void this.directory.watch();
-    if (!isObserver) void this.systemCall().then(() => queueStorage.start?.(virtual.peer));
+    if (isObserver) return;
+    const called = loading?.then(() => this.systemCall()) ?? this.systemCall();
+    void called.then(() => queueStorage.start?.(virtual.peer));
   }
 
   sleep(forMs: number): Promise<void> {

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Topics } from "../../../src/core/topics/topics.js";
 import { createTestNetwork, type ElectedTask, type Peer, type TestNetwork } from "../../../src/index.js";
-import { aborted, Runs } from "./runs.js";
+import { aborted, byGossip, Runs } from "./runs.js";
 import { peerWithWarnings } from "./warnings.js";
 
 const never = () => new Promise(() => {});
@@ -95,7 +95,8 @@ describe("elect", () => {
     await network.advance(3_000);
     const started = [];
     const names = Array.from({ length: 40 }, (_, index) => `shard ${index}`);
-    for (const peer of network.peers) for (const name of names) peer.elect(name, () => started.push({ name, peer }));
+    for (const peer of network.peers)
+      for (const name of names) peer.elect(name, () => started.push({ name, peer }), byGossip);
     await network.advance(5_000);
     expect(started.map(({ name }) => name).sort()).toEqual(names.sort());
     expect(new Set(started.map(({ peer }) => peer)).size).toBe(3);
@@ -128,9 +129,9 @@ describe("elect", () => {
     expect(() => peer.elect("report", never, { where: {} })).toThrow("there is no option where");
     expect(() => peer.elect("report", never, { onError: 1 })).toThrow("onError must be a function");
     expect(() => network.addPeer({ observer: true }).elect("report", never)).toThrow("an observer can't be elected");
-    peer.elect("é".repeat(127), never);
+    peer.elect("é".repeat(127), never, byGossip);
     expect(() => peer.elect("é".repeat(127), never)).toThrow("already has a task");
-    for (let count = 1; count < 1_024; count++) peer.elect(`${count}`, never);
+    for (let count = 1; count < 1_024; count++) peer.elect(`${count}`, never, byGossip);
     expect(() => peer.elect("one more", never)).toThrow("1024 elections, which is the limit");
     await peer.close();
     expect(() => peer.elect("report", never)).toThrow("closed");
@@ -331,7 +332,7 @@ describe("an elected task that fails", () => {
   test("a process that is alone tries again, with pauses that double up to 30 s", async () => {
     await using network = await createTestNetwork({ peers: 1 });
     const times = [];
-    network.peers[0].elect("report", throws, { onError: () => times.push(network.now) });
+    network.peers[0].elect("report", throws, { ...byGossip, onError: () => times.push(network.now) });
     await network.advance(100_000);
     const pauses = times.slice(1).map((time, index) => Math.round((time - times[index]) / 1_000));
     expect(pauses).toEqual([1, 2, 4, 8, 16, 30, 30]);
@@ -340,7 +341,7 @@ describe("an elected task that fails", () => {
   test("without onError, failures print one warning a minute, without passwords", async () => {
     await using network = await createTestNetwork({ peers: 0 });
     const [peer, warnings] = peerWithWarnings(network);
-    peer.elect("report", () => Promise.reject(new Error("postgres://app:hunter2@db is down")));
+    peer.elect("report", () => Promise.reject(new Error("postgres://app:hunter2@db is down")), byGossip);
     await network.advance(50_000);
     expect(warnings).toEqual([expect.stringContaining('task "report" has failed: postgres://app:***@db is down')]);
   });
@@ -348,7 +349,7 @@ describe("an elected task that fails", () => {
   test("a call that the end of the peer cuts off is no error", async () => {
     await using network = await createTestNetwork({ peers: 0 });
     const [peer, warnings] = peerWithWarnings(network);
-    peer.elect("report", () => peer.once("join"));
+    peer.elect("report", () => peer.once("join"), byGossip);
     await network.advance(1_000);
     await network.until(peer.close());
     await network.advance(1_000);
@@ -360,9 +361,9 @@ describe("an elected task that fails", () => {
     const [peer] = network.peers;
     const errors = [];
     const onError = (error) => errors.push(error);
-    peer.elect("reason", (signal) => aborted(signal).then(() => signal.throwIfAborted()), { onError });
-    peer.elect("call", (signal) => peer.once("join", { signal }), { onError });
-    peer.elect("cleanup", (signal) => aborted(signal).then(throws), { onError });
+    peer.elect("reason", (signal) => aborted(signal).then(() => signal.throwIfAborted()), { ...byGossip, onError });
+    peer.elect("call", (signal) => peer.once("join", { signal }), { ...byGossip, onError });
+    peer.elect("cleanup", (signal) => aborted(signal).then(throws), { ...byGossip, onError });
     await network.advance(1_000);
     await network.until(peer.drain());
     expect(errors).toEqual([failure]);

@@ -6,10 +6,11 @@ test("one process runs the task, and another takes over after a drain and after 
   await using network = await createTestNetwork({ peers: 3 });
   const runs: { peer: Peer; signal: AbortSignal }[] = [];
   for (const peer of network.peers) {
-    peer.elect("report", (signal) => {
+    const task = (signal: AbortSignal) => {
       runs.push({ peer, signal });
       return new Promise((resolve) => signal.addEventListener("abort", resolve));
-    });
+    };
+    peer.elect("report", task, { atLeast: 1 });
   }
   await network.advance(3_000);
   expect(runs).toHaveLength(1);
@@ -31,7 +32,7 @@ test("the pause before a failed task restarts grows, and a long run resets it", 
     if (starts.push(network.now) <= 6) throw new Error("failed at once");
     return new Promise((_resolve, reject) => (fail = reject));
   };
-  network.peers[0]!.elect("report", task, { onError() {} });
+  network.peers[0]!.elect("report", task, { atLeast: 1, onError() {} });
   await network.until(() => starts.length === 7, { limitMs: 300_000 });
   expect(starts[6]! - starts[5]!).toBeGreaterThan(10_000);
 
@@ -49,9 +50,9 @@ test("every peer can say which process runs a task, and candidates hear when it 
   second.on("elected", ({ name, peer }) => heard.push([name, peer.id]));
   const named = () => network.peers.map((peer) => peer.electedPeer("report")?.id);
   expect(named()).toEqual([undefined, undefined, undefined]);
-  const withdraw = first.elect("report", () => {});
+  const withdraw = first.elect("report", () => {}, { atLeast: 1 });
   await network.advance(3_000);
-  second.elect("report", () => {});
+  second.elect("report", () => {}, { atLeast: 1 });
   await network.advance(1_000);
   expect(named()).toEqual([first.id, first.id, first.id]);
   withdraw();

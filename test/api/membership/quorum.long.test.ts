@@ -159,7 +159,7 @@ test("a process that lacks its quorum does not keep the task from one that needs
   const started = [];
   for (const name of ["a", "b", "c", "d"]) {
     strict.elect(name, () => started.push(strict), { atLeast: 3 });
-    lenient.elect(name, () => started.push(lenient));
+    lenient.elect(name, () => started.push(lenient), { atLeast: 1 });
   }
   await network.advance(5_000);
   expect(started).toEqual([lenient, lenient, lenient, lenient]);

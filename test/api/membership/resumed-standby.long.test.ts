@@ -10,7 +10,7 @@ seededRuns("a standby that resumes starts no task that another has taken over me
   const tasks = [..."abcd"];
   const starts = [];
   const elect = (peer) => {
-    for (const task of tasks) peer.elect(task, () => void starts.push(task));
+    for (const task of tasks) peer.elect(task, () => void starts.push(task), { atLeast: 1 });
   };
   await network.advance(2_000);
   elect(leader);

@@ -19,7 +19,7 @@ seededRuns("newcomers that meet each other before the leader start none of its t
   const tasks = [..."abcdefgh"];
   const starts: string[] = [];
   const elect = (peer: Peer): void => {
-    for (const task of tasks) peer.elect(task, () => void starts.push(task));
+    for (const task of tasks) peer.elect(task, () => void starts.push(task), { atLeast: 1 });
   };
   elect(leader!);
   await network.advance(6_000);

@@ -49,7 +49,7 @@ describe("a frozen peer", () => {
   test.each<[string, Role]>([
     ["is only a member", () => {}],
     ["answers requests", (peer) => peer.answer("price", () => "3")],
-    ["runs an elected task", (peer) => peer.elect("cleanup", () => {})],
+    ["runs an elected task", (peer) => peer.elect("cleanup", () => {}, { atLeast: 1 })],
     ["only stores a queue", store],
   ])("is dead within seconds if it %s", async (_, role) => {
     expect((await detect(role)).seconds).toSatisfy(isSoon);

@@ -2,7 +2,7 @@
 import { Dice } from "../common/dice.js";
 import type { ShardOperation, ShardPlan } from "./plan.js";
 
-/** Other seeds from 1,000,000 on than those of `serve` have these plans. From 2,000,000 to 2,999,999, machines are suspended. */
+/** Other seeds from 1,000,000 on than those of `serve` and of locks have these plans. From 2,000,000 to 2,999,999, machines are suspended. */
 export function isUnhealthySeed(randomSeed: number): boolean {
   return randomSeed >= 1_000_000;
 }

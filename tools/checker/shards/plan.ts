@@ -38,6 +38,11 @@ export interface ShardPlan extends Plan {
     readonly hosts: number;
     /** If set, it is a majority, and the number of hosts never grows. */
     readonly atLeast?: number;
+    /**
+     * Who has the data directories whose locks take the place of `atLeast`: each host, or three peers that never fail.
+     * With neither, the hosts pass `atLeast: 1`.
+     */
+    readonly directories?: "hosts" | "others";
     /** How long opening, a call and closing each take at most. With 0, they are synchronous. */
     readonly workMaxMs: number;
     /** Whether a peer that hosts nothing is frozen during each surge. That delays the new host, and excuses no loss. */

@@ -6,6 +6,7 @@ import {
   type TestNetwork,
   type TestPeerOptions,
 } from "../../../src/index.js";
+import "../../../src/keys/index.js";
 import { openShards, type Shards } from "../../../src/shards/index.js";
 import { Runtime } from "../../../src/shards/runtime.js";
 import { Dice } from "../common/dice.js";
@@ -45,6 +46,8 @@ export async function simulateShards(
   release?: ShardRelease,
 ): Promise<Pick<Outcome, "violations" | "calls"> & { readonly lines: readonly object[] }> {
   const { randomSeed, seeds, latencyMaxMs } = plan;
+  // The last release takes no locks, so nothing is promised beside it.
+  if (plan.shards.directories !== undefined) release = undefined;
   const network = await createTestNetwork({ peers: 1, seeds, randomSeed, latencyMs: [1, latencyMaxMs] });
   const run = new Run(plan, network, release);
   await run.play();
@@ -86,16 +89,25 @@ class Run {
     this.#plan = plan;
     this.#network = network;
     this.#dice = new Dice(plan.randomSeed);
-    this.ledger = new Ledger(() => network.now - startedAt, plan.shards.atLeast !== undefined);
-    this.#roles = new Roles(this.ledger, plan.shards.atLeast);
+    this.ledger = new Ledger(() => network.now - startedAt, this.#atLeast !== 1);
+    this.#roles = new Roles(this.ledger, this.#atLeast);
     this.#client = this.#open(release === undefined ? network.peers[0]! : this.#addPeer({}));
+  }
+
+  /** Undefined if locks take its place. */
+  get #atLeast(): number | undefined {
+    const { atLeast = 1, directories } = this.#plan.shards;
+    return directories === undefined ? atLeast : undefined;
   }
 
   async play(): Promise<void> {
     const network = this.#network;
+    if (this.#plan.shards.directories === "others") for (const dataDir of "abc") network.addPeer({ dataDir });
     for (let index = 0; index < this.#plan.shards.hosts; index++) this.#start();
     const clients = Promise.all(Array.from({ length: keys }, (_none, index) => this.#count(`room-${index}`)));
     await network.advance(this.#dice.pick([0, 200, 2_000]));
+    // Directories that fail before they have founded their deployment may wait for an operator.
+    if (this.#plan.shards.directories === "hosts") await this.#calmDown();
     for (const operation of this.#plan.changes) {
       this.ledger.record(operation);
       await this.#apply(operation);
@@ -132,16 +144,21 @@ class Run {
   }
 
   #open(peer: Peer): Shards {
-    const { count, atLeast } = this.#plan.shards;
+    const [{ count }, atLeast] = [this.#plan.shards, this.#atLeast];
     return (this.#oldPeers.has(peer) ? this.#release!.openShards : openShards)(peer, "counters", { count, atLeast });
   }
 
   /** @param brokenUntil - until when its `open` fails */
   #start(name = `host-${this.#names++}`, brokenUntil = 0): void {
     const { ledger } = this;
-    const { maxPauseMs, hasElection } = this.#plan.shards;
+    const { maxPauseMs, hasElection, directories } = this.#plan.shards;
     const zone = hasElection ? this.#dice.pick(["east", "west"]) : undefined;
-    const peer = this.#addPeer({ stableName: name, maxPauseMs, zone });
+    const peer = this.#addPeer({
+      stableName: name,
+      maxPauseMs,
+      zone,
+      ...(directories === "hosts" && { dataDir: name }),
+    });
     const label = `${name} at ${peer.address}`;
     const runtime = new Runtime(peer);
     const { workMaxMs } = this.#plan.shards;
@@ -277,8 +294,9 @@ class Run {
     const network = this.#network;
     const hosts = this.#hosts;
     const { atLeast = 1 } = this.#plan.shards;
-    // With `atLeast`, the others lose their leases if this host is one of the few that they have met so far.
-    if (atLeast > 1) await this.#calmDown();
+    // With `atLeast`, the others lose their leases if this host is one of the few that they have met so far. With
+    // locks, they do if another directory is still away.
+    if (this.#atLeast !== 1) await this.#calmDown();
     const stalled = hosts[host % hosts.length]!;
     // A process that stalls before it has met the others starts alone when it resumes, which is a split.
     const lists = (one: Peer, { id }: Peer): boolean => one.peers().some((listed) => listed.id === id);

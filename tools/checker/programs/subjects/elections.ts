@@ -89,7 +89,7 @@ function join(world: World): void {
       candidates.get(peer)!.fail = () => reject(new Error("the task has failed"));
     });
   };
-  candidates.set(peer, { withdraw: peer.elect("task", task, { ...(setup.atLeast && { atLeast: setup.atLeast }) }) });
+  candidates.set(peer, { withdraw: peer.elect("task", task, { atLeast: setup.atLeast ?? 1 }) });
 }
 
 /** A step that strikes a healthy candidate. It does nothing if no candidate has that role. */

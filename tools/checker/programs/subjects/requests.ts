@@ -79,11 +79,11 @@ export const requests: Subject<World, Setup> = {
         all[Number(question.text())]?.ranAt.push(peer);
         compute(handlerMs);
       };
-      if (route === "shard") library.openShards(peer, "work", { count: 8 }).host(() => ({ answer }));
+      if (route === "shard") library.openShards(peer, "work", { count: 8, atLeast: 1 }).host(() => ({ answer }));
       else peer.answer("work", answer);
     }
     await scene.sleep(5_000);
-    const shards = route === "shard" ? library.openShards(caller, "work", { count: 8 }) : undefined;
+    const shards = route === "shard" ? library.openShards(caller, "work", { count: 8, atLeast: 1 }) : undefined;
     const request = (key: string, payload: string): Promise<Answer> =>
       shards?.request(key, payload, { timeoutMs }) ??
       caller.request("work", payload, route === "key" ? { key, timeoutMs } : { timeoutMs });

@@ -108,7 +108,7 @@ export const shards: Subject<World, HostSetup> = {
 };
 
 function open({ scene, setup: { atLeast } }: World, peer: Peer, name: string): Shards {
-  return scene.library.openShards(peer, name, { count, atLeast });
+  return scene.library.openShards(peer, name, { count, atLeast: atLeast ?? 1 });
 }
 
 function join(world: World): Peer {
