@@ -21,7 +21,7 @@ if ! compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null; then
   packages+=(postgresql)
 fi
 
-if [ ${#packages[@]} -gt 0 ] || ! has promtool; then
+if [ ${#packages[@]} -gt 0 ] || ! has promtool || ! has nginx; then
   apt-get update -q
   # Newer distributions have moved promtool from Prometheus's package to one of its own.
   if ! has promtool && apt-get install --simulate promtool &> /dev/null; then packages+=(promtool); fi
@@ -31,12 +31,16 @@ fi
 # In Debian the server is a link to this program of redis-tools, which acts according to the name that it is called by.
 has redis-server || ln -s /usr/bin/redis-check-rdb /usr/local/bin/redis-server
 
-# Where promtool has no package, it is unpacked from that of Prometheus, which would start a service.
-if ! has promtool; then
-  unpacked=$(mktemp -d)
-  (cd "$unpacked" && apt-get download -q prometheus && dpkg -x prometheus_*.deb .)
-  install "$unpacked/usr/bin/promtool" /usr/local/bin/
-fi
+# Takes one program out of a package whose installation would start a service.
+unpack() {
+  local folder
+  folder=$(mktemp -d)
+  (cd "$folder" && apt-get download -q "$1" && dpkg -x "$1"_*.deb .)
+  install "$folder/$2" /usr/local/bin/
+}
+has promtool || unpack prometheus usr/bin/promtool
+# The dashboard is tested behind it.
+has nginx || unpack nginx usr/sbin/nginx
 
 # Bun and Deno are within the first two packages. The others check or install our package.
 npm install --silent --ignore-scripts --prefix "$HEARSAY_RUNTIMES" \

@@ -24,11 +24,12 @@ import { Queues } from "./queues.js";
 import { bodyOf } from "./request-body.js";
 import { RequestFailure } from "./request-failure.js";
 import type { Route, RouteServices, StatusAnswer } from "./route.js";
-import { faultOf, routesFor } from "./routes.js";
+import { routesFor } from "./routes.js";
 import type { eventsQuerySchema } from "./schemas.js";
 import { StreamedResponse } from "./streamed-response.js";
 import type { Subject } from "./subject.js";
 import { Topics } from "./topics.js";
+import { validated } from "./validation.js";
 import { WebFiles } from "./web-files.js";
 
 /** Options of {@link createApplication}. */
@@ -230,12 +231,6 @@ function headersOf({ req }: Context<Env>): Record<string, string> {
 function queryOf(context: Context<Env>): Record<string, string | string[]> {
   const queries = Object.entries(context.req.queries());
   return Object.fromEntries(queries.map(([name, values = []]) => [name, values.length === 1 ? values[0]! : values]));
-}
-
-function validated(schema: Route["query"], value: unknown): unknown {
-  const result = schema.safeParse(value);
-  if (result.success) return result.data;
-  throw new RequestFailure(400, "bad-request", faultOf(result.error));
 }
 
 function isAnswered(answer: object): answer is StatusAnswer {

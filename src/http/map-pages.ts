@@ -1,10 +1,10 @@
 /** The shared maps of a running peer, for the admin endpoint. */
 import { readText } from "../api/messages/payload.js";
 import type { Peer } from "../api/peer.js";
+import { isInternal } from "../api/topics/topic.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { Entry } from "../core/model/message.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
-import { queuePrefix } from "../queue/internal.js";
 import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, PeerRef } from "./schemas.js";
 
 /** The shared maps of a peer. */
@@ -84,10 +84,8 @@ function* current(peer: Peer, entries: Iterable<Entry>): Iterable<Entry> {
     if (id !== undefined && (status === "alive" || status === "suspect")) epochs.set(id, epoch);
   }
   for (const entry of entries) {
-    // Queues announce their members through presence, and have their own routes.
-    if (entry.map.startsWith(queuePrefix)) continue;
-    // The hosts of shards have a second list, which shows where the shards are.
-    if (entry.map.startsWith("\u0001hearsay/shards/")) continue;
+    // Queues, stores and shards announce their members through maps of their own, which are not the application's.
+    if (isInternal(entry.map)) continue;
     const isOver = entry.kind === "presence" && epochs.get(entry.origin) !== entry.epoch;
     if (entry.value !== undefined && !isOver) yield entry;
   }

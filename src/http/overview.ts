@@ -17,7 +17,14 @@ import { inNextTurn } from "../net/platform/next-turn.js";
 import { type ReportRequest, shortId } from "../observe/peer-report.js";
 import { mergeChanges, type SeenChange } from "./changes.js";
 import { freshMs, PollCache, roundMaxMs } from "./poll-cache.js";
-import type { DirectoryEntryAnswer, Disagreement, OverviewAnswer, OverviewPeer, OverviewReport } from "./schemas.js";
+import type {
+  DirectoryEntryAnswer,
+  Disagreement,
+  OverviewAnswer,
+  OverviewPeer,
+  OverviewReport,
+  PeerRef,
+} from "./schemas.js";
 import type { PeerPages, Subject } from "./subject.js";
 
 /** Each request overlaps the previous answer by this much, so that no change is missed in between. */
@@ -97,11 +104,12 @@ export class Overview {
     // Observers come and go all the time, so what peers think of them is not shown.
     const observerIds = new Set(all.filter(({ isObserver }) => isObserver).map(({ id }) => shortId(id as PeerId)));
     const isOfMember = ({ peer }: { readonly peer: string }) => !observerIds.has(peer);
-    const view = await this.#answerOf(who.id as PeerId, { lastMs: 0, viewSum: "" });
+    const view = await this.#answerOf(who.id as PeerId, { lastMs: 0, viewSum: "" }, who);
     const notAlive = new Map(view?.notAlive);
     const there = entries.filter(({ status }) => status === "alive" || status === "suspect");
-    const questions = there.map(({ id }) => this.#requestReport(id as PeerId, notAlive, view?.viewSum ?? ""));
-    const [ports] = await Promise.all([portsOf(entries), Promise.race([Promise.all(questions), pause(roundMaxMs)])]);
+    const questions = there.map(({ id }) => this.#requestReport(id as PeerId, notAlive, view?.viewSum ?? "", who));
+    const probing = portsOf(entries, (address) => this.#subject.portOf?.(address, who));
+    const [ports] = await Promise.all([probing, Promise.race([Promise.all(questions), pause(roundMaxMs)])]);
     const known = new Set(entries.map(({ id }) => shortId(id as PeerId)));
     for (const id of this.#reporters.keys()) if (!known.has(id)) this.#reporters.delete(id);
     const answering = new Map(
@@ -126,21 +134,26 @@ export class Overview {
   }
 
   /** Requests a report from one peer, unless a request is already in flight. */
-  async #requestReport(whole: PeerId, notAlive: PeerReportState["notAlive"], viewSum: string): Promise<void> {
+  async #requestReport(
+    whole: PeerId,
+    notAlive: PeerReportState["notAlive"],
+    viewSum: string,
+    observer: PeerRef,
+  ): Promise<void> {
     const id = shortId(whole);
     if (this.#asked.has(id)) return;
     this.#asked.add(id);
     const askedAt = now();
     const before = this.#reporters.get(id);
     const lastMs = before === undefined ? Number.MAX_SAFE_INTEGER : askedAt - before.answeredAt + overlapMs;
-    const answer = await this.#answerOf(whole, { lastMs, viewSum });
+    const answer = await this.#answerOf(whole, { lastMs, viewSum }, observer);
     this.#asked.delete(id);
     if (answer !== undefined) this.#reporters.set(id, reportStateOf(id, answer, before, { askedAt, notAlive }));
   }
 
   /** Requests and validates one peer's report. Undefined if there is no valid answer. */
-  async #answerOf(id: PeerId, request: ReportRequest): Promise<Report | undefined> {
-    const text = await this.#subject.askReport!(id, request);
+  async #answerOf(id: PeerId, request: ReportRequest, observer: PeerRef): Promise<Report | undefined> {
+    const text = await this.#subject.askReport!(id, request, observer);
     if (text === undefined || text.length > answerMaxCharacters) return undefined;
     try {
       return reportSchema.parse(JSON.parse(text));
@@ -205,10 +218,17 @@ function disagreementsOf(reporters: ReadonlyMap<string, PeerReportState>): Disag
  * Probes the ports of suspect and dead peers. A stopped process still has an open port, because the kernel accepts
  * connections for it. This contacts no new hosts, since failure detection has already dialed the same addresses.
  */
-async function portsOf(entries: readonly DirectoryEntryAnswer[]): Promise<ReadonlyMap<string, OverviewPeer["port"]>> {
+async function portsOf(
+  entries: readonly DirectoryEntryAnswer[],
+  knownAt: (address: string) => OverviewPeer["port"] | undefined,
+): Promise<ReadonlyMap<string, OverviewPeer["port"]>> {
   const lost = entries.filter(({ status }) => status === "suspect" || status === "dead");
   const latest = lost.sort((a, b) => b.since - a.since).slice(0, triedMax);
-  return new Map(await Promise.all(latest.map(async ({ id, address }) => [id!, await portAt(address)] as const)));
+  const ports = latest.map(async ({ id, address }) => {
+    const known = knownAt(address);
+    return [id!, known === undefined ? await portAt(address) : known] as const;
+  });
+  return new Map(await Promise.all(ports));
 }
 
 function portAt(address: string): Promise<OverviewPeer["port"]> {

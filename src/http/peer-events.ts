@@ -9,6 +9,7 @@ import { isCausedByObserver } from "../observe/observers.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
 import { previewOf } from "./message-preview.js";
 import { entryOf, peerRefOf } from "./peer-pages.js";
+import type { RecentMessages } from "./recent-messages.js";
 import type { PeerRef, StreamEvent } from "./schemas.js";
 
 /** Passes on a peer's events, without messages. Returns a function that unsubscribes. */
@@ -19,16 +20,28 @@ export function peerEvents(peer: Peer, watch: PeerWatch, who: PeerRef, emit: (ev
   });
 }
 
-/** Passes on the messages that arrive at a peer. Returns a function that unsubscribes. */
-export function peerMessages(peer: Peer, who: PeerRef, emit: (event: StreamEvent) => void): () => void {
+/**
+ * Passes on the messages that arrive at a peer, and keeps their payloads in `recent`. Returns a function that
+ * unsubscribes, and forgets them.
+ */
+export function peerMessages(
+  peer: Peer,
+  who: PeerRef,
+  recent: RecentMessages,
+  emit: (event: StreamEvent) => void,
+): () => void {
   const stop = new AbortController();
-  void emitMessages(peer, who, emit, stop.signal);
-  return () => stop.abort();
+  void emitMessages(peer, who, recent, emit, stop.signal);
+  return () => {
+    stop.abort();
+    recent.clear();
+  };
 }
 
 async function emitMessages(
   peer: Peer,
   who: PeerRef,
+  recent: RecentMessages,
   emit: (event: StreamEvent) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -39,6 +52,7 @@ async function emitMessages(
     const subscription = peer.subscribe(undefined, { history: "none", order: "any", signal, ...limits });
     markAdminReader(subscription);
     for await (const message of subscription) {
+      recent.add(message.id, message);
       emit({
         type: "message",
         at: now(),
@@ -48,7 +62,7 @@ async function emitMessages(
         topic: message.topic,
         publishedAt: message.publishedAt,
         bytes: message.payload.length,
-        preview: previewOf(message),
+        preview: previewOf(message.payload),
         expected: null,
       });
     }

@@ -13,6 +13,7 @@ import type { StartedPeer } from "../runtime/start/start-peer.js";
 import { fieldsOf } from "./map-pages.js";
 import { peerEvents, peerMessages } from "./peer-events.js";
 import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.js";
+import { RecentMessages } from "./recent-messages.js";
 import { RequestFailure } from "./request-failure.js";
 import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.js";
 import { SeatReadiness } from "./seat-readiness.js";
@@ -34,6 +35,7 @@ export function peerSubject(
 ): Subject {
   const pages = pagesOf(peer, watch);
   const customMetrics = customMetricsOf(peer);
+  const recent = new RecentMessages();
   const seats = SeatReadiness.of(peer);
   const notReady = (): string[] => {
     const firstStart = registryOf(peer).explainFirstStart?.();
@@ -93,7 +95,8 @@ export function peerSubject(
       return id === peer.id ? JSON.stringify(watch.report(request)) : askReport(peer, id, request);
     },
     listen: (emit) => peerEvents(peer, watch, pages.who, emit),
-    listenToMessages: (emit) => peerMessages(peer, pages.who, emit),
+    listenToMessages: (emit) => peerMessages(peer, pages.who, recent, emit),
+    message: (id) => recent.get(id),
   };
 }
 

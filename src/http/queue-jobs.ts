@@ -2,7 +2,6 @@
 import { isUtf8 } from "node:buffer";
 import type { Peer } from "../api/peer.js";
 import type { FailedJob, JobInfo } from "../queue/index.js";
-import { errorCharactersMax } from "../queue/internal.js";
 import { jobSummaryOf } from "../queue-admin/job-summary.js";
 import {
   type FailedJobAnswer,
@@ -47,10 +46,14 @@ export function payloadAnswerOf({ payload }: JobInfo): JobPayloadAnswer {
   return isUtf8(bytes) ? { text: bytes.toString(), base64: null } : { text: null, base64: bytes.toString("base64") };
 }
 
-/** A job in any state, with null for missing values, and only the start of its payload, progress and result. */
-export function jobAnswerOf(job: JobInfo, peerRefOf: (id: string) => PeerRef): JobAnswer {
+/**
+ * A job in any state, with null for missing values, and only the start of its payload.
+ *
+ * @param fitted - gets the error, the progress and the result. By default it shortens them, as a list needs
+ */
+export function jobAnswerOf(job: JobInfo, peerRefOf: (id: string) => PeerRef, fitted = shortened): JobAnswer {
   const { key = null, name = null, dueAt = null, startedAt = null, finishedAt = null, worker, error } = job;
-  const json = (value: unknown): string | null => (value === undefined ? null : shortened(JSON.stringify(value)));
+  const json = (value: unknown): string | null => (value === undefined ? null : fitted(JSON.stringify(value)));
   return {
     ...jobSummaryOf(job),
     key,
@@ -60,8 +63,7 @@ export function jobAnswerOf(job: JobInfo, peerRefOf: (id: string) => PeerRef): J
     finishedAt,
     durationMs: job.durationMs ?? null,
     worker: worker === undefined ? null : peerRefOf(worker),
-    // BullMQ's workers store longer errors while a job is retried.
-    error: error?.slice(0, errorCharactersMax) ?? null,
+    error: error === undefined ? null : fitted(error),
     progress: json(job.progress),
     result: json(job.result),
     ...previewOf(job.payload),

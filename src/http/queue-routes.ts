@@ -2,9 +2,9 @@
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { deleteQueue, type JobInfo, type Queue } from "../queue/index.js";
-import { createMissingQueue, retryAllFailed } from "../queue-admin/actions.js";
+import { createMissingQueue, replacePayload, retryAllFailed } from "../queue-admin/actions.js";
 import { jobWithOptions, schedulesWithTiming } from "../queue-admin/details.js";
-import { addJob, listRange, logTail } from "../queue-admin/pages.js";
+import { addJob, listRange, logTail, stateOf } from "../queue-admin/pages.js";
 import { withQueue } from "../queue-admin/survey.js";
 import { failedJobOf, jobAnswerOf, jobPage, payloadAnswerOf, peerRefsOf, shortened } from "./queue-jobs.js";
 import { type FailureStatus, RequestFailure } from "./request-failure.js";
@@ -31,6 +31,11 @@ const summaries = {
   remove: "Deletes jobs in any state.",
   pause: "Stops giving the jobs of a queue to workers.",
   resume: "Resumes a paused queue.",
+} as const;
+
+const tooLate = {
+  running: "this job is already running, with its old payload",
+  completed: "this job has already run",
 } as const;
 
 /** The queue routes. They work on any peer of the network, whether or not it has opened the queue. */
@@ -71,22 +76,25 @@ export const queueRoutes: readonly Route[] = [
   }),
   get("/api/v1/queues/job", {
     kinds,
-    summary: "One job by its key or id, with its options, headers, stack, progress, result and the end of its log.",
-    query: schemas.jobQuerySchema,
+    summary: "One job by its key or id, with its options, headers, error, stack, progress, result and log.",
+    query: schemas.jobDetailsQuerySchema,
     answer: schemas.jobDetailsSchema,
     run: ({ services, query }) =>
       onQueue(services, query.queue, async (queue, peer) => {
         const found = await jobWithOptions(peer, queue, query.job, { waitMs });
         if (found === undefined) throw noJob(query.job);
         const { job, options } = found;
-        const { lines, total } = await logTail(peer, queue, job.id, { count: schemas.logLinesMax, waitMs });
-        const stack = job.stack?.slice(0, schemas.stackCharactersMax) ?? null;
+        const isWhole = query.log === "whole";
+        const count = isWhole ? Number.MAX_SAFE_INTEGER : schemas.logLinesMax;
+        const { lines, total } = await logTail(peer, queue, job.id, { count, waitMs });
+        const log = isWhole ? lines : lines.map(shortened);
         return {
-          ...jobAnswerOf(job, peerRefsOf(peer)),
+          ...jobAnswerOf(job, peerRefsOf(peer), (whole) => whole),
           options,
           headers: job.headers,
-          stack,
-          log: lines.map(shortened),
+          stack: job.stack ?? null,
+          log,
+          isLogCut: log.length < total || log.some((line, at) => line !== lines[at]),
           logLines: total,
         };
       }),
@@ -144,11 +152,16 @@ export const queueRoutes: readonly Route[] = [
   post("/api/v1/queues/update", {
     kinds,
     summary: "Replaces the payload of a job, for the attempts that start from now on.",
+    description: "It answers 409 if the job is running or completed, because it would show a payload that never ran.",
     body: schemas.updateJobRequestSchema,
     answer: schemas.doneSchema,
     async run({ services, body: { queue: name, job, text, base64 } }) {
       const payload = text ?? Buffer.from(base64 ?? "", "base64");
-      if (!(await change(services, name, (queue) => queue.update(job, { payload }, { waitMs })))) throw noJob(job);
+      const outcome = await change(services, name, (queue, peer) =>
+        replacePayload(peer, queue, job, payload, { waitMs }),
+      );
+      if (outcome === "missing") throw noJob(job);
+      if (outcome !== "replaced") throw new RequestFailure(409, outcome, tooLate[outcome]);
       return { done: true };
     },
   }),
@@ -193,7 +206,8 @@ export const queueRoutes: readonly Route[] = [
       const created = await onPeer(services, ({ peer }) => createMissingQueue(peer, name, waitMs));
       try {
         await onPeer(services, async () => created?.status({ waitMs }));
-        return { id: await change(services, name, add) };
+        const { id, isDuplicate } = await change(services, name, add);
+        return isDuplicate ? { id, isDuplicate } : { id };
       } finally {
         await created?.close();
       }
@@ -206,11 +220,15 @@ export const queueRoutes: readonly Route[] = [
       body: schemas.jobsRequestSchema,
       answer: schemas.changedJobsSchema,
       run: ({ services, body }) =>
-        change(services, body.queue, async (queue): Promise<schemas.ChangedJobsAnswer> => {
+        change(services, body.queue, async (queue, peer): Promise<schemas.ChangedJobsAnswer> => {
           const ids = [...new Set(body.ids)];
+          // The caller may have seen these jobs before they started, and must learn that a removal stops no handler.
+          const states =
+            action === "remove" ? await Promise.all(ids.map((id) => stateOf(peer, queue, id, { waitMs }))) : [];
           const found = await Promise.all(ids.map((id) => queue[action](id, { waitMs })));
           const missing = ids.filter((_id, index) => !found[index]);
-          return { changed: ids.length - missing.length, missing };
+          const running = states.filter((state, index) => state === "running" && found[index]).length;
+          return { changed: ids.length - missing.length, missing, ...(running > 0 && { running }) };
         }),
     }),
   ),

@@ -1,8 +1,7 @@
 /** All routes of the endpoint. Both the server and the OpenAPI description are made from this table. */
 
-import * as z from "zod";
 import { now } from "../net/platform/clock.js";
-import { mapKeyOf } from "./map-pages.js";
+import { fieldsOf, mapKeyOf } from "./map-pages.js";
 import { countsOf, keyOf } from "./peer-pages.js";
 import { queueRoutes } from "./queue-routes.js";
 import { RequestFailure, unknownNameFailure } from "./request-failure.js";
@@ -204,6 +203,23 @@ const readings: readonly Route[] = [
     query: schemas.eventsQuerySchema,
     answer: "text/event-stream",
   }),
+  get("/api/v1/message", {
+    kinds: peers,
+    summary: "The whole payload of a recent message.",
+    description: "While the event stream has clients, 16 MiB of messages are kept. Busy topics lose theirs first.",
+    query: schemas.messageQuerySchema,
+    answer: schemas.messageSchema,
+    run({ services, query }) {
+      const message = services.subject.message?.(query.id);
+      if (message === undefined)
+        throw new RequestFailure(
+          404,
+          "no-message",
+          "the endpoint no longer has this message: it keeps only the latest",
+        );
+      return { topic: message.topic, bytes: message.payload.length, ...fieldsOf(message.payload) };
+    },
+  }),
   get("/api/v1/openapi.json", {
     kinds: everybody,
     summary: "This description of the API.",
@@ -284,14 +300,6 @@ const actions: readonly Route[] = [
 /** All routes of an endpoint of this kind. */
 export function routesFor(kind: Subject["kind"]): Route[] {
   return [...health, ...readings, ...actions, ...queueRoutes].filter(({ kinds }) => kinds.includes(kind));
-}
-
-/** Formats a validation error as one readable line. */
-export function faultOf(error: z.ZodError): string {
-  return z
-    .prettifyError(error)
-    .replaceAll("✖ ", "")
-    .replace(/\s*\n\s*→?\s*/g, " ");
 }
 
 function peerOf(subject: Subject, name: string | undefined): PeerPages {

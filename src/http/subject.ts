@@ -13,6 +13,7 @@ import { hasExpired } from "../net/security/security.js";
 import type { CustomMetrics } from "../observe/custom-metrics.js";
 import type { ReportRequest } from "../observe/peer-report.js";
 import type { MapPages } from "./map-pages.js";
+import type { RecentMessage } from "./recent-messages.js";
 import type {
   AddPeersRequest,
   AnswersAnswer,
@@ -23,6 +24,7 @@ import type {
   DirectoryEntryAnswer,
   NeighborAnswer,
   NetworkAnswer,
+  OverviewPeer,
   PartitionRequest,
   PeerRef,
   PublishedAnswer,
@@ -135,8 +137,8 @@ export interface Subject {
   write?(request: WriteRequest): Promise<boolean>;
   /** Asks all other peers. Throws a RequestFailure if that fails. */
   ask?(request: AskRequest): Promise<AnswersAnswer>;
-  /** Asks a peer for its report as JSON. Undefined when it does not answer. */
-  askReport?(peer: PeerId, request: ReportRequest): Promise<string | undefined>;
+  /** Asks a peer for its report as JSON, on behalf of `observer`. Undefined when it does not answer. */
+  askReport?(peer: PeerId, request: ReportRequest, observer: PeerRef): Promise<string | undefined>;
   /** The whole network in one process, with at most `messagesMax` of its latest messages. */
   network?(messagesMax: number): NetworkAnswer;
   readonly actions?: NetworkActions;
@@ -149,4 +151,11 @@ export interface Subject {
    * clients.
    */
   listenToMessages?(emit: (event: StreamEvent) => void): () => void;
+  /** A message of {@link listenToMessages}, if it is still kept. */
+  message?(id: string): RecentMessage | undefined;
+  /**
+   * What `observer` would find at a peer's port, if the subject knows that better than a probe does. Null: nothing is
+   * wrong with the port.
+   */
+  portOf?(address: string, observer: PeerRef): OverviewPeer["port"] | undefined;
 }

@@ -4,7 +4,8 @@
  * The counts cover the whole run. Single messages are forgotten after a while, so that memory stays constant over
  * weeks.
  */
-import { previewText } from "../http/message-preview.js";
+import { previewOf } from "../http/message-preview.js";
+import { RecentMessages } from "../http/recent-messages.js";
 import type { Hop, MessagePath } from "../http/schemas.js";
 
 /** The counts of the final summary. */
@@ -33,6 +34,7 @@ export interface PublishedMessage {
   readonly origin: string;
   readonly topic: string;
   readonly body: string;
+  readonly payload: Uint8Array;
   /** In milliseconds since 1970. */
   readonly publishedAt: number;
   /** True for a message from another process. It has a path, but the counts leave it out. */
@@ -53,6 +55,7 @@ const hopsMax = 1_000;
 
 /** Counts deliveries, and remembers how the last 100 messages spread. */
 export class Deliveries {
+  readonly recent = new RecentMessages();
   readonly #receivers = new Map<string, Receivers>();
   readonly #trails = new Map<string, MessagePath>();
   readonly #peers = new Map<string, { expected: number; delivered: number }>();
@@ -63,7 +66,7 @@ export class Deliveries {
 
   /** Adds a message. `audience` names the other peers that have joined. */
   published(message: PublishedMessage, audience: readonly string[], round: number | null = null): void {
-    const { id, origin, topic, body, publishedAt, isOutside } = message;
+    const { id, origin, topic, payload, publishedAt, isOutside } = message;
     this.#receivers.set(id, { pending: new Set(audience), delivered: new Set([origin]), isCounted: !isOutside });
     if (!isOutside) {
       this.#published++;
@@ -71,7 +74,8 @@ export class Deliveries {
       for (const peer of audience) this.#peer(peer).expected++;
     }
     const hops = [{ peer: origin, from: null, round, at: publishedAt }];
-    const preview = previewText(body);
+    const preview = previewOf(payload);
+    this.recent.add(id, message);
     this.#trails.set(id, { id, origin, topic, preview, publishedAt, expected: audience.length, delivered: 0, hops });
     forgetOldest(this.#receivers, messagesMax);
     forgetOldest(this.#trails, trailsMax);

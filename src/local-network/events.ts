@@ -49,6 +49,7 @@ export type NetworkEvent =
       readonly id: string;
       readonly topic: string;
       readonly body: string;
+      readonly payload: Uint8Array;
       readonly expected: number;
       /** In milliseconds since 1970. */
       readonly at: number;

@@ -6,6 +6,7 @@
 import type { PeerTuning } from "../core/config.js";
 import type { Dialect } from "../core/effects.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
+import type { RecentMessage } from "../http/recent-messages.js";
 import type { Hop, LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
 import { ListenError } from "../net/errors.js";
 import { Wiretap } from "../net/faults/wiretap.js";
@@ -272,6 +273,11 @@ export class LocalNetwork {
   /** The latest messages, newest first, and how they spread. */
   latestMessages(count: number): MessagePath[] {
     return this.#deliveries.latest(count);
+  }
+
+  /** The topic and payload of a message, if they are still kept. */
+  recentMessage(id: string): RecentMessage | undefined {
+    return this.#deliveries.recent.get(id);
   }
 
   /** The name of the peer or seed at an address, or the address itself if it is unknown. */
@@ -549,11 +555,11 @@ export class LocalNetwork {
   }
 
   #onMessage(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
-    const { id, topic, body, own, at } = heard;
+    const { id, topic, body, payload, own, at } = heard;
     const told = { from: heard.from === undefined ? null : this.nameOf(heard.from), round: heard.round ?? null };
     const { from, round } = this.#texts?.floods.arrived(id, peer, told.from ?? undefined) ?? told;
     const origin = own ? peer : this.nameOf(heard.origin);
-    const message = { id, origin, topic, body, publishedAt: at };
+    const message = { id, origin, topic, body, payload, publishedAt: at };
     if (own) {
       this.#published(message, round);
       return;
@@ -568,10 +574,10 @@ export class LocalNetwork {
   }
 
   #published(message: PublishedMessage, round: number | null): void {
-    const { id, origin: peer, topic, body, publishedAt: at } = message;
+    const { id, origin: peer, topic, body, payload, publishedAt: at } = message;
     const audience = this.living().filter((other) => other !== peer && this.joined(other));
     this.#deliveries.published(message, audience, round);
-    this.#emit({ type: "published", peer, id, topic, body, expected: audience.length, at });
+    this.#emit({ type: "published", peer, id, topic, body, payload, expected: audience.length, at });
   }
 
   #delivered({ id, origin, body }: Pick<PublishedMessage, "id" | "origin" | "body">, hop: Hop): void {

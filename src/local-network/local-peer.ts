@@ -43,7 +43,9 @@ export type LocalPeerEvent =
       readonly id: string;
       readonly origin: Address;
       readonly topic: string;
+      /** The payload as text, or empty if it is none. */
       readonly body: string;
+      readonly payload: Uint8Array;
       readonly own: boolean;
       readonly at: number;
       /** Hops from the origin, and the peer that sent it. Undefined if the dialect does not tell. */
@@ -218,9 +220,9 @@ async function readMessages(
     const name = keyOf(message);
     const { at = now(), round, from, deliveries = [] }: Partial<Arrival> = arrivals.get(name) ?? {};
     arrivals.delete(name);
-    const { address: origin, topic } = message;
+    const { address: origin, topic, payload } = message;
     const own = message.origin === peer.id;
-    const report = (): void => onEvent({ type: "heard", id, origin, topic, body, own, at, round, from });
+    const report = (): void => onEvent({ type: "heard", id, origin, topic, body, payload, own, at, round, from });
     const publication = arrivalsByPeer.get(message.origin)?.get(name);
     if (publication === undefined) report();
     else publication.deliveries.push(report);
@@ -321,7 +323,16 @@ function fromClassic(
     case "gossip": {
       const { gossip, own } = event;
       const { origin, body } = gossip;
-      return { type: "heard", id: classicMessageId(gossip), origin, topic: classicTopic, body, own, at: now() };
+      return {
+        type: "heard",
+        id: classicMessageId(gossip),
+        origin,
+        topic: classicTopic,
+        body,
+        payload: Buffer.from(body),
+        own,
+        at: now(),
+      };
     }
     default:
       return undefined;

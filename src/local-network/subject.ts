@@ -4,14 +4,16 @@ import type { Peer } from "../api/peer.js";
 import { PeerError } from "../classic/classic-peer-core.js";
 import type { Address } from "../core/model/address.js";
 import type { PeerId } from "../core/model/identity.js";
-import { previewText } from "../http/message-preview.js";
+import { previewOf } from "../http/message-preview.js";
 import { entryOf, pagesOf } from "../http/peer-pages.js";
 import { ask, publish, write } from "../http/peer-subject.js";
+import type { RecentMessage } from "../http/recent-messages.js";
 import { RequestFailure, unknownNameFailure } from "../http/request-failure.js";
 import type {
   AnswersAnswer,
   AskRequest,
   CountersAnswer,
+  OverviewPeer,
   PeerRef,
   PublishedAnswer,
   PublishRequest,
@@ -146,9 +148,11 @@ export class NetworkSubject implements Subject {
     return ask(this.#actingNativePeer(request.peer, "can't ask"), request, this.#nameOf);
   }
 
-  async askReport(id: PeerId, request: ReportRequest): Promise<string | undefined> {
+  async askReport(id: PeerId, request: ReportRequest, observer: PeerRef): Promise<string | undefined> {
     const asked = this.#network.running.peers.find(({ peer }) => peer.native?.peer.id === id);
-    return asked === undefined || asked.isFrozen ? undefined : JSON.stringify(asked.peer.native!.watch.report(request));
+    if (asked === undefined || asked.isFrozen || this.#network.faults.isCut(observer.name!, asked.name))
+      return undefined;
+    return JSON.stringify(asked.peer.native!.watch.report(request));
   }
 
   #actingNativePeer(wanted: string | undefined, lack: string): Peer {
@@ -169,6 +173,18 @@ export class NetworkSubject implements Subject {
 
   listenToMessages(emit: (event: StreamEvent) => void): () => void {
     return this.#listenTo(isMessage, emit);
+  }
+
+  message(id: string): RecentMessage | undefined {
+    return this.#network.recentMessage(id);
+  }
+
+  /** A probe is not subject to the cut paths. It would find the port of a peer behind one open, as if that were frozen. */
+  portOf(address: string, observer: PeerRef): OverviewPeer["port"] | undefined {
+    const running = this.#network.running.peers.find((peer) => peer.address === address);
+    if (running === undefined) return undefined;
+    if (this.#network.faults.isCut(observer.name!, running.name)) return "silent";
+    return running.isFrozen ? "open" : null;
   }
 
   #listenTo(isWanted: (event: NetworkEvent) => boolean, emit: (event: StreamEvent) => void): () => void {
@@ -329,9 +345,9 @@ export class EventStream {
     return { type: change, at, observer: this.#who(observer), peer: entry };
   }
 
-  #published({ peer, id, topic, body, expected, at }: Extract<NetworkEvent, { type: "published" }>): StreamEvent {
+  #published({ peer, id, topic, payload, expected, at }: Extract<NetworkEvent, { type: "published" }>): StreamEvent {
     const origin = this.#who(peer);
-    const size = { bytes: Buffer.byteLength(body), preview: previewText(body) };
+    const size = { bytes: payload.length, preview: previewOf(payload) };
     return { type: "message", at, observer: origin, id, origin, topic, publishedAt: at, ...size, expected };
   }
 

@@ -1,7 +1,8 @@
-/** An operator's actions on a whole queue. */
+/** An operator's actions on a queue and its jobs. */
 import type { Peer } from "../api/peer.js";
-import { openQueue, type Queue } from "../queue/index.js";
-import { DirectoryStorage } from "../queue/internal.js";
+import { openQueue, type Queue, type QueueCallOptions } from "../queue/index.js";
+import { attributeRecords, checkedJob, DirectoryStorage, jobOf } from "../queue/internal.js";
+import { endpointOf, senderOf, stateOf } from "./pages.js";
 import { knownQueues } from "./survey.js";
 
 /** Maximum number of retries in flight together. */
@@ -31,4 +32,28 @@ export async function retryAllFailed(queue: Queue, waitMs: number): Promise<numb
   for await (const { id } of queue.list("failed", { waitMs })) if (ids.push(id) === retriesMax) await flush();
   await flush();
   return retried;
+}
+
+/**
+ * Like `queue.update` with a payload, but only if an attempt is still to start. A running or completed job would show a
+ * payload that never ran.
+ */
+export async function replacePayload(
+  peer: Peer,
+  queue: Queue,
+  job: string,
+  payload: string | Uint8Array,
+  call: QueueCallOptions,
+): Promise<"replaced" | "missing" | "running" | "completed"> {
+  const records = attributeRecords({
+    payload: jobOf("", payload, {}, endpointOf(peer, queue).group.jobMaxBytes).payload,
+  });
+  for (;;) {
+    const from = await stateOf(peer, queue, job, call);
+    if (from === undefined || from === "running" || from === "completed") return from ?? "missing";
+    // The leader refuses the change if the job has left that state meanwhile.
+    const { refusal } = await senderOf(peer, queue, call)("update", { ...checkedJob(job), from }, records);
+    if (refusal === undefined) return "replaced";
+    if (refusal !== "wrong-state") return "missing";
+  }
 }

@@ -13,8 +13,11 @@ import type {
 } from "../queue/index.js";
 import {
   type Activity,
+  checkedJob,
   checkedKey,
   type Endpoint,
+  idOf,
+  type JobRecord,
   JobSnapshot,
   type JobView,
   jobOf,
@@ -34,7 +37,7 @@ export function endpointOf(peer: Peer, { name }: Queue): Endpoint {
 /** Sends commands on behalf of an open handle. */
 export function senderOf(peer: Peer, queue: Queue, options: QueueCallOptions): Send {
   const { client } = endpointOf(peer, queue);
-  return (name, args) => client.command(queue, name, args, options);
+  return (name, args, records) => client.command(queue, name, args, { ...options, records });
 }
 
 /** Like `queue.purge`, but yields the number of jobs in each page. */
@@ -58,6 +61,16 @@ export async function* purgeInPages(
 export async function settingsAtLeader(peer: Peer, queue: Queue, options: QueueCallOptions): Promise<QueueSettings> {
   const { client } = endpointOf(peer, queue);
   return (await client.command(queue, "settings", {}, { ...options, lane: "status" })).value!.settings;
+}
+
+/** The state of a job, without fetching the job. Undefined if there is none. */
+export async function stateOf(
+  peer: Peer,
+  queue: Queue,
+  job: string,
+  call: QueueCallOptions,
+): Promise<JobListState | undefined> {
+  return (await senderOf(peer, queue, call)("get", { ...checkedJob(job), isBrief: true })).value?.state;
 }
 
 /** The last `count` lines of a job's log, and the total number of lines. */
@@ -95,7 +108,8 @@ export async function activityAtLeader(peer: Peer, queue: Queue, options: QueueC
 }
 
 /**
- * Like `queue.add`. With a `name`, it adds a BullMQ job, and stores the options in the form that BullMQ's workers read.
+ * Like `queue.add`, but it tells whether the job's key or `dedupeKey` was taken. The ID is then that of the holder. With
+ * a `name`, it adds a BullMQ job, and stores the options in the form that BullMQ's workers read.
  *
  * @throws HearsayError as a rejection: also `bad-payload` if such a job is not JSON, and `bad-option`
  */
@@ -104,9 +118,21 @@ export async function addJob(
   queue: Queue,
   payload: string | Uint8Array,
   { name, ...options }: AddOptions & { readonly name?: string | undefined },
-): Promise<string> {
-  if (name === undefined) return queue.add(payload, options);
-  const { key, dedupeKey, delayMs, priority, attempts, backoff, timeoutMs, waitMs } = options;
+): Promise<{ id: string; isDuplicate: boolean }> {
+  const { client, group } = endpointOf(peer, queue);
+  const more = name === undefined ? undefined : bullmqParts(name, payload, options, group.schedule.clockMs());
+  let ownId: string | undefined;
+  const onSent = (job: JobRecord): void => {
+    ownId = idOf(job);
+  };
+  const id = await group.hooks.interceptors.sending("dispatch", queue.name, payload, options, (checked) =>
+    client.add(queue, jobOf(group.self, payload, checked, group.jobMaxBytes, more), checked, "id", onSent),
+  );
+  return { id, isDuplicate: id !== ownId };
+}
+
+function bullmqParts(name: string, payload: string | Uint8Array, options: AddOptions, now: number) {
+  const { key, dedupeKey, delayMs, priority, attempts, backoff, timeoutMs } = options;
   if ((timeoutMs ?? backoff?.maxMs) !== undefined)
     throw new HearsayError("bad-option", "a BullMQ job has neither a timeout nor a longest backoff");
   try {
@@ -114,7 +140,6 @@ export async function addJob(
   } catch (cause) {
     throw new HearsayError("bad-payload", "the payload of a BullMQ job must be JSON", { cause });
   }
-  const { client, group } = endpointOf(peer, queue);
   const adapter = {
     jobId: key,
     deduplication: dedupeKey === undefined ? undefined : { id: dedupeKey },
@@ -123,6 +148,5 @@ export async function addJob(
     attempts: attempts ?? 0,
     backoff: backoff?.initialMs === undefined ? undefined : { type: "exponential", delay: backoff.initialMs },
   };
-  const more = { label: checkedKey("name", name), createdAt: Math.floor(group.schedule.clockMs()), adapter };
-  return client.add(queue, jobOf(group.self, payload, options, group.jobMaxBytes, more), { waitMs });
+  return { label: checkedKey("name", name), createdAt: Math.floor(now), adapter };
 }

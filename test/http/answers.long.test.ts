@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { until } from "../support/patience.js";
 import {
+  eventsUntil,
   json,
   type NetworkScene,
   networkScene,
@@ -75,6 +76,12 @@ describe("responses match the API description", () => {
         const mail = await openQueue(pages.peer, "mail", { store: true, copies: 1 });
         await Promise.all([mail.add("ann", { key: "welcome" }), mail.schedule("daily", "", { everyMs: 86_400_000 })]);
       }
+      if (kind !== "seed") {
+        const stream = await scene.get("/api/v1/events?types=message");
+        await scene.post("/api/v1/publish", { text: "hello" });
+        const [, message] = await eventsUntil(stream, (all) => all.length > 1);
+        queries["/api/v1/message"] = `?id=${encodeURIComponent(message!.body.id)}`;
+      }
       const called: string[] = [];
       for (const [path, operations] of Object.entries(description.paths)) {
         for (const [method, { responses }] of Object.entries(operations)) {
@@ -92,7 +99,7 @@ describe("responses match the API description", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 38, seed: 8, network: 49 }[kind]);
+      expect(called).toHaveLength({ peer: 39, seed: 8, network: 50 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

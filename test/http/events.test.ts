@@ -26,7 +26,7 @@ describe("the stream of events", () => {
     expect(body).toMatchObject({
       topic: "news",
       bytes: 1_000,
-      preview: "ü".repeat(100),
+      preview: `${"ü".repeat(100)}…`,
       origin: { id: second.peer.id },
     });
     expect(events.find(({ type }) => type === "leave")!.body.peer.id).toBe(second.peer.id);

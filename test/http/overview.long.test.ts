@@ -5,7 +5,7 @@ import { journalOf } from "../../src/observe/peer-journal.js";
 import { startPeer } from "../../src/runtime/start/start-peer.js";
 import { atEnd } from "../support/cleanup.js";
 import { freePort } from "../support/ports.js";
-import { json, peerScene } from "./endpoints.js";
+import { json, networkScene, peerScene } from "./endpoints.js";
 
 test("any peer reports the views of all peers, and a kill appears as one change seen by all", async () => {
   const { first, second, get } = await peerScene();
@@ -58,4 +58,15 @@ test("a killed observer is not an incident in the overview, the member list or t
   );
   expect(await json(await own.get("/api/v1/directory?status=left"))).toMatchObject({ peers: [{ isObserver: true }] });
   expect(lines.filter((line) => !/linked/i.test(line))).toEqual([`Observer -- ${tool.peer.address}`]);
+});
+
+test("in a local network, a peer behind a partition is silent and sends no report, and a frozen one has an open port", async () => {
+  const { get, post } = await networkScene(4);
+  await post("/api/v1/partition", { groups: [["p4"]] });
+  await post("/api/v1/peers/p3/freeze");
+  const seen = async () => {
+    const { peers } = overviewSchema.parse(await json(await get("/api/v1/overview")));
+    return Object.fromEntries(peers.map(({ name, port, report }) => [name, report === null ? port : "reports"]));
+  };
+  await expect.poll(seen).toEqual({ p1: "reports", p2: "reports", p3: "open", p4: "silent" });
 });

@@ -181,7 +181,7 @@ test("jobs in any state are counted, listed in pages and purged, apart from the 
   expect(await act("purge", { state })).toMatchObject({ removed: 2 });
 });
 
-test("a completed job is counted, shown with options, headers and truncated values, and removed by key", async () => {
+test("a completed job is counted, shown with its options, its headers and whole values, and removed by key", async () => {
   const { queue, second, list, read, act } = await queueScene();
   const [key, large] = ["k".repeat(1_024), "€".repeat(1_000)];
   const id = await addCompletedJob(queue, key, large, [...Array(100).fill("line"), large]);
@@ -191,12 +191,18 @@ test("a completed job is counted, shown with options, headers and truncated valu
     id,
     text: start,
     progress: "50",
-    result: `"${start}…`,
+    result: JSON.stringify(large),
+    isLogCut: true,
     log: [...Array(99).fill("line"), `${start}…`],
     logLines: 101,
   });
   expect(job).toMatchObject({ options: { attempts: 20 }, headers: { tenant: "a" } });
-  expect((await read("jobs", { state: "completed" })).jobs[0]).not.toHaveProperty("headers");
+  expect(await read("job", { job: key, log: "whole" })).toMatchObject({
+    log: [...Array(100).fill("line"), large],
+    isLogCut: false,
+  });
+  const [listed] = (await read("jobs", { state: "completed" })).jobs;
+  expect([listed.result, listed.headers]).toEqual([`"${start}…`, undefined]);
   expect(await list()).toMatchObject([{ status: { completedJobs: 1, doubtfulJobs: 0 } }]);
   const registry = new Registry();
   registerMetrics(second.peer, registry);
@@ -214,7 +220,7 @@ test("a job that retries has its error, stack and worker, and is edited and run 
   await expect.poll(job).toMatchObject({ state: "delayed", error: "refused", maxAttempts: 20, worker: null });
   expect((await job()).stack).toContain("queues.long.test.ts");
   expect(await read("payload", { job: "k" })).toEqual({ status: 200, text, base64: null });
-  await act("update", { job: "k", base64: "/w==" });
+  expect(await act("update", { job: "k", base64: "/w==" })).toEqual({ status: 200, done: true });
   expect(await read("payload", { job: "k" })).toMatchObject({ text: null, base64: "/w==" });
   await act("update", { job: "k", text: "fixed" });
   expect(await act("promote", { ids: ["k", "typo"] })).toMatchObject({ changed: 1, missing: ["typo"] });
@@ -225,6 +231,36 @@ test("a job that retries has its error, stack and worker, and is edited and run 
     { status: 400 },
   ]);
 });
+
+test("the payload of a running or completed job is not replaced, and a removal says that a job was running", async () => {
+  const { queue, act } = await queueScene();
+  await addCompletedJob(queue, "ran", "old", []);
+  queue.work(() => new Promise(() => {}));
+  await queue.add("old", { key: "runs" });
+  await queue.add("old", { key: "waits" });
+  await expect.poll(() => queue.count("running")).toBe(1);
+  for (const [job, code] of [
+    ["ran", "completed"],
+    ["runs", "running"],
+  ] as const) {
+    expect(await act("update", { job, text: "new" })).toMatchObject({ status: 409, error: { code } });
+    expect((await queue.get(job))!.text()).toBe("old");
+  }
+  expect(await act("remove", { ids: ["waits"] })).toEqual({ status: 200, changed: 1, missing: [] });
+  expect(await act("remove", { ids: ["runs", "ran"] })).toMatchObject({ changed: 2, running: 1 });
+});
+
+test.each([{ key: "k" }, { dedupeKey: "k" }, { key: "k", name: "send" }])(
+  "of several adds with %j, all but one are told that they have added nothing",
+  async (options) => {
+    const { queue, act } = await queueScene();
+    const answers = await Promise.all(["1", "2", "3"].map((text) => act("add", { text, ...options })));
+    const added = answers.filter(({ isDuplicate }) => !isDuplicate);
+    expect(added).toHaveLength(1);
+    expect(answers.map(({ id }) => id)).toEqual(Array(3).fill(added[0].id));
+    expect((await queue.get(added[0].id))!.text()).toBe(`${answers.indexOf(added[0]) + 1}`);
+  },
+);
 
 test("jobs can be listed in reverse, and a key that equals another job's ID causes no mix-up", async () => {
   const { queue, read } = await queueScene();

@@ -58,3 +58,8 @@ export async function complaintsOf(page: Page): Promise<string[]> {
   );
   return complaints;
 }
+
+/** Imports a built entry, such as `admin/index.js`. Only those have the dashboard's files. */
+export function built(path: string) {
+  return import(new URL(`../../lib/${path}`, import.meta.url).href);
+}

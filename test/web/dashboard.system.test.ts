@@ -109,7 +109,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     await page.getByRole("button", { name: "Partition" }).click();
     await pieces(2);
     // Wait until a peer has noticed the partition, or healing it would test nothing.
-    await page.waitForSelector('.totals [data-status="suspect"]');
+    await page.waitForSelector('.totals [data-status="unreachable"]');
     await page.getByRole("button", { name: "Heal" }).click();
     await pieces(1);
     await page.waitForSelector(`.totals [data-status="alive"]:has-text("${peers - 1} alive")`);

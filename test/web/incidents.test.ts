@@ -1,6 +1,13 @@
 import { expect, test } from "vitest";
-import type { Change, OverviewAnswer, OverviewPeer } from "../../src/http/schemas.js";
+import type {
+  Change,
+  DirectoryEntryAnswer,
+  NetworkPeer,
+  OverviewAnswer,
+  OverviewPeer,
+} from "../../src/http/schemas.js";
 import { describeIncident, incidentsOf } from "../../web/dashboard/incidents.js";
+import { conditionsOf } from "../../web/dashboard/overview.js";
 
 const start = 1_700_000_000_000;
 /** p1 is 000000000001… */
@@ -187,3 +194,17 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
 for (const [name, [overview, lines]] of Object.entries(cases)) {
   test(name, () => expect(told(overview)).toEqual(lines));
 }
+
+test("the member list decides which peers are lost, and no cause is named that is not known", () => {
+  const { peers } = seen([], { p2: "silent", p3: "refused" }, 5);
+  const statuses = ["alive", "dead", "alive", "dead", "dead"];
+  const entries = peers.map(({ id }, at) => ({ id, status: statuses[at] }) as DirectoryEntryAnswer);
+  const local = [{ id: idOf("p5"), status: "joined" } as NetworkPeer];
+  expect([...conditionsOf(peers, [], entries, local).values()]).toEqual([
+    "alive",
+    "unreachable",
+    "alive",
+    "dead",
+    "unreachable",
+  ]);
+});

@@ -73,3 +73,16 @@ test("hops are numbered along the path, whatever their rounds say", () => {
   const numbers = numberedHopsOf(messages.latest[0]!).map(({ number }) => number);
   expect(numbers).toEqual([2, 1, undefined, undefined, undefined]);
 });
+
+test.each(["orders/new", "orders/*"])("while %s is followed, other topics displace none of its messages", (wanted) => {
+  const messages = new Messages();
+  messages.onEvent(published("before", 0));
+  messages.follow(wanted);
+  messages.onEvent({ ...published("order", 1), topic: "orders/new" } as StreamEvent);
+  for (let at = 2; at < 3 * messagesMax; at++) {
+    messages.onEvent(published(`other ${at}`, at));
+    messages.onEvent(hop(`other ${at}`, "p1", "p2", at));
+  }
+  messages.onEvent(hop("order", "p1", "p2", 2));
+  expect(messages.latest.map((message) => [message.id, deliveredOf(message)])).toEqual([["order", 1]]);
+});

@@ -6,10 +6,7 @@ import { Workshop } from "../cli/running.js";
 import { addFailedJobs } from "../support/api/queues.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { expectAccessible } from "./accessibility.js";
-import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
-
-/** Only the built entries have the dashboard's files. */
-const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
+import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 
 test.skipIf(!hasBrowser()).each([1, 2])(
   "with %i processes, the first page shows failed jobs and trouble, and leads to retrying and deleting",

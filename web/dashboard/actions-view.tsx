@@ -16,7 +16,7 @@ export function ActionsView({ actionClient }: { readonly actionClient: ActionCli
         <ActionButton
           action="partition"
           label="Partition"
-          run={() => actionClient.partition({ groups: [half()] })}
+          run={() => actionClient.partition(half())}
           title="Split the network into two halves"
         />
         <ActionButton action="heal" label="Heal" run={() => actionClient.heal()} title="Restore all cut paths" />
@@ -62,7 +62,7 @@ function PublishForm({ actionClient }: { readonly actionClient: ActionClient }) 
   const isComplete = (!hasTopic || topic.trim() !== "") && text.trim() !== "";
   const onSubmit = async (event: Event) => {
     event.preventDefault();
-    if (!isComplete) return;
+    if (!isComplete || isBusy) return;
     setBusy(true);
     if (await actionClient.publish(hasTopic ? topic.trim() : undefined, text, speaker)) setText("");
     setBusy(false);
@@ -82,14 +82,21 @@ function PublishForm({ actionClient }: { readonly actionClient: ActionClient }) 
           onInput={({ currentTarget }) => setTopic(currentTarget.value)}
         />
       ) : null}
-      <input
+      <textarea
         id="publish"
+        rows={1}
+        spellcheck={false}
         aria-label="Message to all peers"
         placeholder={`Message${speaker === undefined ? "" : ` from ${speaker}`} to all …`}
         value={text}
-        maxLength={1_000}
         disabled={why !== undefined}
         onInput={({ currentTarget }) => setText(currentTarget.value)}
+        onKeyDown={(event) => {
+          // An input would drop the line breaks of pasted text. Enter still publishes, as it would there.
+          if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+          event.preventDefault();
+          event.currentTarget.form!.requestSubmit();
+        }}
       />
       <button
         type="submit"
@@ -109,11 +116,11 @@ function publisherOf(): string | undefined {
   return peer?.status === "joined" && !peer.isOutside ? peer.name : undefined;
 }
 
-/** The first half of the living peers of this process, and of the seeds. */
+/** The first half of the living peers of this process, and of the seeds. Empty if there are too few peers to split. */
 function half(): string[] {
   const outside = new Set(network.value?.peers.flatMap(({ name, isOutside }) => (isOutside ? [name] : [])));
   const living = picture.value.points.filter((point) => isLivingPeer(point) && !outside.has(point.key));
   const seeds = picture.value.points.filter(({ role }) => role === "seed");
   const first = (all: typeof living) => all.slice(0, Math.floor(all.length / 2)).map(({ key }) => key);
-  return [...first(living), ...first(seeds)];
+  return living.length < 2 ? [] : [...first(living), ...first(seeds)];
 }

@@ -16,10 +16,12 @@ import { now } from "./now.js";
 import { PeerPanel } from "./peer-panel.js";
 import { docks, stages, type View } from "./place.js";
 import { QueuesView } from "./queues/queues-view.js";
+import { Reader } from "./reader.js";
 import { SeedsView } from "./seeds-view.js";
 import {
   connection,
   counters,
+  dismissNote,
   dock,
   hasPart,
   hasWall,
@@ -46,6 +48,7 @@ export interface AppProps {
   readonly endpoint: Endpoint;
   readonly actionClient: ActionClient;
   readonly onToken: (token: string) => void;
+  readonly onSignOut: () => void;
 }
 
 const views: readonly (readonly [view: View, words: string, path: string])[] = [
@@ -70,13 +73,13 @@ const views: readonly (readonly [view: View, words: string, path: string])[] = [
 ];
 
 /** The whole dashboard. */
-export function App({ endpoint, actionClient, onToken }: AppProps) {
+export function App({ endpoint, actionClient, onToken, onSignOut }: AppProps) {
   useEffect(() => listenToKeys(), []);
   const { type } = connection.value;
   const isThere = self.value !== undefined && type !== "token-wanted" && type !== "failed";
   return (
     <div class="page" data-kind={self.value?.kind} data-view={view.value} data-connection={type}>
-      <Header />
+      <Header onSignOut={endpoint.token === undefined || type === "token-wanted" ? undefined : onSignOut} />
       {type === "lost" && isThere ? <ConnectionLost /> : null}
       {self.value?.isExposed === true && isThere ? <ExposureWarning kind={self.value.kind} /> : null}
       {isThere ? (
@@ -89,10 +92,16 @@ export function App({ endpoint, actionClient, onToken }: AppProps) {
       <ul class="notes" aria-live="polite">
         {notes.value.map(({ number, tone, text }) => (
           <li key={number} class={tone}>
-            {text}
+            <span>{text}</span>
+            {tone === "good" ? null : (
+              <button type="button" class="close" aria-label="Dismiss" onClick={() => dismissNote(number)}>
+                ✕
+              </button>
+            )}
           </li>
         ))}
       </ul>
+      {isThere ? <Reader /> : null}
       {isHelpOpen.value ? <Help /> : null}
     </div>
   );
@@ -122,7 +131,7 @@ function Parts({ endpoint, actionClient }: Pick<AppProps, "endpoint" | "actionCl
           )}
           <CustomMetrics />
           <ActionsView actionClient={actionClient} />
-          <MessagesView />
+          <MessagesView endpoint={endpoint} />
         </aside>
       </main>
       <nav class="views" aria-label="Page sections">
@@ -183,18 +192,25 @@ function tabLabel(tab: typeof dock.value): string {
   return self.value?.kind === "seed" ? "Registrations" : "Directory";
 }
 
-function Header() {
+function Header({ onSignOut }: { readonly onSignOut: (() => void) | undefined }) {
   return (
     <header class="top">
       <h1>
         <img src="./icon.svg" alt="" width="22" height="22" /> Hearsay
       </h1>
-      <span class="whose">{whoseText()}</span>
+      <span class="whose" title={whoseText()}>
+        {whoseText()}
+      </span>
       <Totals />
       {self.value?.hasPlayground === true ? <PlaygroundLinks /> : null}
       <span class={`connection ${connection.value.type}`} role="status">
         {connectionText()}
       </span>
+      {onSignOut === undefined ? null : (
+        <button type="button" class="sign-out" onClick={onSignOut}>
+          Sign out
+        </button>
+      )}
       <button
         type="button"
         class="round"
@@ -242,7 +258,7 @@ function whoseText(): string {
   return `${value.kind} ${nameOf({ id: value.id, name: null, address: value.address ?? "" })} of “${value.network}”`;
 }
 
-const statuses = ["alive", "joining", "suspect", "frozen", "killed", "dead", "left"] as const;
+const statuses = ["alive", "joining", "suspect", "unreachable", "frozen", "killed", "dead", "left"] as const;
 
 function Totals() {
   const total = counters.value;
@@ -319,7 +335,7 @@ function Placeholder({ onToken }: Pick<AppProps, "onToken">) {
     return (
       <div class="big">
         <h2>The endpoint is not responding</h2>
-        <p>The process has exited, or can’t be reached from here. This page keeps trying.</p>
+        <p>The process has exited, is stalled, or can’t be reached from here. This page keeps trying.</p>
         <p class="why">{value.reason}</p>
       </div>
     );

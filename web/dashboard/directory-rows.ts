@@ -5,11 +5,14 @@ import { titleOf } from "../graph/picture.js";
 /** The column that rows are sorted by. */
 export type SortKey = "name" | "status" | "since" | "rtt" | "tags";
 
+/** A status in the table. Peers that were declared dead are told apart by whether they may still run. */
+export type ListedStatus = DirectoryEntryAnswer["status"] | "unreachable" | "frozen";
+
 /** The search, the filter and the order of the table. */
 export interface TableSettings {
   /** Words to search for, in names, addresses, ids, zones, tasks and tags (`tag=value`). A row must have all of them. */
   readonly text: string;
-  readonly statuses: ReadonlySet<DirectoryEntryAnswer["status"]>;
+  readonly statuses: ReadonlySet<ListedStatus>;
   readonly sort: SortKey;
   readonly isDescending: boolean;
 }
@@ -22,13 +25,14 @@ export function rowsOf(
   entries: readonly DirectoryEntryAnswer[],
   settings: TableSettings,
   nameOf = titleOf,
+  statusOf = (entry: DirectoryEntryAnswer): ListedStatus => entry.status,
 ): DirectoryEntryAnswer[] {
   const terms = settings.text
     .toLowerCase()
     .split(/\s+/)
     .filter((term) => term !== "");
   const found = inOrder(entries, nameOf).filter(
-    (entry) => settings.statuses.has(entry.status) && terms.every((term) => has(entry, term)),
+    (entry) => settings.statuses.has(statusOf(entry)) && terms.every((term) => has(entry, term)),
   );
   if (settings.sort === "name") {
     // After a deployment, half of the entries are those of ended processes.

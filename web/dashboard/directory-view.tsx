@@ -7,9 +7,9 @@ import { rowsOf, type SortKey, type TableSettings, tagText } from "./directory-r
 import { formatDuration, formatLatency, formatNumber } from "./format.js";
 import { now } from "./now.js";
 import { Rows } from "./rows.js";
-import { directory, nameOf, registrations, selected, self } from "./state.js";
+import { directory, nameOf, registrations, selected, self, shownStatusOf } from "./state.js";
 
-const statuses = ["alive", "suspect", "dead", "left"] as const;
+const statuses = ["alive", "suspect", "unreachable", "frozen", "dead", "left"] as const;
 const rowHeight = 34;
 const look = signal<TableSettings>({ text: "", statuses: new Set(statuses), sort: "name", isDescending: false });
 const columns: readonly (readonly [key: SortKey, title: string, isWide: boolean])[] = [
@@ -24,7 +24,7 @@ const columns: readonly (readonly [key: SortKey, title: string, isWide: boolean]
 export function DirectoryView() {
   if (self.value?.kind === "seed") return <Registrations />;
   const entries = directory.value?.entries ?? [];
-  const rows = rowsOf(entries, look.value, nameOf);
+  const rows = rowsOf(entries, look.value, nameOf, shownStatusOf);
   return (
     <section class="directory" aria-label="Directory">
       <Filter entries={entries} matching={rows.length} />
@@ -60,8 +60,9 @@ function Filter({
   readonly entries: readonly DirectoryEntryAnswer[];
   readonly matching: number;
 }) {
-  const counts = { alive: 0, suspect: 0, dead: 0, left: 0 };
-  for (const { status } of entries) counts[status]++;
+  const counts = { alive: 0, suspect: 0, unreachable: 0, frozen: 0, dead: 0, left: 0 };
+  for (const entry of entries) counts[shownStatusOf(entry)]++;
+  const offered = statuses.filter((status) => counts[status] > 0 || (status !== "unreachable" && status !== "frozen"));
   const toggle = (status: (typeof statuses)[number]) => {
     const next = new Set(look.value.statuses);
     if (!next.delete(status)) next.add(status);
@@ -82,7 +83,7 @@ function Filter({
       />
       <fieldset class="chips">
         <legend class="unseen">Filter by status</legend>
-        {statuses.map((status) => (
+        {offered.map((status) => (
           <button
             type="button"
             key={status}
@@ -126,8 +127,9 @@ function Heading(props: { readonly sort: SortKey; readonly title: string; readon
 
 function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
   const key = keyOf(entry);
+  const status = shownStatusOf(entry);
   return (
-    <tr aria-selected={selected.value === key} data-peer={key} data-status={entry.status}>
+    <tr aria-selected={selected.value === key} data-peer={key} data-status={status}>
       <td>
         <button type="button" class="link" onClick={() => open(key)} title={entry.id ?? entry.address}>
           {nameOf(entry)}
@@ -137,7 +139,7 @@ function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
         {nameOf(entry).includes(entry.address) ? null : <span class="address wide">{entry.address}</span>}
       </td>
       <td>
-        <StatusIcon status={entry.status} /> {statusLabels[entry.status]}
+        <StatusIcon status={status} /> {statusLabels[status]}
       </td>
       <td>{formatDuration(now.value - entry.since)}</td>
       <td class="wide">{formatLatency(entry.rttMs)}</td>

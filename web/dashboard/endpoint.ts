@@ -1,5 +1,9 @@
 import type { ErrorAnswer } from "../../src/http/schemas.js";
 import { printableJson } from "./escapes.js";
+import { formatNumber } from "./format.js";
+
+/** The codes of the status 503 that promise that nothing has happened. */
+const refusals: ReadonlySet<string> = new Set(["alone", "busy", "not-ready"]);
 
 /** A failed request. `status` is the HTTP status, or 0 if there was no response. */
 export class RequestError extends Error {
@@ -12,12 +16,24 @@ export class RequestError extends Error {
     this.status = status;
     this.code = code;
   }
+
+  /**
+   * Whether the request may have had an effect all the same. A stalled process runs it after the page or a proxy has
+   * given up, and a queue may store a change without confirming it in time.
+   */
+  get isInDoubt(): boolean {
+    return this.status === 0 || (this.status >= 500 && !refusals.has(this.code));
+  }
 }
 
 /** Parameters of a query. Undefined ones are left out. */
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
 const answerLimitMs = 10_000;
+/** As in src/http/request-body.ts. */
+const bodyMaxBytes = 1_048_576;
+/** Every token is printable ASCII. Anything else is known to be wrong, and much of it can't be sent in a header. */
+const possibleToken = /^[\x21-\x7e]+$/;
 /** How many earlier events the page asks for: as many as endpoints keep. */
 const replayMax = 1_000;
 
@@ -26,31 +42,39 @@ export class Endpoint {
   /** Sent with every request, if set. */
   token: string | undefined;
   readonly #base: string;
+  readonly #onUnauthorized: () => void;
 
-  /** @param base - the URL before `api/v1/`, with a trailing slash */
-  constructor(base: string, token: string | undefined) {
+  /**
+   * @param base - the URL before `api/v1/`, with a trailing slash
+   * @param onUnauthorized - called when a request fails because the current token is missing or wrong
+   */
+  constructor(base: string, token: string | undefined, onUnauthorized: () => void) {
+    this.#onUnauthorized = onUnauthorized;
     this.#base = base;
     this.token = token;
   }
 
   /** Sends a GET request. `path` is the part after `/api/v1/`. */
   async read<Answer>(path: string, query: Query = {}, signal?: AbortSignal): Promise<Answer> {
-    const response = await this.#send(this.#address(path, query), { method: "GET" }, signal);
-    return JSON.parse(printableJson(await response.text())) as Answer;
+    return JSON.parse(printableJson(await this.#send(this.#address(path, query), { method: "GET" }, signal))) as Answer;
   }
 
   /** Like {@link read}, for names that are sent back and so must stay exact. Show its strings with `printableText`. */
   async readExact<Answer>(path: string, query: Query = {}, signal?: AbortSignal): Promise<Answer> {
-    const response = await this.#send(this.#address(path, query), { method: "GET" }, signal);
-    return (await response.json()) as Answer;
+    return JSON.parse(await this.#send(this.#address(path, query), { method: "GET" }, signal)) as Answer;
   }
 
   /** Sends a POST request. Rejects with a {@link RequestError} that has the reason. */
   async act<Answer>(path: string, body: object = {}, timeoutMs?: number): Promise<Answer> {
     const headers = { "Content-Type": "application/json" };
     const request = { method: "POST", headers, body: JSON.stringify(body) };
-    const response = await this.#send(this.#address(path, {}), request, undefined, timeoutMs);
-    return (await response.json()) as Answer;
+    // The endpoint closes the connection during a larger upload, and the browser would not show its refusal.
+    const { size } = new Blob([request.body]);
+    if (size > bodyMaxBytes) {
+      const message = `the request has ${formatNumber(size)} bytes, and the limit is ${formatNumber(bodyMaxBytes)}`;
+      throw new RequestError(413, "too-large", message);
+    }
+    return JSON.parse(await this.#send(this.#address(path, {}), request, undefined, timeoutMs)) as Answer;
   }
 
   /** The events after the one with this id. Without an id, the stream begins with those that the endpoint keeps. */
@@ -71,24 +95,21 @@ export class Endpoint {
     request: RequestInit,
     signal: AbortSignal | undefined,
     timeoutMs: number = answerLimitMs,
-  ): Promise<Response> {
+  ): Promise<string> {
     const limit = AbortSignal.timeout(timeoutMs);
-    return this.#fetch(address, {
+    const response = await this.#fetch(address, {
       ...request,
       signal: signal === undefined ? limit : AbortSignal.any([signal, limit]),
     });
+    return response.text().catch(unanswered);
   }
 
   async #fetch(address: URL, request: RequestInit): Promise<Response> {
     const headers = new Headers(request.headers);
-    if (this.token !== undefined) headers.set("Authorization", `Bearer ${this.token}`);
-    let response: Response;
-    try {
-      response = await fetch(address, { ...request, headers, cache: "no-store" });
-    } catch (error) {
-      if (error instanceof DOMException && error.name === "AbortError") throw error;
-      throw new RequestError(0, "unreachable", "the endpoint is not responding");
-    }
+    const { token } = this;
+    if (token !== undefined && possibleToken.test(token)) headers.set("Authorization", `Bearer ${token}`);
+    const response = await fetch(address, { ...request, headers, cache: "no-store" }).catch(unanswered);
+    if (response.status === 401 && token === this.token) this.#onUnauthorized();
     if (!response.ok) throw await failureOf(response);
     return response;
   }
@@ -102,11 +123,18 @@ export class Endpoint {
   }
 }
 
+function unanswered(error: unknown): never {
+  if (error instanceof DOMException && error.name === "AbortError") throw error;
+  throw new RequestError(0, "unreachable", "the endpoint is not responding");
+}
+
 async function failureOf(response: Response): Promise<RequestError> {
   try {
     const { error } = (await response.json()) as ErrorAnswer;
     return new RequestError(response.status, error.code, error.message);
   } catch {
-    return new RequestError(response.status, "no-answer", `the endpoint answered ${response.status} without a reason`);
+    // The endpoint gives a reason for each error, so this is the response of a proxy or of the application.
+    const status = `${response.status} ${response.statusText}`.trim();
+    return new RequestError(response.status, "no-answer", `the server has answered ${status}`);
   }
 }

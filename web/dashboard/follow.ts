@@ -13,6 +13,7 @@ import type {
   NeighborsAnswer,
   NetworkAnswer,
   OverviewAnswer,
+  OverviewPeer,
   PeerRef,
   QueuesAnswer,
   RegistrationAnswer,
@@ -87,15 +88,16 @@ export class EndpointFollower {
 
   async run(): Promise<void> {
     const { signal } = this.#stop;
+    const stopFollowing = state.followedTopic.subscribe((topic) => {
+      this.#messages.follow(topic);
+      state.messages.value = this.#messages.latest;
+    });
+    signal.addEventListener("abort", stopFollowing);
     while (!signal.aborted) {
       try {
         await this.#follow(signal);
       } catch (error) {
         if (signal.aborted) return;
-        if (error instanceof RequestError && error.status === 401) {
-          state.connection.value = { type: "token-wanted", wasRefused: this.#endpoint.token !== undefined };
-          return;
-        }
         const reason = error instanceof Error ? error.message : String(error);
         const isHopeless = error instanceof RequestError && [403, 404].includes(error.status);
         if (isHopeless) {
@@ -326,6 +328,9 @@ export class EndpointFollower {
   async #readOverview(): Promise<void> {
     if (document.visibilityState !== "visible") return;
     const answer = await this.#endpoint.read<OverviewAnswer>("overview");
+    // The counts come from the member list, and a network has no event for each change of that.
+    const isListed = ({ id, status }: OverviewPeer) => this.#entries.get(id)?.status === status;
+    if (!answer.peers.every(isListed)) this.#directory.soon();
     const { value } = state.overview;
     if (value?.at === answer.at) return;
     batch(() => {

@@ -56,3 +56,14 @@ export function counted(count: number, noun: string): string {
 export function formatTime(at: number): string {
   return new Date(at).toLocaleTimeString("en-GB");
 }
+
+/** The message of an error as a sentence, with a capital and a full stop. */
+export function sentence(text: string): string {
+  const whole = text.charAt(0).toUpperCase() + text.slice(1);
+  return /[.!?]$/.test(whole) ? whole : `${whole}.`;
+}
+
+/** The start of a text, with an ellipsis if it is longer. */
+export function startOf(text: string, characters: number): string {
+  return text.length <= characters ? text : `${text.slice(0, characters).replace(/[\ud800-\udbff]$/, "")}…`;
+}

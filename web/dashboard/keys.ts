@@ -30,6 +30,8 @@ export function keysHere(): typeof keys {
 export function listenToKeys(): () => void {
   const listener = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
+    // The dialog handles Escape itself, and the page behind it must stay as it is.
+    if (document.querySelector(".reader") !== null) return;
     if (event.key === "Escape") close(event.target);
     else if (!isField(event.target) && press(event.key)) event.preventDefault();
   };

@@ -1,10 +1,17 @@
 /** Keeps the URL and the page in agreement, so that links, reloads and the Back button work. */
 import { batch, computed, effect } from "@preact/signals";
 import { docks, fragmentOf, type Place, placeOf } from "./place.js";
-import { dock, hasPart, inQueues, isOnStage, selected, self, stage, view } from "./state.js";
+import { dock, followedTopic, hasPart, inQueues, isOnStage, selected, self, stage, view } from "./state.js";
 
 function currentPlace(): Place {
-  return { view: view.value, stage: stage.value, dock: dock.value, peer: selected.value, inQueues: inQueues.value };
+  return {
+    view: view.value,
+    stage: stage.value,
+    dock: dock.value,
+    peer: selected.value,
+    topic: followedTopic.value || undefined,
+    inQueues: inQueues.value,
+  };
 }
 
 function showLocation(): void {
@@ -15,6 +22,7 @@ function showLocation(): void {
     stage.value = place.stage;
     dock.value = place.dock;
     selected.value = place.peer;
+    followedTopic.value = place.topic ?? "";
     inQueues.value = place.inQueues;
   });
 }
@@ -47,10 +55,11 @@ function writeLocation(): void {
   const place = currentPlace();
   const fragment = fragmentOf(place);
   if (fragment === location.hash) return;
-  // The arrow keys step through the peers. A history entry for each would bury the previous view.
+  // The arrow keys step through the peers, and a topic is typed. A history entry for each key would bury the previous view.
   const before = placeOf(location.hash);
   // Going back to a tab that this endpoint lacks would lead here again.
   const isCorrected = before === undefined || !hasPart(before.view) || !hasPart(before.dock);
-  if (isCorrected || fragmentOf({ ...before, peer: place.peer }) === fragment) history.replaceState(null, "", fragment);
+  if (isCorrected || fragmentOf({ ...before, peer: place.peer, topic: place.topic }) === fragment)
+    history.replaceState(null, "", fragment);
   else history.pushState(null, "", fragment);
 }

@@ -8,7 +8,7 @@ import { connection } from "./state.js";
 import { storedToken, storeToken, takeLinkToken } from "./token.js";
 
 const linkToken = takeLinkToken();
-const endpoint = new Endpoint(new URL(".", document.baseURI).href, linkToken ?? storedToken());
+const endpoint = new Endpoint(new URL(".", document.baseURI).href, linkToken ?? storedToken(), askForToken);
 let follower = new EndpointFollower(endpoint);
 const actionClient = new ActionClient(endpoint, () => follower.refresh());
 
@@ -21,8 +21,21 @@ function follow(token: string | undefined): void {
   void follower.run();
 }
 
+/** Any request can be the first to be refused, because the endpoint's token may change while the page is open. */
+function askForToken(): void {
+  follower.stop();
+  storeToken(undefined);
+  connection.value = { type: "token-wanted", wasRefused: endpoint.token !== undefined };
+}
+
+/** The reload discards all that the page has read with the token. */
+function signOut(): void {
+  storeToken(undefined);
+  location.reload();
+}
+
 const page = document.getElementById("page")!;
 page.replaceChildren();
 followLocation();
-render(<App endpoint={endpoint} actionClient={actionClient} onToken={follow} />, page);
+render(<App endpoint={endpoint} actionClient={actionClient} onToken={follow} onSignOut={signOut} />, page);
 follow(endpoint.token);

@@ -1,8 +1,12 @@
 import { scaleLinear } from "d3-scale";
 import { curveStepAfter, line } from "d3-shape";
+import { useState } from "preact/hooks";
+import type { MessageAnswer } from "../../src/http/schemas.js";
+import type { Endpoint } from "./endpoint.js";
 import { formatLatency, formatNumber, formatTime, formatTransit } from "./format.js";
 import { deliveredOf, type Message, numberedHopsOf } from "./messages.js";
-import { messages, nameOf, self, toggleTrace, traced, tracedMessage } from "./state.js";
+import { read } from "./reader.js";
+import { followedTopic, isClassic, messages, nameOf, self, toggleTrace, traced, tracedMessage } from "./state.js";
 
 /** How many messages have a curve. More curves would hide each other. */
 const curvesMax = 8;
@@ -11,31 +15,81 @@ const hopsListedMax = 20;
 const size = { width: 340, height: 132, left: 42, right: 26, top: 10, bottom: 24 };
 
 /** The latest messages, and how fast they reached all peers. A click on one draws its path on the graph. */
-export function MessagesView() {
-  const all = messages.value;
+export function MessagesView({ endpoint }: { readonly endpoint: Endpoint }) {
+  const topic = followedTopic.value;
+  // In a busy network, a message would be gone before it can be clicked.
+  const [held, setHeld] = useState<{ readonly topic: string; readonly messages: readonly Message[] }>();
+  const isHeld = held?.topic === topic;
+  const all = isHeld ? held.messages : messages.value;
   const isNetwork = self.value?.kind === "network";
   const withPaths = all.filter(({ hops, expected }) => hops.length > 0 && expected !== null && expected > 0);
   return (
     <section class="card messages" aria-label="Messages">
       <h2>Messages</h2>
+      {self.value?.kind === "seed" ? null : (
+        <div class="follow">
+          {isClassic.value ? null : (
+            <input
+              type="search"
+              aria-label="Topic to follow"
+              placeholder="Follow a topic, or orders/*"
+              autocapitalize="off"
+              spellcheck={false}
+              value={topic}
+              onInput={({ currentTarget }) => {
+                followedTopic.value = currentTarget.value;
+                setHeld(undefined);
+              }}
+            />
+          )}
+          <button
+            type="button"
+            aria-pressed={isHeld}
+            title="Keep the list as it is"
+            onClick={() => setHeld(isHeld ? undefined : { topic, messages: all })}
+          >
+            Hold
+          </button>
+        </div>
+      )}
       {tracedMessage.value === undefined ? null : <Hops message={tracedMessage.value} />}
       {isNetwork ? <CoverageChart messages={withPaths.slice(0, curvesMax)} /> : null}
       {all.length === 0 ? (
         <p class="empty">
           {self.value?.kind === "seed"
             ? "Messages do not pass through seeds."
-            : "No messages since this page was opened."}
+            : topic === ""
+              ? "No messages since this page was opened."
+              : "No recent message has this topic. New ones appear here."}
         </p>
       ) : (
         <ol class="message-list">
           {all.slice(0, listedMax).map((message) => (
             <li key={message.id}>
               {isNetwork ? <TracedLine message={message} /> : <ReceivedLine message={message} />}
+              <ReadButton message={message} endpoint={endpoint} />
             </li>
           ))}
         </ol>
       )}
     </section>
+  );
+}
+
+/** Leads to the whole payload, unless the preview is all of it. */
+function ReadButton({
+  message: { id, topic, preview },
+  endpoint,
+}: {
+  readonly message: Message;
+  readonly endpoint: Endpoint;
+}) {
+  if (preview !== "" && !preview.endsWith("…")) return null;
+  const onClick = () => void read(`Message on ${topic}`, endpoint.readExact<MessageAnswer>("message", { id }));
+  return (
+    <button type="button" class="link whole-message" onClick={onClick}>
+      Read all of it
+    </button>
   );
 }
 

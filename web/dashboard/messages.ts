@@ -30,26 +30,38 @@ interface Entry {
 /** Collects messages and their hops. A hop may come before its message. */
 export class Messages {
   readonly #entries = new Map<string, Entry>();
+  #topic = "";
 
-  /** All messages, newest first. */
+  /**
+   * Collects only the messages of this topic from now on, so that others don't displace them. A `*` at its end stands
+   * for any text, and an empty one for all topics.
+   */
+  follow(topic: string): void {
+    this.#topic = topic;
+  }
+
+  /** The messages of the followed topic, newest first. */
   get latest(): Message[] {
-    const all = [...this.#entries.values()].map(({ message, hops }) => withHops(message, [...hops.values()]));
+    const wanted = [...this.#entries.values()].filter(({ message }) => this.#isWanted(message.topic));
+    const all = wanted.map(({ message, hops }) => withHops(message, [...hops.values()]));
     return all.sort((a, b) => b.publishedAt - a.publishedAt);
   }
 
   /** Stores the messages of a response, and keeps the hops that events have delivered meanwhile. */
   answer(paths: readonly MessagePath[]): void {
     for (const { hops, delivered: _, ...path } of [...paths].reverse()) {
+      if (!this.#isWanted(path.topic)) continue;
       const entry = this.#entry({ ...path, hops: [], receivedAt: null });
       for (const hop of hops) add(entry, hop);
     }
     this.#forget();
   }
 
-  /** Takes an event. Returns false if it is neither a message nor a hop. */
+  /** Takes an event. Returns false unless it is a message of the followed topic, or a hop of one. */
   onEvent(event: StreamEvent): boolean {
     if (event.type === "message") {
       const { id, topic, preview, publishedAt, expected, origin: publisher } = event;
+      if (!this.#isWanted(topic)) return false;
       const origin = publisher.name ?? publisher.address;
       const receivedAt = expected === null ? event.at : null;
       const entry = this.#entry({ id, origin, publisher, topic, preview, publishedAt, expected, hops: [], receivedAt });
@@ -57,12 +69,18 @@ export class Messages {
       if (expected !== null) add(entry, { peer: origin, from: null, round: 0, at: publishedAt });
     } else if (event.type === "hop") {
       const { message: id, origin, to: peer, from, round, at } = event;
+      if (!this.#entries.has(id) && !this.#isWanted("")) return false;
       const unheard = { topic: "", preview: "", publishedAt: at, expected: null, hops: [], receivedAt: null };
       const entry = this.#entries.get(id) ?? this.#entry({ id, origin, ...unheard });
       add(entry, { peer, from, round, at });
     } else return false;
     this.#forget();
     return true;
+  }
+
+  #isWanted(topic: string): boolean {
+    const wanted = this.#topic;
+    return wanted === "" || wanted === topic || (wanted.endsWith("*") && topic.startsWith(wanted.slice(0, -1)));
   }
 
   #entry(message: Message): Entry {

@@ -1,4 +1,10 @@
-import type { OverviewAnswer, OverviewPeer, OverviewReport } from "../../src/http/schemas.js";
+import type {
+  DirectoryEntryAnswer,
+  NetworkPeer,
+  OverviewAnswer,
+  OverviewPeer,
+  OverviewReport,
+} from "../../src/http/schemas.js";
 import type { Marker } from "../graph/markers.js";
 import { type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
 
@@ -9,14 +15,16 @@ const waitShareMax = 0.25;
 /** A tag with more values than this is not offered for grouping. */
 const groupsMax = 40;
 
-/** The state of a peer in one word. `replaced`: a new peer has its address. */
-export type PeerCondition = "alive" | "late" | "suspected" | "killed" | "frozen" | "unreachable" | "left" | "replaced";
+/** The state of a peer in one word. `dead`: the cause is not known yet. `replaced`: a new peer has its address. */
+export type PeerCondition =
+  "alive" | "late" | "suspected" | "dead" | "killed" | "frozen" | "unreachable" | "left" | "replaced";
 
 /** The icon of each state, in the order in which peers are shown. */
 export const conditionIcons: readonly (readonly [condition: PeerCondition, icon: Marker])[] = [
   ["killed", "dead"],
+  ["dead", "dead"],
   ["frozen", "frozen"],
-  ["unreachable", "killed"],
+  ["unreachable", "unreachable"],
   ["suspected", "suspect"],
   ["late", "slow"],
   ["alive", "alive"],
@@ -45,28 +53,53 @@ export interface Figures {
   readonly versions: ReadonlyMap<string, number>;
 }
 
-/** The state of each peer, by its id. */
+/**
+ * The state of each peer, by its id.
+ *
+ * @param entries - the member list. Its statuses count, because the overview is some seconds older
+ * @param local - the peers of a local network, which knows whether their processes run
+ */
 export function conditionsOf(
   peers: readonly OverviewPeer[],
   incidents: readonly Incident[],
+  entries: readonly DirectoryEntryAnswer[] = [],
+  local: readonly NetworkPeer[] = [],
 ): ReadonlyMap<string, PeerCondition> {
   const kinds = new Map<string, IncidentKind>();
   for (const { kind, peers: about } of incidents) for (const peer of about) kinds.set(peer, kind);
   const taken = new Set(peers.filter(({ status }) => status === "alive").map(({ address }) => address));
-  return new Map(peers.map((peer) => [peer.id, conditionOf(peer, kinds.get(shortIdOf(peer.id)), taken)]));
+  const listed = new Map(entries.map(({ id, status }) => [id, status]));
+  const processes = new Map(local.map(({ id, status, isOutside }) => [id, isOutside ? undefined : causes[status]]));
+  return new Map(
+    peers.map((peer) => {
+      const status = listed.get(peer.id) ?? peer.status;
+      // An incident that was derived from another status says nothing about this one.
+      const kind = processes.get(peer.id) ?? (status === peer.status ? kinds.get(shortIdOf(peer.id)) : undefined);
+      const isReplaced = peer.status !== "alive" && taken.has(peer.address);
+      return [peer.id, conditionOf({ ...peer, status }, kind, isReplaced)];
+    }),
+  );
 }
 
+/** Why a peer of a local network is considered dead, by the status of its process. */
+const causes: Readonly<Partial<Record<NetworkPeer["status"], IncidentKind>>> = {
+  joined: "lost",
+  frozen: "frozen",
+  killed: "killed",
+};
+
 function conditionOf(
-  { status, report, address, port }: OverviewPeer,
+  { status, report, port }: OverviewPeer,
   kind: IncidentKind | undefined,
-  taken: ReadonlySet<string>,
+  isReplaced: boolean,
 ): PeerCondition {
   if (status === "alive") return report !== null && isLate(report) ? "late" : "alive";
   if (status === "suspect") return "suspected";
-  if (taken.has(address)) return "replaced";
+  if (isReplaced) return "replaced";
   if (status === "left") return "left";
   if (kind === "frozen") return "frozen";
-  return kind === "split" || kind === "lost" || port === "silent" ? "unreachable" : "killed";
+  if (kind === "split" || kind === "lost" || port === "silent") return "unreachable";
+  return kind === "killed" || port === "refused" ? "killed" : "dead";
 }
 
 /** Whether a process is so late that it may suspect others wrongly. */

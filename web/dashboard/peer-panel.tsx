@@ -212,8 +212,8 @@ function Facts({ rows }: { readonly rows: readonly (readonly [key: string, value
     <dl class="facts">
       {rows.map(([key, value]) => (
         <div key={key}>
-          <dt title={key}>{key}</dt>
-          <dd title={value}>{value}</dd>
+          <dt>{key}</dt>
+          <dd>{value}</dd>
         </div>
       ))}
     </dl>
@@ -392,6 +392,7 @@ function Trees({ trees, sendsStraight }: TreesAnswer) {
           </tbody>
         </table>
       )}
+      {used.length > listedMax ? <p class="more">and {formatNumber(used.length - listedMax)} more</p> : null}
     </>
   );
 }

@@ -50,11 +50,13 @@ export interface Place {
   readonly dock: (typeof docks)[number];
   /** The key of the peer or seed whose panel is open. */
   readonly peer: string | undefined;
+  /** The topic whose messages are listed. Default: all. */
+  readonly topic?: string | undefined;
   readonly inQueues: QueuePlace;
 }
 
 /** The fragment for a place, such as `#/queues?queue=mail&list=failed`. Values that the view implies are omitted. */
-export function fragmentOf({ view, stage, dock, peer, inQueues }: Place): string {
+export function fragmentOf({ view, stage, dock, peer, topic, inQueues }: Place): string {
   const { sort, queue, list, page, range, job } = stage === "queues" ? inQueues : ({} as QueuePlace);
   const values = {
     stage: stage === (stages.find((one) => one === view) ?? "wall") ? undefined : paths[stage],
@@ -66,6 +68,7 @@ export function fragmentOf({ view, stage, dock, peer, inQueues }: Place): string
     range,
     job,
     peer,
+    topic,
   };
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(values)) if (value !== undefined) query.set(name, String(value));
@@ -94,5 +97,12 @@ export function placeOf(fragment: string): Place | undefined {
     range: given("range") === "1h" ? "1h" : undefined,
     job: given("job"),
   };
-  return { view, stage: tabOf(stages, "stage"), dock: tabOf(docks, "dock"), peer: given("peer"), inQueues };
+  return {
+    view,
+    stage: tabOf(stages, "stage"),
+    dock: tabOf(docks, "dock"),
+    peer: given("peer"),
+    topic: given("topic"),
+    inQueues,
+  };
 }

@@ -14,6 +14,8 @@ import type {
 import {
   countsOf,
   emptyPicture,
+  isEnded,
+  keyOf,
   type Picture,
   type PointStatus,
   pictureOfNetwork,
@@ -23,9 +25,11 @@ import {
   statusOf,
   titleOf,
 } from "../graph/picture.js";
-import { shortIdOf } from "./incidents.js";
+import type { ListedStatus } from "./directory-rows.js";
+import { incidentsOf, shortIdOf } from "./incidents.js";
 import type { Message } from "./messages.js";
 import { labelsOf } from "./names.js";
+import { conditionsOf } from "./overview.js";
 import { docks, type Place, type QueuePlace, stages, type View } from "./place.js";
 import type { TimelineLine } from "./timeline.js";
 
@@ -40,7 +44,8 @@ export type Connection =
 /** A short message to the user, for example the result of an action. */
 export interface Note {
   readonly number: number;
-  readonly tone: "good" | "bad";
+  /** `open`: an action has worked only in part, or its outcome is unknown. */
+  readonly tone: "good" | "open" | "bad";
   readonly text: string;
 }
 
@@ -91,6 +96,8 @@ export function nameOf(one: PeerRef): string {
 export const counters = signal<CountersAnswer | undefined>(undefined);
 /** The latest messages, newest first. */
 export const messages = signal<readonly Message[]>([]);
+/** The topic whose messages are collected, or its beginning and a `*`. Empty: all topics. */
+export const followedTopic = signal("");
 /** The timeline, newest first. */
 export const timeline = signal<readonly TimelineLine[]>([]);
 
@@ -159,8 +166,50 @@ export const notes = signal<readonly Note[]>([]);
 /** Peers that this page has killed or made leave. They get no more requests. */
 export const ending = signal<ReadonlySet<string>>(new Set());
 
+/** The incidents of the whole network, oldest first. */
+export const incidents = computed(() => (overview.value === undefined ? [] : incidentsOf(overview.value)));
+
+/** The state of each peer of the overview, by its id. */
+export const conditions = computed(() =>
+  conditionsOf(overview.value?.peers ?? [], incidents.value, directory.value?.entries, network.value?.peers),
+);
+
+/** The status that the page shows for an entry of the member list. A peer that was declared dead may still run. */
+export function shownStatusOf({ id, status }: DirectoryEntryAnswer): ListedStatus {
+  const condition = status === "dead" && id !== null ? conditions.value.get(id) : undefined;
+  return condition === "unreachable" || condition === "frozen" ? condition : status;
+}
+
+/**
+ * The status of each peer, by its key, including peers that the graph no longer shows. In a partition, every peer is
+ * lost to some other. So the header, the graph, the list and the incidents all take the view of one member list. A
+ * local network adds what it has done to its peers, before the others have noticed.
+ */
+const statuses = computed<ReadonlyMap<string, PointStatus>>(() => {
+  const listed = new Map(directory.value?.entries.map((entry) => [keyOf(entry), shownStatusOf(entry)]));
+  if (network.value === undefined) return listed;
+  return new Map(
+    network.value.peers.map((peer) => {
+      const isRunning = peer.status === "joined" && peer.dialect === "native" && !peer.isOutside;
+      const seen = isRunning ? listed.get(peer.name) : undefined;
+      return [peer.name, seen === "dead" ? "unreachable" : (seen ?? statusOf(peer))];
+    }),
+  );
+});
+
 /** The graph. */
 export const picture = computed<Picture>(() => {
+  const { value: drawn } = answeredPicture;
+  const points = drawn.points.map((point) => {
+    const status = point.status === "joining" ? point.status : (statuses.value.get(point.key) ?? point.status);
+    if (status === point.status) return point;
+    // A single peer knows no links of those that it has declared dead, so they are no part of its network.
+    return { ...point, status, isGone: isEnded(point.status) && status !== "alive" };
+  });
+  return points.every((point, at) => point === drawn.points[at]) ? drawn : { ...drawn, points };
+});
+
+const answeredPicture = computed<Picture>(() => {
   if (network.value !== undefined) return pictureOfNetwork(network.value);
   if (registrations.value !== undefined) return pictureOfSeed(registrations.value);
   // The overview has no classic peers. Only their neighbors know them.
@@ -170,11 +219,8 @@ export const picture = computed<Picture>(() => {
   return pictureOfPeer(self.value, neighbors.value, directory.value?.entries ?? [], nameOf);
 });
 
-/** Number of peers in each state. Includes peers that the graph no longer shows. */
-export const totals = computed<ReadonlyMap<PointStatus, number>>(() => {
-  if (network.value !== undefined) return countsOf(network.value.peers.map(statusOf));
-  return countsOf((directory.value?.entries ?? []).map(({ status }) => status));
-});
+/** Number of peers in each state. */
+export const totals = computed(() => countsOf([...statuses.value.values()]));
 
 /** The actions that this endpoint supports. */
 export const actions = computed<ReadonlySet<ActionName>>(() => new Set(self.value?.actions ?? []));
@@ -192,11 +238,14 @@ export function disabledReason(action: ActionName): string | undefined {
 let noteNumber = 0;
 const noteMs = 6_000;
 
-/** Shows a note for six seconds. */
+/** Shows a note. Good news goes after six seconds. Anything else stays until it is dismissed, or the next note comes. */
 export function showNote(tone: Note["tone"], text: string): void {
   const note = { number: noteNumber++, tone, text };
-  notes.value = [...notes.value.slice(-2), note];
-  setTimeout(() => {
-    notes.value = notes.value.filter(({ number }) => number !== note.number);
-  }, noteMs);
+  notes.value = [...notes.value.filter((earlier) => earlier.tone === "good").slice(-2), note];
+  if (tone === "good") setTimeout(() => dismissNote(note.number), noteMs);
+}
+
+/** Removes a note. */
+export function dismissNote(number: number): void {
+  notes.value = notes.value.filter((note) => note.number !== number);
 }

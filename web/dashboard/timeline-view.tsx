@@ -2,6 +2,7 @@ import { signal } from "@preact/signals";
 import { open } from "./action-client.js";
 import { formatNumber, formatTime } from "./format.js";
 import { KindChips } from "./kind-chips.js";
+import { read } from "./reader.js";
 import { Rows } from "./rows.js";
 import { self, timeline } from "./state.js";
 import type { TimelineKind, TimelineLine } from "./timeline.js";
@@ -65,7 +66,16 @@ function Line({ line }: { readonly line: TimelineLine }) {
   const { subject } = line;
   return (
     <tr>
-      <td class="time">{formatTime(line.at)}</td>
+      <td class="time">
+        <button
+          type="button"
+          class="link"
+          title="Read the whole line"
+          onClick={() => void read(formatTime(line.at), { text: wholeText(line) })}
+        >
+          {formatTime(line.at)}
+        </button>
+      </td>
       <td title={line.text}>
         <div class="what">
           <KindIcon kind={line.kind} />
@@ -81,6 +91,10 @@ function Line({ line }: { readonly line: TimelineLine }) {
       </td>
     </tr>
   );
+}
+
+function wholeText({ text, observers }: TimelineLine): string {
+  return observers.length === 0 ? text : `${text}\nReported by ${observers.join(", ")}`;
 }
 
 function observersText({ observers, kind }: TimelineLine): string {

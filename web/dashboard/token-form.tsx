@@ -29,14 +29,14 @@ export function TokenForm(props: { readonly wasRefused: boolean; readonly onToke
       />
       {props.wasRefused ? (
         <p class="bad" role="alert">
-          Invalid token.
+          Invalid token. Paste it without quotes or spaces.
         </p>
       ) : null}
       <button type="submit" disabled={token.trim() === ""}>
         Sign in
       </button>
       <p class="why" id="token-fate">
-        This page keeps the token until you close the tab, and sends it only to this endpoint.
+        This page keeps the token until you sign out or close the tab, and sends it only to this endpoint.
       </p>
     </form>
   );

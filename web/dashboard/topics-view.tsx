@@ -8,7 +8,7 @@ import { counted, formatBytes, formatNumber, formatRate } from "./format.js";
 import { Poller } from "./poller.js";
 import { shardsPrefix } from "./shard-sets.js";
 import { ShardsView } from "./shards-view.js";
-import { connection, nameOf } from "./state.js";
+import { connection, followedTopic, nameOf, show } from "./state.js";
 
 /** The maximum number of topics shown. The others can be found by searching. */
 const shownMax = 100;
@@ -80,6 +80,11 @@ function follow(endpoint: Endpoint): () => void {
   return () => poller.stop();
 }
 
+function followTopic(topic: string): void {
+  followedTopic.value = topic;
+  show("messages");
+}
+
 function hasTrouble({ slow, waitingJobs, failedJobs }: TopicAnswer): boolean {
   return slow.length > 0 || waitingJobs > 0 || failedJobs > 0;
 }
@@ -105,7 +110,15 @@ function Row({ topic }: { readonly topic: TopicAnswer }) {
   const isUnread = topic.subscribers.count + topic.responders.count + topic.workers.count === 0;
   return (
     <tr data-topic={topic.topic}>
-      <th scope="row">{topic.topic}</th>
+      <th scope="row">
+        {published === 0 ? (
+          topic.topic
+        ) : (
+          <button type="button" class="link" title="Follow its messages" onClick={() => followTopic(topic.topic)}>
+            {topic.topic}
+          </button>
+        )}
+      </th>
       <td class="rates">
         {published === 0 ? null : (
           <p title={`${counted(published, "message")}, ${formatBytes(topic.publishedBytes)} in total`}>

@@ -4,10 +4,11 @@ import type { EntriesAnswer, EntryAnswer } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
 import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
-import { formatDuration, formatNumber } from "./format.js";
+import { formatDuration, formatNumber, startOf } from "./format.js";
 import { KindChips } from "./kind-chips.js";
 import { now } from "./now.js";
 import { Poller } from "./poller.js";
+import { read } from "./reader.js";
 import { Rows } from "./rows.js";
 import { connection, dock, nameOf, self, view } from "./state.js";
 
@@ -124,14 +125,23 @@ function Row({ entry }: { readonly entry: EntryAnswer }) {
       {nameOf(writer)}
     </button>
   );
-  const text = entry.text?.slice(0, valueMax) ?? "(no text)";
+  const text = entry.text === null ? "(binary)" : startOf(entry.text, valueMax) || "(empty)";
   return (
     <tr data-key={key}>
       <td title={map}>{map}</td>
       <td title={key}>{key}</td>
-      <td title={text}>
-        {kind === "presence" ? <>at {peer} </> : null}
-        {text}
+      <td>
+        <div class="what">
+          {kind === "presence" ? <span>at {peer} </span> : null}
+          <button
+            type="button"
+            class="link words"
+            title="Read the whole value"
+            onClick={() => void read(`${map} / ${key}`, entry)}
+          >
+            {text}
+          </button>
+        </div>
       </td>
       <td class="wide">
         {formatDuration(now.value - writtenAt)} ago{kind === "latest" ? <> by {peer}</> : null}

@@ -1,4 +1,4 @@
-import { computed, signal } from "@preact/signals";
+import { signal } from "@preact/signals";
 import { Fragment } from "preact";
 import type { OverviewPeer } from "../../src/http/schemas.js";
 import type { Marker } from "../graph/markers.js";
@@ -7,26 +7,18 @@ import { StatusIcon } from "../graph/status-icon.js";
 import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
 import { counted, formatBytes, formatLatency, formatNumber, formatRate } from "./format.js";
-import { describeIncident, type Incident, type IncidentKind, incidentsOf, shortIdOf } from "./incidents.js";
-import {
-  conditionIcons,
-  conditionsOf,
-  figuresOf,
-  groupingTags,
-  groupsOf,
-  isLate,
-  type PeerCondition,
-} from "./overview.js";
+import { describeIncident, type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
+import { conditionIcons, figuresOf, groupingTags, groupsOf, isLate, type PeerCondition } from "./overview.js";
 import { areQueuesFine, QueueIncidents } from "./queues/queue-incidents.js";
 import { queueTroubles, useQueues } from "./queues/queue-state.js";
 import { saveFile } from "./save-file.js";
-import { labels, overview, overviewBefore, self } from "./state.js";
+import { conditions, incidents, labels, overview, overviewBefore, self } from "./state.js";
 
 const signs: Readonly<Record<IncidentKind, Marker>> = {
   killed: "dead",
   frozen: "frozen",
-  lost: "killed",
-  split: "killed",
+  lost: "unreachable",
+  split: "unreachable",
   doubted: "suspect",
   late: "slow",
   left: "left",
@@ -37,8 +29,6 @@ const namedMax = 80;
 const usualTags = ["hearsay.zoneName", "region", "zone", "role"];
 
 const chosenTag = signal<string | undefined>(undefined);
-const incidents = computed(() => (overview.value === undefined ? [] : incidentsOf(overview.value)));
-const conditionOf = computed(() => conditionsOf(overview.value?.peers ?? [], incidents.value));
 
 const nameOf = (peer: string) => labels.value.get(peer) ?? peer;
 
@@ -77,11 +67,13 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
 /** The headline: `12 of 20 peers are alive: 2 killed, 1 frozen, 5 unreachable`. */
 function verdict(): string {
   const counts = new Map<PeerCondition, number>();
-  for (const condition of conditionOf.value.values()) counts.set(condition, (counts.get(condition) ?? 0) + 1);
+  for (const condition of conditions.value.values()) counts.set(condition, (counts.get(condition) ?? 0) + 1);
   const count = (...wanted: PeerCondition[]) =>
     wanted.reduce((sum, condition) => sum + (counts.get(condition) ?? 0), 0);
   const alive = count("alive", "late");
-  const gone = (["killed", "frozen", "unreachable", "suspected"] as const).filter((condition) => counts.has(condition));
+  const gone = (["killed", "dead", "frozen", "unreachable", "suspected"] as const).filter((condition) =>
+    counts.has(condition),
+  );
   const noun = self.value?.dialect === "mixed" ? "native peer" : "peer";
   if (gone.length === 0)
     return alive === 1 ? `This is the only running ${noun}` : `All ${counted(alive, noun)} are alive`;
@@ -185,8 +177,8 @@ function Peers() {
   const { peers, observer } = overview.value!;
   const tags = groupingTags(peers);
   const tag = chosenTag.value ?? usualTags.find((name) => tags.includes(name));
-  const groups = groupsOf(peers, tag === "" ? undefined : tag, conditionOf.value);
-  const there = new Set(conditionOf.value.values());
+  const groups = groupsOf(peers, tag === "" ? undefined : tag, conditions.value);
+  const there = new Set(conditions.value.values());
   return (
     <div class="peers" data-dense={peers.length > namedMax}>
       <div class="filter">
@@ -240,7 +232,7 @@ function Peers() {
 }
 
 function PeerButton({ peer, isOwn }: { readonly peer: OverviewPeer; readonly isOwn: boolean }) {
-  const condition = conditionOf.value.get(peer.id)!;
+  const condition = conditions.value.get(peer.id)!;
   const name = nameOf(shortIdOf(peer.id));
   const [, sign] = conditionIcons.find(([one]) => one === condition)!;
   const label = `${name}: ${condition}${isOwn ? ", this peer" : ""}`;

@@ -8,7 +8,17 @@ export interface Legend {
   readonly lines: readonly (readonly [kind: Line["kind"] | "cut" | "message", words: string])[];
 }
 
-const markerOrder: readonly Marker[] = ["seed", "alive", "suspect", "killed", "dead", "frozen", "joining", "left"];
+const markerOrder: readonly Marker[] = [
+  "seed",
+  "alive",
+  "suspect",
+  "unreachable",
+  "killed",
+  "dead",
+  "frozen",
+  "joining",
+  "left",
+];
 
 /**
  * The legend of a picture.

@@ -15,6 +15,7 @@ export const markers: readonly Marker[] = [
   "joining",
   "alive",
   "suspect",
+  "unreachable",
   "frozen",
   "killed",
   "dead",
@@ -24,7 +25,7 @@ export const markers: readonly Marker[] = [
 ];
 
 /** Shapes that are drawn as outlines. The others are filled. */
-export const outlined: ReadonlySet<Marker> = new Set<Marker>(["suspect", "killed", "dead", "left"]);
+export const outlined: ReadonlySet<Marker> = new Set<Marker>(["suspect", "unreachable", "killed", "dead", "left"]);
 
 /** Adds a shape to the current path, with its middle at x, y. `size` is about its radius. */
 export const shapes: Readonly<Record<Marker, (pen: Pen, x: number, y: number, size: number) => void>> = {
@@ -38,6 +39,11 @@ export const shapes: Readonly<Record<Marker, (pen: Pen, x: number, y: number, si
   suspect(pen, x, y, size) {
     ring(pen, x, y, 0.9 * size);
     ring(pen, x, y, 0.25 * size);
+  },
+  unreachable(pen, x, y, size) {
+    ring(pen, x, y, size);
+    pen.moveTo(x + 0.7 * size, y - 0.7 * size);
+    pen.lineTo(x - 0.7 * size, y + 0.7 * size);
   },
   frozen(pen, x, y, size) {
     pen.rect(x - 0.85 * size, y - 0.9 * size, 0.65 * size, 1.8 * size);

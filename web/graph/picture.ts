@@ -11,8 +11,11 @@ import type {
   SelfAnswer,
 } from "../../src/http/schemas.js";
 
-/** The status of a point. `killed`: the process has ended, but most other peers have not noticed it yet. */
-export type PointStatus = "joining" | "alive" | "suspect" | "frozen" | "killed" | "dead" | "left";
+/**
+ * The status of a point. `killed`: the process has ended, but most other peers have not noticed it yet.
+ * `unreachable`: it was declared dead, but may only be cut off.
+ */
+export type PointStatus = "joining" | "alive" | "suspect" | "unreachable" | "frozen" | "killed" | "dead" | "left";
 
 /** A peer or a seed. */
 export interface Point {
@@ -24,7 +27,7 @@ export interface Point {
   readonly status: PointStatus;
   /** More about its status, in words. May be empty. */
   readonly remark: string;
-  /** True for a suspect whose process has ended. It does not count as a part of the network. */
+  /** True for a peer that does not count as a part of the network, such as a suspect whose process has ended. */
   readonly isGone?: boolean;
 }
 
@@ -218,9 +221,9 @@ export function markedIn({ points }: Picture): ReadonlySet<number> {
   return new Set(points.flatMap(({ status }, index) => (isTroubled(status) ? [index] : [])));
 }
 
-/** Whether a peer with this status is a suspect, or has ended without a goodbye. */
+/** Whether a peer with this status is a suspect, is unreachable, or has ended without a goodbye. */
 export function isTroubled(status: string): boolean {
-  return status === "suspect" || status === "killed" || status === "dead";
+  return status === "suspect" || status === "unreachable" || status === "killed" || status === "dead";
 }
 
 /** Whether a point is a peer that has not ended. */

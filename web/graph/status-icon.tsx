@@ -7,6 +7,7 @@ export const statusLabels: Readonly<Record<Marker, string>> = {
   joining: "joining",
   alive: "alive",
   suspect: "suspected",
+  unreachable: "unreachable",
   frozen: "frozen",
   killed: "killed, unnoticed",
   dead: "dead",
@@ -21,6 +22,12 @@ const drawings: Readonly<Record<Marker, JSX.Element>> = {
     <>
       <circle cx="8" cy="8" r="5.7" class="outline" />
       <circle cx="8" cy="8" r="2.4" />
+    </>
+  ),
+  unreachable: (
+    <>
+      <circle cx="8" cy="8" r="6" class="outline" />
+      <path d="M12 4l-8 8" class="outline" />
     </>
   ),
   frozen: <path d="M2.800 2H7v12H2.800ZM9 2h4.200v12H9Z" />,

@@ -62,7 +62,9 @@ export const streamEventSchema = z
         topic: z.string(),
         publishedAt: time,
         bytes: count.describe("size of the payload"),
-        preview: z.string().describe("the first 100 characters; empty if it is not text"),
+        preview: z
+          .string()
+          .describe("its first 100 characters, and an ellipsis if more follow; empty if it is not text"),
         expected: count.nullable().describe("number of other peers that should get it; null for a single peer"),
       })
       .describe("A message was published."),
@@ -131,5 +133,20 @@ export const streamEventTypes: readonly StreamEvent["type"][] = streamEventSchem
   (option) => option.shape.type.value,
 );
 
+/** The query of `GET /api/v1/message`. */
+export const messageQuerySchema = z.strictObject({ id: z.string().describe("of a `message` event") });
+
+/** `GET /api/v1/message`. */
+export const messageSchema = z
+  .object({
+    topic: z.string(),
+    bytes: count.describe("size of the payload"),
+    text: z.string().nullable().describe("the whole payload, if it is UTF-8"),
+    base64: z.string().nullable().describe("the whole payload otherwise"),
+  })
+  .meta({ id: "Message" });
+
+/** See {@link messageSchema}. */
+export type MessageAnswer = z.infer<typeof messageSchema>;
 /** See {@link streamEventSchema}. */
 export type StreamEvent = z.infer<typeof streamEventSchema>;

@@ -10,7 +10,10 @@ export const mapKind = z.enum(["latest", "presence"]);
 export const boundedName = z
   .string()
   .min(1)
-  .refine((text) => new TextEncoder().encode(text).length <= topicBytesMax, `at most ${topicBytesMax} bytes of UTF-8`);
+  .refine(
+    (text) => new TextEncoder().encode(text).length <= topicBytesMax,
+    `must have at most ${topicBytesMax} bytes of UTF-8`,
+  );
 
 /** One shared map. */
 export const mapSchema = z
@@ -69,7 +72,7 @@ export const setRequestSchema = z
     text: z.string().optional().describe("the value as text, at most 16 KiB; give text or base64"),
     base64: z.base64().optional().describe("the value in base64; give text or base64"),
   })
-  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "give either text or base64")
+  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "needs either text or base64")
   .meta({ id: "SetRequest" });
 
 /** `POST /api/v1/delete`. */

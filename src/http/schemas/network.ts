@@ -78,7 +78,7 @@ export const messagePathSchema = z
     id: z.string(),
     origin: z.string().describe("name of the publisher, or its address if it has no name"),
     topic: z.string(),
-    preview: z.string().describe("the first 100 characters of its text"),
+    preview: z.string().describe("its first 100 characters, and an ellipsis if more follow; empty if it is not text"),
     publishedAt: time,
     expected: count.describe("number of other peers that should get it"),
     delivered: count,

@@ -3,17 +3,15 @@ import * as z from "zod";
 import { boundedName } from "./maps.js";
 import { count, milliseconds, peerRefSchema, time } from "./parts.js";
 
-/** Longest part of a job's payload, progress, result or log line in a response. */
+/** Longest part of a large value that a response has as its preview. */
 export const payloadPreviewBytes = 1_024;
-/** The most lines of a job's log in a response. */
+/** The lines at the end of a job's log that a response has by default. */
 export const logLinesMax = 100;
-/** Longest part of a job's stack in a response, in characters. */
-export const stackCharactersMax = 16_384;
 
 const jobName = z
   .string()
   .min(1)
-  .refine((text) => text.length <= 1_024, "at most 1024 characters")
+  .refine((text) => text.length <= 1_024, "must have at most 1,024 characters")
   .describe("key or id of a job");
 const state = z.enum(["waiting", "delayed", "running", "completed", "failed", "doubtful"]);
 const queue = boundedName.describe("name of the queue");
@@ -152,7 +150,7 @@ export const jobsQuerySchema = failedJobsQuerySchema.extend({
   order: z.enum(["asc", "desc"]).default("asc").describe("desc begins with the last job"),
 });
 
-const cut = `cut with an ellipsis after ${payloadPreviewBytes} bytes`;
+const cut = `in a list, cut with an ellipsis after ${payloadPreviewBytes} bytes`;
 
 /** A job in any state. */
 export const jobSchema = failedJobSchema
@@ -168,7 +166,7 @@ export const jobSchema = failedJobSchema
     dueAt: time.nullable().describe("null once it has finished"),
     finishedAt: time.nullable(),
     durationMs: milliseconds.nullable().optional().describe("of the last attempt of a finished job, if it is known"),
-    error: z.string().nullable().describe("of the last failed attempt, or why the job is doubtful"),
+    error: z.string().nullable().describe(`of the last failed attempt, or why the job is doubtful; ${cut}`),
     progress: z.string().nullable().describe(`as JSON, ${cut}`),
     result: z.string().nullable().describe(`as JSON, ${cut}`),
   })
@@ -183,17 +181,26 @@ export const jobsSchema = z
   })
   .meta({ id: "Jobs" });
 
-/** The query of `GET /api/v1/queues/job`. */
+/** The query of `GET /api/v1/queues/payload`. */
 export const jobQuerySchema = z.strictObject({ queue, job: jobName });
+
+/** The query of `GET /api/v1/queues/job`. */
+export const jobDetailsQuerySchema = jobQuerySchema.extend({
+  log: z
+    .enum(["end", "whole"])
+    .default("end")
+    .describe(`end: the last ${logLinesMax} lines, each cut with an ellipsis after ${payloadPreviewBytes} bytes`),
+});
 
 /** `GET /api/v1/queues/job`. */
 export const jobDetailsSchema = jobSchema
   .extend({
-    log: z.array(z.string()).describe(`the last ${logLinesMax} lines, oldest first, each ${cut}`),
+    log: z.array(z.string()).describe("oldest first"),
+    isLogCut: z.boolean().describe("log=whole has more"),
     logLines: count.describe("number of all lines"),
     options: z.record(z.string(), z.unknown()).optional().describe("of queue.add, or BullMQ's for one of its jobs"),
     headers: z.record(z.string(), z.string()).optional(),
-    stack: z.string().nullable().optional().describe(`of the error, up to ${stackCharactersMax} characters`),
+    stack: z.string().nullable().optional().describe("of the error"),
   })
   .meta({ id: "JobDetails" });
 
@@ -272,7 +279,7 @@ export const purgedJobsSchema = z.object({ removed: count }).meta({ id: "PurgedJ
 /** `POST /api/v1/queues/delete`. */
 export const deleteQueueRequestSchema = z
   .strictObject({ queue, confirm: z.string().describe("the name of the queue again") })
-  .refine((body) => body.confirm === body.queue, "confirm must repeat the name of the queue")
+  .refine((body) => body.confirm === body.queue, { path: ["confirm"], error: "must repeat the name of the queue" })
   .meta({ id: "DeleteQueueRequest" });
 
 /** The response to {@link deleteQueueRequestSchema}. */
@@ -294,7 +301,7 @@ export const scheduleRequestSchema = z
 /** `POST /api/v1/queues/update`. */
 export const updateJobRequestSchema = z
   .strictObject({ queue, job: jobName, text: z.string().optional(), base64: z.base64().optional() })
-  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "give either text or base64")
+  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "needs either text or base64")
   .meta({ id: "UpdateJobRequest" });
 
 /** `POST /api/v1/queues/retry`, `promote` and `remove`. */
@@ -304,7 +311,13 @@ export const jobsRequestSchema = z
 
 /** The response to {@link jobsRequestSchema}. */
 export const changedJobsSchema = z
-  .object({ changed: count, missing: z.array(z.string()).describe("ids for which there was nothing to do") })
+  .object({
+    changed: count,
+    missing: z.array(z.string()).describe("ids for which there was nothing to do"),
+    running: count
+      .optional()
+      .describe("of remove: the jobs that were running. Their signals fire, and their handlers go on"),
+  })
   .meta({ id: "ChangedJobs" });
 
 /** `POST /api/v1/queues/add`. The options are those of `queue.add`, which checks their ranges. */
@@ -323,11 +336,19 @@ export const addJobRequestSchema = z
     timeoutMs: milliseconds.optional().describe("timeout of each attempt"),
     headers: z.record(z.string(), z.string()).optional(),
   })
-  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "give either text or base64")
+  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "needs either text or base64")
   .meta({ id: "AddJobRequest" });
 
 /** The response to {@link addJobRequestSchema}. */
-export const addedJobSchema = z.object({ id: z.string() }).meta({ id: "AddedJob" });
+export const addedJobSchema = z
+  .object({
+    id: z.string(),
+    isDuplicate: z
+      .literal(true)
+      .optional()
+      .describe("the key or dedupeKey was taken, so nothing was added: the id is that of its holder"),
+  })
+  .meta({ id: "AddedJob" });
 
 /** See {@link queueStatusSchema}. */
 export type QueueStatusAnswer = z.infer<typeof queueStatusSchema>;

@@ -2,16 +2,19 @@
 import * as z from "zod";
 import { count, name, peerRefSchema } from "./parts.js";
 
+// The peer checks the length, because its error says how many bytes the topic has.
+const topic = z.string().min(1).describe("at most 255 bytes of UTF-8");
+
 /** `POST /api/v1/publish`. */
 export const publishRequestSchema = z
   .strictObject({
-    topic: z.string().min(1).max(255).default("demo"),
+    topic: topic.default("demo"),
     text: z.string().optional().describe("the message as text; give text or base64"),
     base64: z.base64().optional().describe("the message in base64; give text or base64"),
     peer: z.string().optional().describe("name of the peer that publishes it; only in a network of one process"),
     allowAlone: z.boolean().optional().describe("publish it even if there is no neighbor; default: as in peer.publish"),
   })
-  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "give either text or base64")
+  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "needs either text or base64")
   .meta({ id: "PublishRequest" });
 
 /** The answer to {@link publishRequestSchema}. */
@@ -26,7 +29,7 @@ export const publishedSchema = z
 /** `POST /api/v1/ask`. */
 export const askRequestSchema = z
   .strictObject({
-    topic: z.string().min(1).max(255),
+    topic,
     text: z.string().default("").describe("the request"),
     timeoutMs: z.int().min(1).max(30_000).optional().describe("longest time for an answer; default: as in peer.ask"),
     peer: z.string().optional().describe("name of the peer that asks; only in a network of one process"),

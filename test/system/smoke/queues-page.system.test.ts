@@ -159,7 +159,7 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
     expect(runs).toEqual([payload, "quiet Zoë"]);
     confirmNext();
     await click("Remove");
-    await shows("The queue has no job with this key or ID");
+    await shows("You have removed this job.");
     await page.goBack();
     await shows("Add a job");
     expectRefusals(404);

@@ -1,17 +1,23 @@
 import { useState } from "preact/hooks";
+import { faultOf, type NumberField } from "./job-numbers.js";
 import type { QueueProps } from "./queue-state.js";
 
-/** The form for a new job. It keeps its values if the job is refused. */
+/** The form for a new job. It keeps its values unless the job is known to have been added. */
 export function AddJobForm({ queue, actionClient, close }: QueueProps & { close(): void }) {
   const [isBusy, setBusy] = useState(false);
+  const [faults, setFaults] = useState<Partial<Record<NumberField, string | undefined>>>({});
   // BullMQ's queues are named `prefix:name`, and its applications can choose the prefix.
   const [mayBeBullmq, isBullmq] = [queue.includes(":"), queue.startsWith("bull:")];
   const onSubmit = async (event: Event): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     const text = (field: string): string | undefined => (form.get(field) as string | null) || undefined;
-    const number = (field: string, factor = 1): number | undefined =>
-      text(field) === undefined ? undefined : Math.round(factor * Number(text(field)));
+    const digits = (field: NumberField): string => text(field)?.trim() ?? "";
+    const number = (field: NumberField, factor = 1): number | undefined =>
+      digits(field) === "" ? undefined : Math.round(factor * Number(digits(field)));
+    const found = (["delay", "priority", "attempts"] as const).map((field) => [field, faultOf(field, digits(field))]);
+    setFaults(Object.fromEntries(found));
+    if (found.some(([, fault]) => fault !== undefined)) return;
     setBusy(true);
     const isAdded = await actionClient.addJob({
       queue,
@@ -43,16 +49,26 @@ export function AddJobForm({ queue, actionClient, close }: QueueProps & { close(
       </label>
       <label>
         Delay in seconds
-        <input name="delay" type="number" min={0} step="any" placeholder="0" />
+        <input name="delay" inputMode="decimal" aria-invalid={faults.delay !== undefined} placeholder="0" />
       </label>
       <label>
         Priority
-        <input name="priority" type="number" placeholder="0" />
+        <input name="priority" aria-invalid={faults.priority !== undefined} placeholder="0" />
       </label>
       <label>
         Attempts
-        <input name="attempts" type="number" min={1} placeholder={isBullmq ? "1" : "20"} />
+        <input
+          name="attempts"
+          inputMode="numeric"
+          aria-invalid={faults.attempts !== undefined}
+          placeholder={isBullmq ? "1" : "20"}
+        />
       </label>
+      {Object.values(faults).some(Boolean) ? (
+        <p class="bad whole" role="alert">
+          {Object.values(faults).filter(Boolean).join(" ")}
+        </p>
+      ) : null}
       <div class="queue-buttons whole">
         <button type="button" onClick={close}>
           Cancel

@@ -1,5 +1,5 @@
 import type { JobAnswer } from "../../../src/http/schemas.js";
-import type { JobAction } from "../action-client.js";
+import { handlerGoesOn, type JobAction } from "../action-client.js";
 import { printableText } from "../escapes.js";
 import type { QueueProps } from "./queue-state.js";
 
@@ -7,8 +7,9 @@ import type { QueueProps } from "./queue-state.js";
 export function JobButtons({ job, queue, actionClient }: QueueProps & { readonly job: JobAnswer }) {
   const { state, key } = job;
   const act = (action: JobAction) => (): void => {
-    if (action !== "remove" || confirm(`Remove the job ${printableText(key ?? job.id)}? This can’t be undone.`))
-      void actionClient.jobs(action, queue, [job.id]);
+    const warning = `${state === "running" ? `It is running. ${handlerGoesOn} ` : ""}This can’t be undone.`;
+    if (action !== "remove" || confirm(`Remove the job ${printableText(key ?? job.id)}? ${warning}`))
+      void actionClient.jobs(action, queue, [job]);
   };
   return (
     <div class="queue-buttons">

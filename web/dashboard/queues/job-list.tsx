@@ -1,5 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 import type { JobAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import { purgeRemark } from "../action-client.js";
 import { printableText } from "../escapes.js";
 import { counted, formatNumber } from "../format.js";
 import { type Listing, listings, queueLink } from "../place.js";
@@ -63,7 +64,11 @@ function Jobs({ state, status, ...props }: ListProps & { readonly state: State }
   useEffect(() => poller.soon(), [poller, total, isMoving ? status : undefined]);
   const jobs = answer?.jobs ?? [];
   const purge = (): void => {
-    if (confirm(`Remove all ${state} jobs of ${printableText(queue)}, on every page? This can’t be undone.`))
+    if (
+      confirm(
+        `Remove all ${state} jobs of ${printableText(queue)}, on every page?${purgeRemark(state)} This can’t be undone.`,
+      )
+    )
       void actionClient.purge(queue, state);
   };
   const [isRetrying, setRetrying] = useState(false);
@@ -86,13 +91,7 @@ function Jobs({ state, status, ...props }: ListProps & { readonly state: State }
           <button
             type="button"
             disabled={jobs.length === 0}
-            onClick={() =>
-              void actionClient.jobs(
-                "retry",
-                queue,
-                jobs.map(({ id }) => id),
-              )
-            }
+            onClick={() => void actionClient.jobs("retry", queue, jobs)}
           >
             Retry this page
           </button>

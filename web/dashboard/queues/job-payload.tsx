@@ -1,22 +1,32 @@
 import { useEffect, useState } from "preact/hooks";
 import type { JobAnswer, JobPayloadAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
-import { formatBytes } from "../format.js";
-import { indentedJson } from "./indented-json.js";
+import { formOf, shownValue } from "../reader.js";
 import type { QueueProps } from "./queue-state.js";
 import { useAnswer } from "./use-answer.js";
 
 const restMs = 60_000;
 
 /** A job's whole payload, which can be edited if it is text. */
-export function JobPayload({ job, queue, endpoint, actionClient }: QueueProps & { readonly job: JobAnswer }) {
-  const { answer, poller } = useAnswer<JobPayloadAnswer>(endpoint, "queues/payload", { queue, job: job.id }, restMs);
+export function JobPayload({
+  job,
+  isGone,
+  queue,
+  endpoint,
+  actionClient,
+}: QueueProps & { readonly job: JobAnswer; readonly isGone: boolean }) {
+  const { answer, failure, poller } = useAnswer<JobPayloadAnswer>(
+    endpoint,
+    "queues/payload",
+    { queue, job: job.id },
+    restMs,
+  );
   useEffect(() => poller.soon(), [poller, job.text, job.bytes]);
   const [draft, setDraft] = useState<string>();
   const [isBusy, setBusy] = useState(false);
   // The job comes with only the start of its payload, and saving that would cut off the rest.
   const whole = job.isCut ? answer : job;
-  const { text, base64 } = whole ?? job;
+  const { text } = whole ?? job;
   const obstacle = whyNotEditable(whole);
   const onSubmit = async (event: Event): Promise<void> => {
     event.preventDefault();
@@ -24,15 +34,13 @@ export function JobPayload({ job, queue, endpoint, actionClient }: QueueProps & 
     if (await actionClient.updateJob(queue, job.id, draft!)) setDraft(undefined);
     setBusy(false);
   };
+  if (isGone && draft === undefined) return null;
   return (
     <section class="job-part" aria-label="Payload">
       <header>
         <h3>Payload</h3>
-        <span class="why">
-          {job.bytes === 0 ? "empty" : formatBytes(job.bytes)}
-          {text === null ? ", binary, in Base64" : ""}
-        </span>
-        {draft === undefined && job.state !== "completed" ? (
+        <span class="why">{formOf({ text, bytes: job.bytes })}</span>
+        {draft === undefined && job.state !== "completed" && job.state !== "running" ? (
           <div class="queue-buttons">
             <button type="button" disabled={obstacle !== undefined} title={obstacle} onClick={() => setDraft(text!)}>
               Edit
@@ -40,9 +48,14 @@ export function JobPayload({ job, queue, endpoint, actionClient }: QueueProps & 
           </div>
         ) : null}
       </header>
+      {whole === undefined && failure !== undefined ? (
+        <p class="bad" role="alert">
+          The rest can’t be read: {printableText(failure.message)}
+        </p>
+      ) : null}
       {draft === undefined ? (
         <pre>
-          {text === null ? base64 : printableText(indentedJson(text))}
+          {shownValue(whole ?? job)}
           {whole === undefined ? "…" : ""}
         </pre>
       ) : (

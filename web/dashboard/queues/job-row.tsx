@@ -1,5 +1,6 @@
 import type { JobAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
+import { startOf } from "../format.js";
 import { queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { JobButtons } from "./job-buttons.js";
@@ -17,7 +18,7 @@ export function JobRow(props: QueueProps & { readonly job: JobAnswer }) {
     job.worker && `on ${peerName(job.worker)}`,
     job.attempts > 0 && attemptsText(job),
     job.priority && `priority ${job.priority}`,
-    job.state === "running" && job.progress && `progress ${printableText(job.progress.slice(0, 40))}`,
+    job.state === "running" && job.progress && `progress ${printableText(startOf(job.progress, 40))}`,
   ];
   return (
     <li>

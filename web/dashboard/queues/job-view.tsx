@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
 import type { JobDetailsAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
@@ -6,6 +7,7 @@ import { queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { indentedJson } from "./indented-json.js";
 import { JobButtons } from "./job-buttons.js";
+import { fateOf } from "./job-fate.js";
 import { JobPayload } from "./job-payload.js";
 import { attemptsText, durationText, relativeTime } from "./job-text.js";
 import { PeerLink } from "./peer-link.js";
@@ -14,11 +16,19 @@ import { QueueTroubles } from "./queue-troubles.js";
 import { useAnswer } from "./use-answer.js";
 
 const restMs = 2_500;
+/** A whole log can have megabytes. */
+const wholeLogRestMs = 30_000;
 
 /** One job, by its key or ID, with all that is known of it. */
 export function JobView({ job: wanted, ...props }: QueueProps & { readonly job: string }) {
   const { queue, endpoint } = props;
-  const { answer, failure } = useAnswer<JobDetailsAnswer>(endpoint, "queues/job", { queue, job: wanted }, restMs);
+  const [log, setLog] = useState<"whole">();
+  const { answer, failure } = useAnswer<JobDetailsAnswer>(
+    endpoint,
+    "queues/job",
+    { queue, job: wanted, log },
+    log === undefined ? restMs : wholeLogRestMs,
+  );
   const isGone = failure?.code === "no-job";
   const job = isGone ? undefined : answer;
   return (
@@ -38,7 +48,7 @@ export function JobView({ job: wanted, ...props }: QueueProps & { readonly job: 
       </header>
       {isGone ? (
         <p class="empty" role="status">
-          The queue has no job with this key or ID. A completed job is deleted unless the queue retains it.
+          {fateOf(queue, wanted, answer)}
         </p>
       ) : failure !== undefined ? (
         <p class="bad" role="alert">
@@ -48,13 +58,15 @@ export function JobView({ job: wanted, ...props }: QueueProps & { readonly job: 
         <p class="empty">Loading …</p>
       ) : null}
       {job?.finishedAt === null ? <QueueTroubles queue={queue} /> : null}
-      {job === undefined ? null : <Details job={job} {...props} />}
+      {job === undefined ? null : <Facts job={job} />}
+      {/* It stays when the job has gone, because it may hold an edit that was not saved. */}
+      {answer === undefined ? null : <JobPayload key={answer.id} job={answer} isGone={isGone} {...props} />}
+      {job === undefined ? null : <Parts job={job} showWholeLog={() => setLog("whole")} />}
     </article>
   );
 }
 
-function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
-  const { job } = props;
+function Facts({ job }: { readonly job: JobDetailsAnswer }) {
   const time = (at: number | null | undefined): ComponentChildren =>
     at ? (
       <>
@@ -72,8 +84,6 @@ function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
     ["Priority", String(job.priority)],
     ["ID", job.id],
   ];
-  const hasHeaders = Object.keys(job.headers ?? {}).length > 0;
-  const omitted = job.logLines - job.log.length;
   return (
     <>
       <dl class="job-facts">
@@ -93,23 +103,48 @@ function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
           {job.stack ? <pre>{printableText(job.stack)}</pre> : null}
         </section>
       )}
-      <JobPayload {...props} />
+    </>
+  );
+}
+
+function Parts({ job, showWholeLog }: { readonly job: JobDetailsAnswer; showWholeLog(): void }) {
+  const hasHeaders = Object.keys(job.headers ?? {}).length > 0;
+  const omitted = job.logLines - job.log.length;
+  return (
+    <>
       <Part title="Progress" text={job.progress && indentedJson(job.progress)} />
       <Part title="Result" text={job.result && indentedJson(job.result)} />
       <Part
         title="Log"
         text={[...(omitted > 0 ? [`(${counted(omitted, "earlier line")})`] : []), ...job.log].join("\n")}
-      />
+      >
+        {job.isLogCut ? (
+          <button type="button" onClick={showWholeLog}>
+            Show the whole log
+          </button>
+        ) : null}
+      </Part>
       <Part title="Options" text={JSON.stringify(job.options, undefined, 2)} />
       <Part title="Headers" text={hasHeaders ? JSON.stringify(job.headers, undefined, 2) : null} />
     </>
   );
 }
 
-function Part({ title, text }: { readonly title: string; readonly text: string | null }) {
+function Part({
+  title,
+  text,
+  children,
+}: {
+  readonly title: string;
+  readonly text: string | null;
+  readonly children?: ComponentChildren;
+}) {
   return text ? (
     <section class="job-part" aria-label={title}>
-      <h3>{title}</h3>
+      <header>
+        <h3>{title}</h3>
+        <div class="queue-buttons">{children}</div>
+      </header>
       <pre>{printableText(text)}</pre>
     </section>
   ) : null;

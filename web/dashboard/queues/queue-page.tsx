@@ -49,11 +49,7 @@ export function QueuePage(props: QueueProps) {
           </div>
         ) : null}
       </header>
-      {queue === undefined ? (
-        <p class="empty">
-          {queuesAnswer.value === undefined ? "Loading …" : "No running peer stores or processes this queue."}
-        </p>
-      ) : null}
+      {queue === undefined ? <p class="empty">{whyUnlisted(name)}</p> : null}
       <QueueTroubles queue={name} />
       {isAdding ? <AddJobForm {...props} close={() => setAdding(false)} /> : null}
       {lastStatus.current === undefined ? null : (
@@ -71,6 +67,13 @@ export function QueuePage(props: QueueProps) {
   );
 }
 
+function whyUnlisted(name: string): string {
+  if (queuesAnswer.value === undefined) return "Loading …";
+  const { queues: listed, total } = queuesAnswer.value;
+  if (listed.length === total || name < listed.at(-1)!.name) return "No running peer stores or processes this queue.";
+  return `The dashboard shows the first ${formatNumber(listed.length)} of ${counted(total, "queue")}. For this one, use hearsay queue status.`;
+}
+
 function FindJob() {
   const [job, setJob] = useState("");
   const onSubmit = (event: Event): void => {
@@ -84,7 +87,6 @@ function FindJob() {
         aria-label="Key or ID of a job"
         placeholder="Key or ID of a job"
         required
-        maxLength={1_024}
         autocapitalize="off"
         spellcheck={false}
         value={job}

@@ -53,7 +53,7 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
         timeoutMs,
       };
       const warning = await jsonWarning(peer, queue, payload, waitMs);
-      const id = await addJob(peer, queue, payload, { ...given, waitMs });
+      const { id } = await addJob(peer, queue, payload, { ...given, waitMs });
       if (warning !== undefined) output.warning(`${warning}; with --name, such a job is refused`);
       output.line(printable(id));
       output.jsonLine({ id });

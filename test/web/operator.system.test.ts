@@ -1,0 +1,216 @@
+/** The dashboard cuts no input, shows every value whole, and claims nothing that has not happened. */
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Peer } from "../../src/index.js";
+import type { Queue } from "../../src/queue/index.js";
+import { until, Workshop } from "../cli/running.js";
+import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
+import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { expectAccessible } from "./accessibility.js";
+import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+
+const token = "correct-horse-battery-staple";
+
+describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => {
+  let browser: Browser;
+  beforeAll(async () => {
+    browser = await launchBrowser();
+  });
+  afterAll(() => browser?.close());
+
+  async function pageAt(url: string): Promise<Page> {
+    const { page } = await watchedPage(browser, { viewport: { width, height: 844 } });
+    await closedAtEnd(page).goto(url);
+    return page;
+  }
+
+  async function application(options: { readonly token?: string } = {}) {
+    const [{ createPeer }, { serveAdmin }, { openQueue }] = await Promise.all(
+      ["index.js", "admin/index.js", "queue/index.js"].map(built),
+    );
+    const peer: Peer = closedAtEnd(await createPeer({ dataDir: tempFolder() }));
+    const mail: Queue = await openQueue(peer, "mail");
+    const { url } = await serveAdmin(peer, options);
+    return { peer, mail, url: url as string };
+  }
+
+  async function command(args: string[]) {
+    const running = closedAtEnd(new Workshop()).run([...args, "--http", "0"], undefined, { HEARSAY_HTTP_TOKEN: token });
+    const url = () => /http:\/\/\S+/.exec(running.stdout() + running.stderr())?.[0];
+    await until(() => url() !== undefined, "the endpoint", running);
+    return { running, url: url()! };
+  }
+
+  const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+  const said = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor();
+  const signIn = async (page: Page, text: string) => {
+    await page.getByLabel("Token").fill(text);
+    await press(page, "Sign in");
+  };
+  const readWhole = async (page: Page) => {
+    const text = await page.locator(".reader pre").textContent();
+    await expectAccessible(page, ".reader");
+    await page.keyboard.press("Escape");
+    await page.locator(".reader").waitFor({ state: "detached" });
+    return text!;
+  };
+
+  test("a long message is published whole, followed among others, and read whole", async () => {
+    const { peer, url } = await application();
+    const orders = peer.subscribe("orders");
+    const page = await pageAt(`${url}#/messages`);
+    await page.waitForSelector(".connection.live");
+    const text = JSON.stringify({ items: Array.from({ length: 150 }, (_, at) => `item ${at}`) }, undefined, 2);
+    await page.getByLabel("Topic of the message").fill("ö".repeat(200));
+    await page.getByLabel("Message to all peers").focus();
+    await page.keyboard.insertText(text);
+    await press(page, "Publish");
+    await said(page, "The topic has 400 bytes of UTF-8, and the limit is 255.");
+    await page.getByLabel("Topic to follow").fill("orders");
+    await page.getByLabel("Topic of the message").fill("orders");
+    await page.getByLabel("Message to all peers").press("Enter");
+    expect((await orders.next()).value!.text()).toBe(text);
+
+    for (let at = 0; at < 100; at++) await peer.publish("noise", "x");
+    const line = "0123456789".repeat(10);
+    await peer.publish("orders", line);
+    const preview = page.locator(".preview", { hasText: line });
+    expect(await preview.evaluate((span) => span.scrollWidth - span.clientWidth)).toBe(0);
+    expect(await page.locator(".message").count()).toBe(2);
+    expect(page.url()).toContain("topic=orders");
+    await press(page, "Read all of it");
+    expect(await readWhole(page)).toBe(text);
+
+    await press(page, "Hold");
+    await peer.publish("orders", "later");
+    await page.getByText("103 published").waitFor({ state: "attached" });
+    expect(await page.locator(".message").count()).toBe(2);
+    await press(page, "Hold");
+    await said(page, "later");
+  });
+
+  test("a job's result and log, and a value of a map, are read whole", async () => {
+    const { peer, mail, url } = await application();
+    const large = `${"word ".repeat(600)}end`;
+    await addCompletedJob(mail, "ann", large, ["first line", ...Array(100).fill("line"), large]);
+    const page = await pageAt(`${url}#/queues?queue=mail&job=ann`);
+    for (const part of ["Payload", "Result"])
+      await expect.poll(() => page.getByLabel(part).innerText()).toContain(large);
+    await press(page, "Show the whole log");
+    await said(page, "first line");
+    expect(await page.getByLabel("Log").innerText()).toContain(large);
+    await expectAccessible(page, ".queues");
+
+    peer.latest("config").set("motd", large);
+    await page.evaluate("location.hash = '#/maps'");
+    await page.locator('[data-key="motd"] .words').click();
+    expect(await readWhole(page)).toBe(large);
+  });
+
+  test.each([
+    ["keeps", { keepCompleted: { count: 10 } }],
+    ["deletes", {}],
+  ])(
+    "an edit that comes after the run is refused and stays in its field, if the queue %s the job",
+    async (_fate, settings) => {
+      const { mail, url } = await application();
+      await mail.configure(settings);
+      await mail.add("old", { key: "ann", delayMs: 3_600_000 });
+      const page = await pageAt(`${url}#/queues?queue=mail&job=ann`);
+      await press(page, "Edit");
+      await page.getByLabel("New payload").fill("new");
+      mail.work(() => {});
+      await mail.promote("ann");
+      await expect.poll(() => mail.counts()).toEqual({ waiting: 0, delayed: 0, running: 0, failed: 0 });
+      await press(page, "Save");
+      await page.locator(".notes .bad", { hasText: "This job has already run" }).waitFor();
+      expect(await page.getByLabel("New payload").inputValue()).toBe("new");
+      expect((await mail.get("ann"))?.text()).not.toBe("new");
+    },
+  );
+
+  test("a wrong delay and a taken key are named, and the form keeps its input", async () => {
+    const { mail, url } = await application();
+    const holder = await mail.add("first", { key: "ann" });
+    const page = await pageAt(`${url}#/queues?queue=mail`);
+    await press(page, "Add a job");
+    await page.getByLabel("Payload").fill("second");
+    await page.getByLabel("Key", { exact: true }).fill("ann");
+    await page.getByLabel("Delay in seconds").fill("99999999999");
+    await press(page, "Add");
+    await said(page, "The delay must be a number of seconds from 0 to 3,155,760,000 (100 years).");
+    await page.getByLabel("Delay in seconds").fill("");
+    await press(page, "Add");
+    await said(page, `Nothing was added: the key “ann” is taken by the job ${holder}.`);
+    expect(await page.getByLabel("Payload").inputValue()).toBe("second");
+    await expectAccessible(page, ".queues");
+  });
+
+  test("a retried job that is not kept is said to have completed, and a removed one to run on", async () => {
+    const { mail, url } = await application();
+    const [failed] = await addFailedJobs(mail, ["ann"], "refused");
+    const finish = Promise.withResolvers<void>();
+    atEnd(() => finish.resolve());
+    mail.work((job) => (job.text() === "slow" ? finish.promise : undefined));
+    const page = await pageAt(`${url}#/queues?queue=mail&job=${failed}`);
+    await press(page, "Retry");
+    await said(page, "This job was retried. It has completed since");
+
+    await mail.add("slow", { key: "bob" });
+    await page.evaluate("location.hash = '#/queues?queue=mail&job=bob'");
+    await page.waitForSelector('.job-state[data-series="running"]');
+    const asking = page.waitForEvent("dialog").then(async (dialog) => {
+      await dialog.accept();
+      return dialog.message();
+    });
+    await press(page, "Remove");
+    expect(await asking).toContain("It is running. Its handler goes on");
+    await said(page, "Removed a running job. Its handler goes on");
+    await said(page, "You have removed this job.");
+  });
+
+  test("a job that is added while the process is stalled may have been added, and stays in the form", async () => {
+    const { running, url } = await command(["queue", "replica", "mail", "--data-dir", tempFolder()]);
+    const page = await pageAt(`${url}#/queues?queue=mail`);
+    await signIn(page, token);
+    await press(page, "Add a job");
+    await page.getByLabel("Payload").fill("ann");
+    running.child.kill("SIGSTOP");
+    try {
+      await press(page, "Add");
+      await said(page, "The job may have been added, but that is not confirmed");
+    } finally {
+      running.child.kill("SIGCONT");
+    }
+    expect(await page.getByLabel("Payload").inputValue()).toBe("ann");
+  });
+
+  test("a token in curly quotes is invalid, and signing out forgets a valid one", async () => {
+    const page = await pageAt((await application({ token })).url);
+    await signIn(page, `“${token}”`);
+    await said(page, "Invalid token.");
+    await page.reload();
+    await signIn(page, token);
+    await page.waitForSelector(".connection.live");
+    await expectAccessible(page, ".top");
+    await press(page, "Sign out");
+    await said(page, "This endpoint requires a token");
+    expect(await page.evaluate("sessionStorage.length")).toBe(0);
+  });
+
+  test("a partition shows unreachable peers, and the same counts everywhere", async () => {
+    const { url } = await command(["up", "--peers", "8", "--seeds", "2", "--every", "1h"]);
+    const page = await pageAt(`${url}#/messages`);
+    await signIn(page, token);
+    await said(page, "8 alive");
+    await press(page, "Partition");
+    await page.evaluate("location.hash = '#/incidents'");
+    await said(page, "4 of 8 peers are alive: 4 unreachable");
+    await said(page, /Network split, two sides: 4 and 4/);
+    const texts = async (selector: string) =>
+      (await page.locator(selector).allTextContents()).map((text) => text.trim());
+    expect(await texts(".totals [data-status]")).toEqual(["4 alive", "4 unreachable"]);
+    expect(await texts(".directory .chip")).toEqual(["alive 4", "suspected 0", "unreachable 4", "dead 0", "left 0"]);
+    expect(await page.innerText(".wall")).not.toContain("frozen");
+  });
+});
