@@ -76,18 +76,21 @@ export class ByteReader {
 
   /** Reads a number up to `most`: seven bits a byte, the lowest first. Refuses all but the shortest form. */
   varint(most = Number.MAX_SAFE_INTEGER): number {
-    let value = 0;
+    // Both halves stay small integers. A single variable that outgrew those made V8 discard this code again and again.
+    let low = 0;
+    let high = 0;
     for (let shift = 0; ; shift += 7) {
       // A ninth byte means that the number has more than 53 bits, or is not in its shortest form.
       if (shift > 49) this.fail("bad-number", "a number of more than eight bytes");
       if (this.at >= this.#end) this.#truncated();
       const byte = this.#bytes[this.at++]!;
-      // Keep small numbers as integers. Engines store other numbers differently, which slows down every object that
-      // holds one.
-      if (shift < smallBits) value |= (byte & 0x7f) << shift;
-      else value += ((byte & 0x7f) << (shift - smallBits)) * 2 ** smallBits;
+      if (shift < smallBits) low |= (byte & 0x7f) << shift;
+      else high |= (byte & 0x7f) << (shift - smallBits);
       if (byte >= 0x80) continue;
       if (byte === 0 && shift > 0) this.fail("bad-number", "a number that is not in its shortest form");
+      // Keep small numbers as integers. Engines store other numbers differently, which slows down every object that
+      // holds one.
+      const value = high === 0 ? low : low + high * 2 ** smallBits;
       return value <= most ? value : this.fail("bad-number", `a number beyond ${most}`);
     }
   }
