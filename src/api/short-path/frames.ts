@@ -44,17 +44,29 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const uint16At = (bytes: Uint8Array, at: number): number => (bytes[at]! << 8) | bytes[at + 1]!;
 const uint32At = (bytes: Uint8Array, at: number): number => uint16At(bytes, at) * 0x1_0000 + uint16At(bytes, at + 2);
 
+/** Small frames share blocks of this size, because a buffer for each would cost more than the rest of their encoding. */
+const blockBytes = 16_384;
+let block = new DataView(new ArrayBuffer(0));
+let usedBytes = 0;
+/** Most requests have the topic of the one before. */
+let lastText = { text: "", bytes: noBytes };
+
 /** @returns undefined if the frame would exceed {@link frameMaxBytes} */
 export function encodeFrame({ kind, call, text, payload }: Frame): Bytes | undefined {
-  const textBytes = text === "" ? noBytes : encoder.encode(text);
+  if (text !== "" && text !== lastText.text) lastText = { text, bytes: encoder.encode(text) };
+  const textBytes = text === "" ? noBytes : lastText.bytes;
   const length = headBytes + textBytes.length + payload.length;
   if (length > frameMaxBytes) return undefined;
-  const head = new DataView(new ArrayBuffer(length));
-  head.setUint32(0, length);
-  head.setUint8(4, kinds.indexOf(kind));
-  head.setUint32(5, call);
-  head.setUint16(9, textBytes.length);
-  const bytes = viewOf(head.buffer, 0, length);
+  if (usedBytes + length > block.byteLength) {
+    block = new DataView(new ArrayBuffer(Math.max(length, blockBytes)));
+    usedBytes = 0;
+  }
+  block.setUint32(usedBytes, length);
+  block.setUint8(usedBytes + 4, kinds.indexOf(kind));
+  block.setUint32(usedBytes + 5, call);
+  block.setUint16(usedBytes + 9, textBytes.length);
+  const bytes = viewOf(block.buffer, usedBytes, length);
+  usedBytes += length;
   bytes.set(textBytes, headBytes);
   bytes.set(payload, headBytes + textBytes.length);
   return bytes;
