@@ -23,7 +23,7 @@ export interface KeyCallOptions {
 
 /** Options of {@link Keys.delete}. */
 export interface DeleteOptions extends KeyCallOptions {
-  /** Writes only if the key has this version. 0 stands for an absent key. */
+  /** Writes only if the key has this version. 0 stands for an absent key. Default: any version. */
   readonly ifVersion?: number | undefined;
 }
 
@@ -37,15 +37,15 @@ export interface SetOptions extends DeleteOptions {
 export interface IncrementOptions extends DeleteOptions {
   /** An integer, which may be negative. Default 1. */
   readonly by?: number | undefined;
-  /** Applies only if this call creates the counter, so later calls don't extend the window of a rate limit. */
+  /** Applies only if this call creates the counter, so later calls don't extend the window of a rate limit. Default: it never expires. */
   readonly ttlMs?: number | undefined;
 }
 
 /** Options of {@link Keys.list}. `waitMs` applies to each page. */
 export interface ListOptions extends KeyCallOptions {
-  /** Lists only the keys that begin with this. */
+  /** Lists only the keys that begin with this. Default: all. */
   readonly prefix?: string | undefined;
-  /** Begins after this key. */
+  /** Begins after this key. Default: at the first. */
   readonly after?: string | undefined;
 }
 
@@ -74,12 +74,14 @@ export interface KeyState<Value = unknown> {
 
 /** A key of {@link Keys.list}. */
 export interface KeyEntry<Value = unknown> extends KeyState<Value> {
+  /** The name of the key. */
   readonly key: string;
   readonly value: Value;
 }
 
 /** A held lock. It renews itself until it is released or lost. */
 export interface Lock extends AsyncDisposable {
+  /** The name that was passed to `lock`. */
   readonly name: string;
   /**
    * The fencing token, which is higher than that of every earlier holder. A holder can freeze between looking at
@@ -99,6 +101,7 @@ export interface Lock extends AsyncDisposable {
  * `bad-payload` for a value that is not JSON, `too-large` for one past the limit, and `busy` if the store is full.
  */
 export interface Keys<Value = unknown> extends AsyncDisposable {
+  /** The name of the store. */
   readonly name: string;
   /** Reads a key. */
   get<Read extends Value = Value>(key: string, options?: KeyCallOptions): Promise<KeyState<Read>>;
