@@ -49,6 +49,8 @@ Workloads:
   stalls       a queue whose replicas stall
   directories  shared data directories
   machines     machines that an operator changes
+  keys         a store of keys, on such directories and machines
+  locks        the locks of such a store
   shards       counters in shards, and an election
   swarm        the core under faults of the network, as in hearsay sim --swarm
   simulated    all of the above

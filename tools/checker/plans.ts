@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import type { Scenario } from "../../src/sim/scenario/scenario.js";
 import { swarmScenario } from "../../src/sim/scenario/swarm.js";
 import type { Plan } from "./common/plan.js";
+import { isStorePlan } from "./keys/plan.js";
 import { isMachinePlan } from "./machines/plan.js";
 import { checkVersions, type Options, refuse } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
@@ -54,6 +55,7 @@ export function* plansOf(options: Options, workload: AnyWorkload): Iterable<Draw
 
 /** All other plans with a queue count as `queues`. */
 function workloadOf(plan: Plan): Workload {
+  if (isStorePlan(plan)) return plan.store;
   if (isMachinePlan(plan)) return "machines";
   if (isShardPlan(plan) || isServedPlan(plan)) return "shards";
   return plan.queue === undefined ? "peers" : "queues";

@@ -23,6 +23,8 @@ const requiredFields: readonly string[] = [
   "aloneUntilMs",
   "opensAtMs",
   "directory",
+  "value",
+  "prefix",
 ];
 
 /** Returns the smallest plan that it finds for which `fails` is true, in at most `runsMax` runs. */

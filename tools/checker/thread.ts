@@ -6,6 +6,8 @@ import type { Plan } from "./common/plan.js";
 import { type SimulatedReport, simulateMixedPeers } from "./common/virtual-cluster.js";
 import { isDirectoryPlan } from "./directories/plan.js";
 import { simulateDirectories } from "./directories/simulate.js";
+import { isStorePlan } from "./keys/plan.js";
+import { simulateStore } from "./keys/simulate.js";
 import { isMachinePlan } from "./machines/plan.js";
 import { simulateMachines } from "./machines/simulate.js";
 import { exhausted } from "./rate-limits.js";
@@ -31,6 +33,7 @@ async function run(
   library: OtherLibrary | undefined,
 ): Promise<Pick<SimulatedReport, "violations" | "history"> & Tally & Pick<Outcome, "shortLists">> {
   if (isBullPlan(plan)) return simulateBullmq(plan);
+  if (isStorePlan(plan)) return simulateStore(plan);
   if (isDirectoryPlan(plan)) return simulateDirectories(plan);
   const other = library && { ...(await import(library.url)), release: library.release };
   if (!isMachinePlan(plan)) return other === undefined ? simulate(plan) : simulateMixedPeers(plan, other);

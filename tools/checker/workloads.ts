@@ -9,6 +9,7 @@ import { withDrawnHandoffs } from "./common/handoffs.js";
 import type { Plan } from "./common/plan.js";
 import { withDrawnSharedAddress } from "./common/shared-addresses.js";
 import { drawDirectoryPlan } from "./directories/draw-plan.js";
+import { drawStorePlan } from "./keys/draw-plan.js";
 import { drawMachinePlan } from "./machines/draw-plan.js";
 import { drawQueuePlan } from "./queues/draw-plan.js";
 import { drawStallPlan } from "./queues/draw-stalls.js";
@@ -19,7 +20,8 @@ import { drawShardPlan } from "./shards/plan.js";
 import { drawServedPlan, isServedSeed } from "./shards/served-plan.js";
 
 /** A workload that has plans. */
-export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines" | "shards";
+export type Workload =
+  "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines" | "keys" | "locks" | "shards";
 
 /** Any value of `--workload`. The swarm has scenarios instead of plans, and the last two compare two builds. */
 export type AnyWorkload = Workload | "swarm" | "stories" | "programs";
@@ -45,6 +47,8 @@ export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>>
   stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),
   directories: (randomSeed) => withDrawnWaits(drawDirectoryPlan(randomSeed)),
   machines: drawMachinePlan,
+  keys: (randomSeed) => drawStorePlan("keys", randomSeed),
+  locks: (randomSeed) => drawStorePlan("locks", randomSeed),
   shards: drawAnyShardPlan,
 };
 

@@ -159,6 +159,8 @@ export class History {
       case "holds":
         process.holdings.push(line);
         break;
+      case "copy":
+      case "lock":
       case "disk":
       case "duplicate-address":
       case "handoff":

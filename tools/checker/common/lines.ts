@@ -46,6 +46,14 @@ export interface Sighting {
   readonly dueInMs?: number | undefined;
 }
 
+/** A key as a read of a store has found it. */
+export interface KeySighting {
+  readonly key: string;
+  readonly value: number;
+  readonly version: number;
+  readonly ttlMs?: number | undefined;
+}
+
 /** What a call has resolved with. */
 export interface Result {
   /** The sequence number of a published message. */
@@ -71,6 +79,12 @@ export interface Result {
   readonly schedules?: readonly string[];
   /** The interval of each of the `schedules`, by its name. */
   readonly intervalsMs?: Readonly<Record<string, number>>;
+  /** What `get` or `list` has found in a store. */
+  readonly found?: readonly KeySighting[];
+  /** The version from `set`, or the token from `lock`. */
+  readonly version?: number | undefined;
+  /** The result of `increment`. */
+  readonly sum?: number | undefined;
 }
 
 /** The content of a line, without its time and process. `call` and `run` are ids that are unique in a history. */
@@ -157,6 +171,10 @@ export type Entry =
       readonly deleted: readonly string[];
       readonly receivedBytes: number;
     }
+  /** The caller of `lock` finds its signal unaborted, or hears of its abort with the code of the reason. */
+  | { readonly event: "lock"; readonly call: string; readonly step: "held" | "aborted"; readonly code?: string }
+  /** The keys of a replica of a store: the term and version of their last write, and a hash of all of them. */
+  | { readonly event: "copy"; readonly position: string; readonly hash: string; readonly keys: number }
   | ({ readonly event: "disk" } & DiskEvent)
   /** A bystander has opened the queue with the file of another network. */
   | { readonly event: "adopted" }

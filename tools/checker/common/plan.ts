@@ -36,12 +36,15 @@ export type QueueKind =
   | "schedules"
   | "recover";
 
+/** The methods of a store besides `get`, `set` and `delete`. `keys/plan.ts` has their options. */
+export type KeyKind = "increment" | "list" | "lock";
+
 /**
  * `poll` awaits a method in a loop for `waitMs`: the one that `key` names, or any. `reload` replaces the worker and a
  * listener, as a hot reload does.
  */
 export type CallKind =
-  (typeof messageKinds | typeof requestKinds | typeof writeKinds)[number] | QueueKind | "poll" | "reload";
+  (typeof messageKinds | typeof requestKinds | typeof writeKinds)[number] | QueueKind | KeyKind | "poll" | "reload";
 
 /** What the handler of a call does, in this order. By default it returns at once. */
 export interface Script {

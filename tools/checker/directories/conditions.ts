@@ -113,11 +113,15 @@ export function overstaysOf(history: History, process: ProcessRecord): Span[] {
 }
 
 /** The outages of these kinds, each with the time that its recovery may take. */
-export function outagesOf({ outages }: History, ...kinds: ("partition" | "full-disk" | "delete" | "freeze")[]): Span[] {
+export function outagesOf(
+  { outages }: History,
+  ...kinds: ("partition" | "cut" | "full-disk" | "delete" | "freeze")[]
+): Span[] {
   return outages.flatMap(({ at, outage: { do: kind, forMs } }): Span[] => {
     const recoveryMs = {
       // TCP doubles its timeout, so it may wait as long again.
       partition: forMs + mergeMs,
+      cut: forMs + mergeMs,
       "full-disk": retryMaxMs,
       // One check restores the directory, the next takes the lock back, and the journal tries every second.
       delete: 2 * checkIntervalMs + 1_000,

@@ -169,7 +169,8 @@ export function* callsResume(history: History): Iterable<Violation> {
       takeovers.flatMap((atMs): Span[] => (atMs >= fromMs - promptMs(history) && atMs <= toMs ? [[atMs, toMs]] : [])),
     );
   for (const { name, plan, caller, called, settled = caller.exited ?? last } of history.calls.values()) {
-    if (settled.at - called.at <= promptMs(history)) continue;
+    // A lock waits for its holder.
+    if (settled.at - called.at <= promptMs(history) || plan.kind === "lock") continue;
     const freezes = freezesOf(history, caller).map(([from, to]): Span => [from, to + checkIntervalMs]);
     const workers = plan.kind === "add" ? [] : awaitedWorkers;
     const waitedMs = longestCalmMs([...disturbances, ...freezes, ...workers], [called.at, settled.at]);

@@ -46,7 +46,7 @@ export async function reboot(deployment: Deployment, operation: OperationOf<"reb
 /** A machine misses some calls, and returns with only its directory. Later it gets its variables back. */
 export async function noPeers(deployment: Deployment, { role, keepsPort }: OperationOf<"no-peers">): Promise<void> {
   const [machine, ...others] = inTurn(deployment, role) as [Machine, ...Machine[]];
-  deployment.send(machine, [deployment.load.job(3_000)]);
+  deployment.send(machine, [deployment.load.uncontended(3_000)]);
   await deployment.wait(500);
   await deployment.stop([machine], "power-loss");
   await expectService(deployment, others);
@@ -67,7 +67,7 @@ export async function script(deployment: Deployment, { role, gapMs }: Operation)
   await deployment.stop(stopped, "drain");
   const process = cluster.launch(machine, { library, peers: machines, lacksPort: true, isScript: true });
   deployment.note(`a script starts on machine ${machine.slot} as peer ${process.host.number}`);
-  cluster.sendCommand(process.host.number, { do: "calls", stages: [[load.job(0)]] });
+  cluster.sendCommand(process.host.number, { do: "calls", stages: [[load.uncontended(0)]] });
   await deployment.expect("calls settle", () => !process.record.calls[0]?.settled && "the script hangs");
   await deployment.wait(gapMs);
   cluster.end(process, "drain");
@@ -80,7 +80,7 @@ export async function clock(deployment: Deployment, operation: OperationOf<"cloc
   const { role, byMs, rebootsAll, gapMs } = operation;
   const [machine, ...others] = inTurn(deployment, role) as [Machine, ...Machine[]];
   const stopped = rebootsAll ? others : [];
-  deployment.send(machine, [deployment.load.job(30_000)]);
+  deployment.send(machine, [deployment.load.uncontended(30_000)]);
   await deployment.wait(500);
   await deployment.stop([machine, ...stopped], "power-loss");
   const correct = deployment.cluster.begin({ do: "clock", slot: machine.slot, byMs, forMs: Number.MAX_SAFE_INTEGER });
@@ -90,6 +90,30 @@ export async function clock(deployment: Deployment, operation: OperationOf<"cloc
   await expectHealth(deployment);
   deployment.note(`the clock of machine ${machine.slot} is corrected`);
   correct();
+}
+
+/** A machine's clock steps while it runs, and steps back after the faults. */
+export async function clockJump(deployment: Deployment, operation: OperationOf<"clock-jump">): Promise<void> {
+  const { role, byMs, gapMs, faults } = operation;
+  const { slot } = deployment.find(role);
+  deployment.burst();
+  const correct = deployment.cluster.begin({ do: "clock", slot, byMs, forMs: Number.MAX_SAFE_INTEGER });
+  await deployment.wait(gapMs);
+  await playFaults(deployment, faults);
+  deployment.note(`the clock of machine ${slot} is corrected`);
+  correct();
+}
+
+/** A machine dies soon after each start, perhaps while it reads its files or catches up. */
+export async function crashLoop(deployment: Deployment, { role, livesMs }: OperationOf<"crash-loop">): Promise<void> {
+  const machine = deployment.find(role);
+  for (const lifeMs of livesMs) {
+    await deployment.stop([machine], "power-loss");
+    await deployment.wait(300);
+    deployment.start(machine);
+    await deployment.wait(lifeMs);
+  }
+  await deployment.opened([machine]);
 }
 
 /** Two of the three voters are lost and replaced. The queue must wait for the recovery. */

@@ -1,45 +1,36 @@
 /** The simulator's back end for machines that an operator starts and stops. */
 import { processName } from "../../../src/api/data-directory.js";
 import type { Peer } from "../../../src/api/peer.js";
+import type { Queue } from "../../../src/queue/types.js";
 import { defaultMaxPauseMs, type VirtualDirectoryUser } from "../../../src/sim/data-directory/virtual-directory.js";
+import type { Application } from "../common/host.js";
 import type { Outage, Slot } from "../common/plan.js";
 import { addressOf, VirtualCluster } from "../common/virtual-cluster.js";
 import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
 import { ephemeralPortMin, hooksOf } from "../directories/cluster.js";
-import { QueueApp } from "../queues/app.js";
-import { type MachineLibrary, ownMachineLibrary } from "./library.js";
+import { ownMachineLibrary } from "./library.js";
 import { Machine, type MachineKind, type MachineProcess } from "./machine.js";
 import type { MachinePlan } from "./plan.js";
+import type { Launch, Software } from "./software.js";
 
-/** The name and the interval of a schedule that the application declares at each start. */
-export const weekly = { name: "weekly", everyMs: 7 * 86_400_000 } as const;
+const serviceOf = (kind: MachineKind): string => (kind === "neighbor" ? "blog" : "shop");
 
-const serviceOf: Readonly<Record<MachineKind, string>> = { application: "shop", dedicated: "shop", neighbor: "blog" };
-
-/** The code and the environment with which a process starts. */
-export interface Launch {
-  readonly library: MachineLibrary;
-  readonly peers: readonly Machine[];
-  /** Whether it listens on a port that no other machine knows. */
-  readonly lacksPort?: boolean;
-  /** A script has no worker, and passes `copies: 1`. */
-  readonly isScript?: boolean;
-}
-
-/** Runs the application of the workload `queues` with a data directory, and without options. */
+/** Runs one application on all machines. */
 export class MachineCluster extends VirtualCluster {
   /** All machines so far, including those that were removed. */
   readonly machines: Machine[] = [];
   /** Whether a process that starts now gets the name of its service. */
   hasNames: boolean;
+  readonly #software: Software;
   readonly #slots: Slot[];
   readonly #launches: Launch[] = [];
   readonly #processes: MachineProcess[] = [];
   readonly #outages = new Set<Outage>();
 
-  constructor(plan: MachinePlan) {
+  constructor(plan: MachinePlan, software: Software) {
     const slots: Slot[] = [];
     super({ ...plan, slots, queue: { copies: 2 } }, ownMachineLibrary, (peer, host) => this.#startApp(peer, host));
+    this.#software = software;
     this.#slots = slots;
     this.hasNames = (plan.neighbors ?? 0) > 0 && !plan.isUnnamed;
   }
@@ -59,7 +50,7 @@ export class MachineCluster extends VirtualCluster {
   end({ host, directory }: MachineProcess, how: "crash" | "drain"): void {
     this.record(host.number, { event: "ending", how });
     if (how === "drain") this.sendCommand(host.number, { do: how });
-    else for (const part of [host, directory]) part.kill();
+    else for (const part of [host, directory]) part?.kill();
   }
 
   /** Begins an outage. @returns a function that ends it, and puts its actual length in the history */
@@ -81,7 +72,7 @@ export class MachineCluster extends VirtualCluster {
     const machine = this.machines[slot]!;
     const address = lacksPort ? addressOf(slot, ephemeralPortMin + number) : machine.address;
     const contact = { id: self.contact.id, address };
-    const service = this.hasNames ? serviceOf[machine.kind] : undefined;
+    const service = this.hasNames ? serviceOf(machine.kind) : undefined;
     const entry = { contact, maxPauseMs: defaultMaxPauseMs, secret: "given", startedAt: self.epoch, service };
     const user: VirtualDirectoryUser = {
       sleep: (forMs) => host.sleep(forMs),
@@ -92,41 +83,35 @@ export class MachineCluster extends VirtualCluster {
       },
     };
     const name = processName({ id: contact.id, epoch: self.epoch });
-    const directory = new library.VirtualDirectory(machine.volume, name, entry, user);
+    const directory =
+      machine.kind === "client" ? undefined : new library.VirtualDirectory(machine.volume, name, entry, user);
     const others = peers.map((peer) => peer.address).filter((other) => other !== address);
+    const tags = library.ownTags({}, machine.kind === "dedicated", directory && defaultMaxPauseMs);
     const host: VirtualHost = new VirtualHost(this.network, {
       ...options,
       dataDirectory: directory,
       hasContacts: peers.length > 0,
-      self: { ...self, contact, tags: library.ownTags({}, machine.kind === "dedicated", defaultMaxPauseMs) },
-      beginning: { seeds: [], peers: others, contacts: directory.enter() },
+      self: { ...self, contact, tags },
+      beginning: { seeds: [], peers: others, contacts: directory?.enter() ?? [] },
       startApp(peer, own) {
         options.onActivity();
-        library.DirectoryStorage.start(peer, hooksOf(peer), directory.folder);
+        if (directory !== undefined) library.DirectoryStorage.start(peer, hooksOf(peer), directory.folder);
         return options.startApp(peer, own);
       },
     });
-    hooksOf(host.virtual.peer).schedule.whenEnded(() => directory.close());
-    void directory.watch();
-    this.#processes.push({ record: this.history.processes.at(-1)!, host, directory, library });
+    hooksOf(host.virtual.peer).schedule.whenEnded(() => directory?.close());
+    void directory?.watch();
+    const local = () => this.#software.localOf(host.virtual.peer, library);
+    this.#processes.push({ record: this.history.processes.at(-1)!, host, directory, library, local });
     return host;
   }
 
-  #startApp(peer: Peer, host: VirtualHost): QueueApp {
-    const { library, isScript } = this.#launches[host.number - 1]!;
+  #startApp(peer: Peer, host: VirtualHost): Application {
     const { kind } = this.machines[host.slot]!;
-    peer.on("queue-trouble", ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
-    peer.on("attempt-failed", () => {});
-    const open = async (_peer: Peer, name: string) => {
-      const options = isScript ? { copies: 1 } : kind === "dedicated" ? { store: true } : {};
-      const queue = await library.openQueue(peer, name, options);
+    const opened = (queue: Queue): void => {
       this.#processes[host.number - 1]!.queue = queue;
-      // This times out on a machine that has no majority.
-      queue.schedule(weekly.name, "", { everyMs: weekly.everyMs, waitMs: 10_000 }).catch(() => {});
-      return queue;
     };
-    const slot = { concurrency: isScript || kind === "dedicated" ? 0 : 2, isBystander: kind === "neighbor" };
-    return new QueueApp(peer, host, slot, {}, { ...library, openQueue: open });
+    return this.#software.start({ ...this.#launches[host.number - 1]!, peer, host, kind, opened });
   }
 
   #applyOutages(): void {

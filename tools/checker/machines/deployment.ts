@@ -4,13 +4,14 @@ import { type Guarantee, type Violation, violation } from "../common/checks/viol
 import { Dice } from "../common/dice.js";
 import { rejectionOf } from "../common/host.js";
 import type { Call } from "../common/plan.js";
-import { type Launch, MachineCluster } from "./cluster.js";
+import { MachineCluster } from "./cluster.js";
 import { type Excused, Excuses } from "./excuses.js";
 import { Leaders } from "./leaders.js";
 import type { MachineLibrary } from "./library.js";
-import { Load } from "./load.js";
+import type { Load } from "./load.js";
 import type { Machine, MachineKind } from "./machine.js";
 import type { MachinePlan, Role } from "./plan.js";
+import { jobSoftware, type Launch, type Software } from "./software.js";
 
 /** As in the other workloads, a wait fails after three minutes. */
 export const stallMs = 180_000;
@@ -33,6 +34,8 @@ export class Deployment {
   machines: Machine[] = [];
   /** The machines of another service. Each start gets their addresses too. */
   neighbors: Machine[] = [];
+  /** The machines without a data directory. They make calls too, but no start gets their addresses. */
+  clients: Machine[] = [];
   /** The machines that are being removed. The last one that stays still has their addresses. */
   leaving: readonly Machine[] = [];
   /** The voters that were removed gracefully and still have their disks, and when the last of them began to stop. */
@@ -49,10 +52,10 @@ export class Deployment {
   /** The calls that follow each other within milliseconds, so that some are under way during a change. */
   #burst = 0;
 
-  constructor(plan: MachinePlan, library: MachineLibrary) {
-    this.cluster = new MachineCluster(plan);
+  constructor(plan: MachinePlan, library: MachineLibrary, software: Software = jobSoftware) {
+    this.cluster = new MachineCluster(plan, software);
     this.dice = new Dice(plan.randomSeed + 1);
-    this.load = new Load(this.dice);
+    this.load = software.loadOf(this.dice);
     this.leaders = new Leaders(this.cluster);
     this.library = library;
     this.#syncMaxMs = plan.syncMaxMs;
@@ -84,6 +87,7 @@ export class Deployment {
     const { cluster, dice } = this;
     const added = Array.from({ length: count }, () => cluster.addMachine(dice.between(1, this.#syncMaxMs), kind));
     if (kind === "neighbor") this.neighbors = [...this.neighbors, ...added];
+    else if (kind === "client") this.clients = [...this.clients, ...added];
     else this.machines = [...this.machines, ...added];
     return added;
   }
@@ -110,7 +114,7 @@ export class Deployment {
 
   start(machine: Machine, launch: Partial<Launch> = {}): void {
     const all = [...this.machines, ...(this.machines.length > 1 ? [] : this.leaving), ...this.neighbors];
-    const peers = launch.peers ?? (all.length > 1 ? all : []);
+    const peers = launch.peers ?? (all.length > 1 || machine.kind === "client" ? all : []);
     machine.process = this.cluster.launch(machine, { library: this.library, ...launch, peers });
     const { number } = machine.process.host;
     this.note(`machine ${machine.slot} starts as peer ${number}, and knows [${peers.map(({ slot }) => slot)}]`);
@@ -196,9 +200,11 @@ export class Deployment {
     const { cluster, dice } = this;
     for (const endMs = cluster.now + forMs; cluster.now < endMs && !isDone?.();) {
       if (cluster.now >= this.#nextCallMs) {
-        const callers = this.machines.filter(({ isUp, process }) => isUp && process!.queue && !process!.host.isStopped);
+        const callers = [...this.machines, ...this.clients].filter(
+          ({ isUp, process }) => isUp && process!.queue && !process!.host.isStopped,
+        );
         if (this.hasLoad && callers.length > 0) this.send(dice.pick(callers), [this.load.next()]);
-        this.#nextCallMs = cluster.now + dice.between(1, this.#burst-- > 0 ? 15 : 2_400);
+        this.#nextCallMs = cluster.now + dice.between(1, this.#burst-- > 0 ? 15 : this.load.gapMaxMs);
       }
       await cluster.advance(Math.min(endMs, this.#nextCallMs) - cluster.now, isDone);
       if (cluster.history.failures.length > 0) throw new Stalled();

@@ -41,6 +41,11 @@ export class Excuses {
     return this.#all.some((one) => one.what === what && one.fromMs <= toMs && fromMs <= one.toMs);
   }
 
+  /** The times in which these excuses apply. */
+  spansOf(...kinds: readonly Excused[]): [fromMs: number, toMs: number][] {
+    return this.#all.filter(({ what }) => kinds.includes(what)).map(({ fromMs, toMs }) => [fromMs, toMs]);
+  }
+
   /** The periods in which the queue must behave like a single server. */
   get periods(): Period[] {
     const gaps = this.#all.filter(({ what }) => what === "order");

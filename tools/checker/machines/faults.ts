@@ -60,7 +60,7 @@ export function strike(deployment: Deployment, how: Fault["do"], struck: readonl
     for (const machine of struck) deployment.signal(machine, how);
     return async () => {
       await deployment.expect("calls settle", () => struck.some((one) => !one.isDown) && "a drain hangs");
-      const wanted = [...deployment.machines, ...deployment.neighbors];
+      const wanted = [...deployment.machines, ...deployment.neighbors, ...deployment.clients];
       for (const machine of struck) if (wanted.includes(machine)) deployment.start(machine);
     };
   }

@@ -4,16 +4,20 @@ import { isSuccess } from "../queues/jobs.js";
 import { type Deployment, stallMs } from "./deployment.js";
 import type { Machine } from "./machine.js";
 
-/** Each of these machines must get a job confirmed. That job must run, unless all are dedicated replicas. */
+/** Each of these machines must get a write confirmed. If that adds a job, it must run, unless all are dedicated replicas. */
 export async function expectService(deployment: Deployment, machines: readonly Machine[]): Promise<void> {
-  const probes = machines.map((machine) => ({ machine, plan: { ...deployment.load.job(0), callTimeoutMs: stallMs } }));
+  const probes = machines.map((machine) => ({
+    machine,
+    plan: { ...deployment.load.uncontended(0), callTimeoutMs: stallMs },
+  }));
   const hasWorker = machines.some(({ kind }) => kind === "application");
   for (const { machine, plan } of probes) deployment.send(machine, [plan]);
   await deployment.expect("a majority is enough", () => {
     for (const { machine, plan } of probes) {
       const call = machine.process!.record.calls.findLast((one) => one.plan === plan);
-      if (call?.settled?.code !== "resolved") return `machine ${machine.slot} cannot add ${plan.key}`;
-      if (hasWorker && !call.runs.some(isSuccess)) return `${plan.key} of machine ${machine.slot} does not run`;
+      if (call?.settled?.code !== "resolved") return `machine ${machine.slot} cannot ${plan.kind} ${plan.key}`;
+      if (hasWorker && plan.kind === "add" && !call.runs.some(isSuccess))
+        return `${plan.key} of machine ${machine.slot} does not run`;
     }
     return undefined;
   });

@@ -14,7 +14,7 @@ const ballast = { jobs: 16, bytes: 100_000 };
 /** All machines lose power while new ones are being filled. Those boot first, and must answer nothing. */
 export async function halfFill(deployment: Deployment, operation: OperationOf<"half-fill">): Promise<void> {
   const { machines: old, neighbors, load } = deployment;
-  const jobs = Array.from({ length: ballast.jobs }, () => ({ ...load.job(monthMs), bytes: ballast.bytes }));
+  const jobs = Array.from({ length: ballast.jobs }, () => ({ ...load.uncontended(monthMs), bytes: ballast.bytes }));
   deployment.send(old[0]!, jobs);
   await deployment.wait(2_000);
   const added = deployment.add(operation.added);
@@ -57,7 +57,10 @@ export async function stall(deployment: Deployment): Promise<void> {
   const running = machines.filter((one) => one !== leaders.latest && leaders.voters.includes(one));
   const stalled = [...machines, ...neighbors].filter((one) => !running.includes(one));
   const end = strike(deployment, "freeze", stalled);
-  const [caller, plan] = [deployment.dice.pick(running), { ...load.job(0), callTimeoutMs: defaultMaxPauseMs / 2 }];
+  const [caller, plan] = [
+    deployment.dice.pick(running),
+    { ...load.uncontended(0), callTimeoutMs: defaultMaxPauseMs / 2 },
+  ];
   const settled = () => caller.process!.record.calls.findLast((one) => one.plan === plan)?.settled;
   deployment.send(caller, [plan]);
   await deployment.expect("calls settle", () => !settled() && `${plan.key} hangs`);

@@ -11,10 +11,21 @@ export const sturdy = { attempts: ampleAttempts, maxCrashes: ampleAttempts } as 
 /** Each call that times out doubles the orders that the model must try, and each write hides the loss of the last. */
 const writesPerKey = 6;
 
-/** Draws calls. All machines compete for one key and one schedule at a time, and read the earlier keys too. */
-export class Load {
+/** Draws the calls of an application. */
+export interface Load {
   /** All keys so far. */
+  readonly keys: readonly string[];
+  /** The longest time between two calls. */
+  readonly gapMaxMs: number;
+  /** A write of a new key that no other call changes. If it adds a job, that has this delay. */
+  uncontended(delayMs: number): Call;
+  next(): Call;
+}
+
+/** Draws calls of a queue. All machines compete for one key and one schedule at a time, and read the earlier keys too. */
+export class JobLoad implements Load {
   readonly keys: string[] = [];
+  readonly gapMaxMs: number = 2_400;
   readonly #dice: Dice;
   #contended = "";
   #writesLeft = 0;
@@ -24,7 +35,7 @@ export class Load {
   }
 
   /** A job that no other call changes, so it must run, or still wait at the end. */
-  job(delayMs: number): Call {
+  uncontended(delayMs: number): Call {
     return { kind: "add", key: this.#newKey("job"), delayMs, waitMs: this.#dice.pick([0, 0, 300]), ...sturdy };
   }
 
@@ -36,7 +47,7 @@ export class Load {
     const dice = this.#dice;
     if (this.#writesLeft === 0) [this.#contended, this.#writesLeft] = [this.#newKey("key"), writesPerKey];
     const key = this.#contended;
-    if (dice.oneIn(5)) return this.job(dice.pick([0, 0, 3_000, 15_000, monthMs]));
+    if (dice.oneIn(5)) return this.uncontended(dice.pick([0, 0, 3_000, 15_000, monthMs]));
     if (dice.oneIn(12)) return { kind: "schedules" };
     if (dice.oneIn(2)) return { kind: "get", key: dice.oneIn(2) ? key : dice.pick(this.keys.slice(-8)) };
     this.#writesLeft--;

@@ -11,16 +11,17 @@ import type { MachineLibrary } from "./library.js";
 
 /**
  * What a machine runs. A `dedicated` replica opens the queue as `hearsay queue replica` does. A `neighbor`
- * belongs to a service that never opens the queue.
+ * belongs to a service that never opens the queue. A `client` runs the application without a data directory.
  */
-export type MachineKind = "application" | "dedicated" | "neighbor";
+export type MachineKind = "application" | "dedicated" | "neighbor" | "client";
 
 /** One start of the application, or of a script. */
 export interface MachineProcess {
   readonly record: ProcessRecord;
   readonly host: VirtualHost;
-  readonly directory: VirtualDirectory;
+  readonly directory: VirtualDirectory | undefined;
   readonly library: MachineLibrary;
+  local(): LocalQueue | undefined;
   /** Set once it is open. */
   queue?: Queue;
 }
@@ -55,7 +56,7 @@ export class Machine {
   /** What the application knows of the queue, unless it is frozen. This sends nothing, so it wakes no stalled queue. */
   get local(): LocalQueue | undefined {
     if (this.isDown || this.process!.host.virtual.process.frozen) return undefined;
-    return this.process!.library.localQueues(this.process!.host.virtual.peer).find(({ name }) => name === "jobs");
+    return this.process!.local();
   }
 
   /** The size of the files in its directory. */

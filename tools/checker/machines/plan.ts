@@ -62,6 +62,13 @@ interface ChurnOperation {
   readonly livesMs: readonly number[];
 }
 
+/** The operations that only a store needs. See `keys/operations.ts`. */
+type StoreOperation =
+  | { readonly do: "failover"; readonly how: Fault["do"] }
+  /** `how` keeps a follower away. With `floods`, it misses so many deletions that it needs all keys. */
+  | { readonly do: "interrupt"; readonly how: Fault["do"]; readonly floods: boolean }
+  | { readonly do: "diverge"; readonly by: "recovery" | "founding" };
+
 /** What an operator does or suffers. It is skipped if the number of machines does not allow it, so any subset is valid. */
 export type Operation = {
   /** The time between two of its steps. */
@@ -75,6 +82,7 @@ export type Operation = {
 } & (
   | { readonly do: "faults" | "restart" | "blue-green" | "move" | "clone" | "script" | "needless-recovery" }
   | ServiceOperation
+  | StoreOperation
   | { readonly do: "stall" | "dedicate" }
   /** `first` says how a lone machine joins: before the new ones, after them, two days later, or without `peers`. */
   | { readonly do: "grow"; readonly to: number; readonly first: "before" | "after" | "weekend" | "unchanged" }
@@ -85,6 +93,10 @@ export type Operation = {
   | { readonly do: "reboot"; readonly how: "power-loss" | "drain"; readonly lags: boolean; readonly losesDisk: boolean }
   | { readonly do: "no-peers"; readonly keepsPort: boolean }
   | { readonly do: "clock"; readonly byMs: number; readonly rebootsAll: boolean }
+  /** A running machine's clock steps, and is corrected after the faults. */
+  | { readonly do: "clock-jump"; readonly byMs: number }
+  /** A machine loses power again and again, this long after each start. */
+  | { readonly do: "crash-loop"; readonly livesMs: readonly number[] }
   /** With `returns`, the machines come back after the recovery. */
   | { readonly do: "lose-majority"; readonly returns: boolean }
   /** Evicts one of two machines `rounds` times, long after the third has left. The faults aim at the first round. */

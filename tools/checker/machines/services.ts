@@ -82,7 +82,7 @@ export async function splitServices(deployment: Deployment, operation: Operation
 async function expectOneSide(deployment: Deployment, side: readonly Machine[]): Promise<void> {
   const callTimeoutMs = 3_000;
   const callers = deployment.machines.filter(({ process }) => process!.queue);
-  const probes = callers.map((machine) => ({ machine, plan: { ...deployment.load.job(0), callTimeoutMs } }));
+  const probes = callers.map((machine) => ({ machine, plan: { ...deployment.load.uncontended(0), callTimeoutMs } }));
   for (const { machine, plan } of probes) deployment.send(machine, [plan]);
   await deployment.wait(callTimeoutMs);
   const confirmed = probes.filter(({ machine, plan }) =>

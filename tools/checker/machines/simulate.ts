@@ -4,14 +4,24 @@ import { recordedFailures } from "../common/checks/processes.js";
 import type { Call } from "../common/plan.js";
 import type { CheckReport } from "../common/run.js";
 import { errorsHaveCauses } from "../directories/job-checks.js";
+import { diverge, failover, interrupt } from "../keys/operations.js";
 import { transitMs } from "../queues/conditions.js";
 import { isSuccess } from "../queues/jobs.js";
 import type { Coverage } from "../queues/model/single-server.js";
 import { evict, loseReplacement } from "./absences.js";
-import { clock, disk, loseMajority, needlessRecovery, noPeers, reboot, script } from "./accidents.js";
+import {
+  clock,
+  clockJump,
+  crashLoop,
+  disk,
+  loseMajority,
+  needlessRecovery,
+  noPeers,
+  reboot,
+  script,
+} from "./accidents.js";
 import { blueGreen, clone, dedicate, grow, move, readyMs, restart, rolling, shrink } from "./changes.js";
 import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats, owedJobs } from "./checks.js";
-import { weekly } from "./cluster.js";
 import { comeback } from "./comeback.js";
 import { churn, deleteTenant } from "./deletions.js";
 import { Deployment, Stalled } from "./deployment.js";
@@ -22,6 +32,7 @@ import { type MachineLibrary, ownMachineLibrary } from "./library.js";
 import { monthMs, sturdy } from "./load.js";
 import type { MachinePlan, Operation, OperationOf } from "./plan.js";
 import { nameServices, replaceService, splitServices, stopServices } from "./services.js";
+import { weekly } from "./software.js";
 
 type Play<Kind extends Operation["do"]> = (deployment: Deployment, operation: OperationOf<Kind>) => Promise<void>;
 
@@ -41,6 +52,8 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   faults: [1, (deployment, { faults }) => playFaults(deployment, faults)],
   restart: [1, restart],
   reboot: [1, reboot],
+  "crash-loop": [1, crashLoop],
+  "clock-jump": [1, clockJump],
   "name-services": [1, nameServices],
   "split-services": [1, splitServices],
   "stop-services": [1, stopServices],
@@ -66,6 +79,9 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   churn: [1, churn],
   stall: [4, stall],
   dedicate: [3, dedicate],
+  failover: [3, failover],
+  interrupt: [3, interrupt],
+  diverge: [1, diverge],
 };
 
 /**
@@ -109,7 +125,7 @@ async function found(deployment: Deployment, { machines: count, neighbors = 0 }:
   }
   await deployment.boot(machines, dice.pick([0, 0, 50, 2_000]));
   const tick: Call = { kind: "schedule", key: "tick", everyMs: 10_000, ...sturdy };
-  deployment.send(deployment.machines[0]!, [tick, load.job(monthMs)]);
+  deployment.send(deployment.machines[0]!, [tick, load.uncontended(monthMs)]);
   await expectHealth(deployment);
 }
 
@@ -147,7 +163,8 @@ async function deploy(
   await perform(deployment, { do: machines.length === 3 && dice.oneIn(3) ? "blue-green" : "restart", ...common });
 }
 
-async function perform(deployment: Deployment, operation: Operation): Promise<void> {
+/** Performs an operation, and waits until the queue has repaired itself. */
+export async function perform(deployment: Deployment, operation: Operation): Promise<void> {
   const [machinesMin, play] = operations[operation.do];
   if (deployment.machines.length < machinesMin) return;
   deployment.note(`operation: ${JSON.stringify(operation)}`);

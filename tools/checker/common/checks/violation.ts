@@ -82,6 +82,7 @@ export const guarantees = [
   // The calls and starts of each key, setting and schedule are linearizable: they have an order that respects real
   // time, and that a sequential model accepts. A call that has timed out, or whose caller has died, may take effect at
   // any later time, or never.
+  // `keys`: The same for the keys of a store, with their versions, their expiry and the pages of `list`.
   "like a single server",
   // Each machine on the majority's side can add a job that then runs. A needless recovery is refused.
   "a majority is enough",
@@ -128,6 +129,7 @@ export const guarantees = [
   "limits hold",
   // A job is taken from its worker only if the lock has expired, the worker's process has ended, or there was an
   // outage.
+  // `locks`: A holder loses its lock only next to a fault.
   "leases hold",
   // Only the token that holds the lock can renew it or move the job. The success of a worker that was taken for dead
   // counts if no later attempt has ended.
@@ -153,6 +155,17 @@ export const guarantees = [
   "one leader at a time",
   // After the faults, all processes name the one that runs the elected task, and the same live owners for a key.
   "leaders and owners agree",
+  // A write to a store gets a higher version than any that a caller has seen before, and so does the token of a lock.
+  "versions rise",
+  // A lock is granted only when its previous holder has ended, or can no longer find its signal unaborted.
+  "one holder at a time",
+  // Next to a waiter, a lock of a working store is without a holder for at most its `ttlMs` and four seconds.
+  "a lock becomes free",
+  // After the faults, all replicas of a store have the same keys.
+  "copies are equal",
+  // Of two copies of a store that have diverged, one wins whole, and the other is set aside and reported. No other file
+  // is set aside.
+  "keys are never merged",
   // Every promise settles.
   "calls settle",
   // All survivors have the latest values and the right presence entries.

@@ -1,0 +1,176 @@
+/** The application of the workloads `keys` and `locks`. It gives its store no options. */
+import { createHash } from "node:crypto";
+import type { Peer } from "../../../src/api/peer.js";
+import { KeysHandle } from "../../../src/keys/handle.js";
+import { openStore } from "../../../src/keys/open-store.js";
+import type { KeyEntry, Keys, Lock } from "../../../src/keys/types.js";
+import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
+import { registryOf } from "../../../src/queue/local-queues.js";
+import type { KeyTable } from "../../../src/queue/model/key-table.js";
+import { queueOfStore } from "../../../src/queue/model/store-name.js";
+import type { LocalQueue, Queue } from "../../../src/queue/types.js";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
+import type { KeySighting, Result } from "../common/lines.js";
+import { lockTtlsMs } from "./load.js";
+import type { KeyCall } from "./plan.js";
+
+/** The name of the only store. */
+export const storeName = "app";
+/** How often a holder looks at its signal, as it would before each use of a resource. */
+const lookMs = 500;
+
+/** A number, perhaps with padding. */
+type Value = number | [number, string];
+
+/** What a peer knows of the store. This sends nothing. */
+export function localStoreOf(peer: Peer): LocalQueue | undefined {
+  return registryOf(peer).byName.get(queueOfStore(storeName))?.snapshot();
+}
+
+/** The keys of a peer's replica, unless it has none or is a standby. */
+export function tableOf(peer: Peer): KeyTable | undefined {
+  const replica = DirectoryStorage.of(peer)?.queues.get(queueOfStore(storeName))?.replica;
+  return replica === undefined || replica.role === "standby" ? undefined : replica.copy.store.keys;
+}
+
+function sightingOf({ key, value, version, ttlMs }: KeyEntry<Value>): KeySighting {
+  return { key, value: typeof value === "number" ? value : value[0], version, ttlMs };
+}
+
+/** Makes the calls that it is told to, and records what they find. */
+export class KeysApp implements Application {
+  readonly #peer: Peer;
+  readonly #host: Host;
+  readonly #keys: Promise<Keys<Value>>;
+  /** Resolves when the store is open, and a script has made its calls. */
+  readonly #started: Promise<void>;
+  /** The last version of each key that this process has seen. */
+  readonly #seen = new Map<string, number>();
+  /** By the id of their calls. */
+  readonly #held = new Map<string, Lock>();
+  /** A drain waits for each `lock` that has no result, so the application ends those. */
+  readonly #shutdown = new AbortController();
+  #count = 0;
+
+  /**
+   * The peer must have joined its network.
+   *
+   * @param script - calls that it awaits one by one at its start
+   * @param opened - gets the queue that holds the store, which an operator needs for a recovery
+   */
+  constructor(peer: Peer, host: Host, script: readonly KeyCall[] = [], opened?: (queue: Queue) => void) {
+    this.#peer = peer;
+    this.#host = host;
+    host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
+    for (const event of ["storage", "queue-trouble"] as const)
+      peer.on(event, ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
+    this.#keys = openStore(peer, storeName).then((client) => {
+      opened?.(client.queue);
+      host.record({ event: "ready" });
+      return new KeysHandle<Value>(client);
+    });
+    this.#started = this.#keys.then(
+      () => this.#run(script.map((call) => [call])),
+      (error) => host.record({ event: "failure", text: `openKeys has failed: ${rejectionOf(error).text}` }),
+    );
+  }
+
+  execute(command: Command): void {
+    if (command.do === "report") this.#report();
+    else if (command.do !== "calls") void this.#shutDown(command.do);
+    else if (!this.#shutdown.signal.aborted) void this.#run(command.stages);
+  }
+
+  async #run(stages: readonly (readonly KeyCall[])[]): Promise<void> {
+    for (const stage of stages) await Promise.all(stage.map((call) => this.#call(call)));
+  }
+
+  async #call(drawn: KeyCall): Promise<void> {
+    const { expects, key = "", callTimeoutMs } = drawn;
+    if (expects === "read") await this.#call({ kind: "get", key, ...(callTimeoutMs && { callTimeoutMs }) });
+    const plan: KeyCall = expects === undefined ? drawn : { ...drawn, ifVersion: this.#seen.get(key) ?? 0 };
+    const call = `${this.#host.number}/${++this.#count}`;
+    this.#host.record({ event: "called", call, plan });
+    const outcome = await this.#invoke(plan, call).then((result) => ({ code: "resolved", ...result }), rejectionOf);
+    this.#host.record({ event: "settled", call, ...outcome });
+    // A process that thaws reads its sockets before any timer has told its locks how late it is.
+    for (const other of this.#held.keys()) this.#look(other);
+  }
+
+  async #invoke(plan: KeyCall, call: string): Promise<Result> {
+    const { kind, key = "", value = 0, bytes, ifVersion, ttlMs, prefix, after, callTimeoutMs: waitMs } = plan;
+    const keys = await this.#keys;
+    switch (kind) {
+      case "lock":
+        return { version: await this.#lock(keys, plan, call) };
+      case "list":
+        return { found: await Array.fromAsync(keys.list({ prefix, after, waitMs }), sightingOf) };
+      case "delete":
+        return { isFound: await keys.delete(key, { ifVersion, waitMs }) };
+      case "increment":
+        return { sum: await keys.increment(key, { by: value, ifVersion, ttlMs, waitMs }) };
+      case "set": {
+        const version = await keys.set(key, bytes ? [value, "x".repeat(bytes)] : value, { ifVersion, ttlMs, waitMs });
+        if (version !== undefined) this.#seen.set(key, version);
+        return { version };
+      }
+      default: {
+        const state = await keys.get(key, { waitMs });
+        this.#seen.set(key, state.version);
+        return { found: state.value === undefined ? [] : [sightingOf({ ...state, key, value: state.value })] };
+      }
+    }
+  }
+
+  /** @returns the token */
+  async #lock(keys: Keys, plan: KeyCall, call: string): Promise<number> {
+    const { key = "", waitMs: holdMs = 0, callTimeoutMs: waitMs, abortsAfterMs } = plan;
+    const impatience = new AbortController();
+    if (abortsAfterMs !== undefined) void this.#host.sleep(abortsAfterMs).then(() => impatience.abort());
+    const signal = AbortSignal.any([impatience.signal, this.#shutdown.signal]);
+    const lock = await keys.lock(key, { waitMs, signal, ttlMs: lockTtlsMs[key] });
+    void this.#hold(lock, call, holdMs);
+    return lock.token;
+  }
+
+  async #hold(lock: Lock, call: string, forMs: number): Promise<void> {
+    const { signal } = lock;
+    this.#held.set(call, lock);
+    signal.addEventListener("abort", () =>
+      this.#host.record({ event: "lock", call, step: "aborted", code: rejectionOf(signal.reason).code }),
+    );
+    for (let leftMs = forMs; this.#look(call) && leftMs > 0; leftMs -= lookMs)
+      await this.#host.sleep(Math.min(leftMs, lookMs));
+    this.#held.delete(call);
+    await lock.release();
+  }
+
+  /** @returns whether the signal says that the lock is still held */
+  #look(call: string): boolean {
+    const isHeld = !this.#held.get(call)!.signal.aborted;
+    if (isHeld) this.#host.record({ event: "lock", call, step: "held" });
+    return isHeld;
+  }
+
+  async #shutDown(how: "drain" | "close"): Promise<void> {
+    await this.#started;
+    this.#shutdown.abort();
+    const outcome = await this.#peer[how]().then(() => ({ code: "resolved" }), rejectionOf);
+    this.#host.record({ event: "closed", ...outcome });
+    this.#host.exit();
+  }
+
+  /** Reads only local state, because a request could wake a store that has stalled, and so hide the bug. */
+  #report(): void {
+    const table = tableOf(this.#peer);
+    if (table !== undefined) {
+      const hash = createHash("sha1");
+      for (const { key, version, expiresAt, value } of table.index.from(""))
+        hash.update(`${key} ${version} ${expiresAt} ${value}\n`);
+      const position = `${table.head.writer} ${table.version}`;
+      this.#host.record({ event: "copy", position, hash: hash.digest("hex"), keys: table.index.size });
+    }
+    const unused = { members: [], owner: undefined, latest: {}, presence: [], presenceByChanges: [], inUse: {} };
+    this.#host.record({ event: "state", ...unused, queue: localStoreOf(this.#peer) });
+  }
+}

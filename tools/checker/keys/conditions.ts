@@ -1,0 +1,45 @@
+/** What the checks of a store know about the faults of a run. */
+import type { CallRecord, History, LineOf } from "../common/history.js";
+import { outagesOf, overlaps, type Span } from "../directories/conditions.js";
+import type { KeyCall } from "./plan.js";
+
+/** A finished run. */
+export interface StoreRun {
+  readonly history: History;
+  /**
+   * The times in which the store may have had two copies, or whose writes a recovery may have lost. They are the only
+   * excuse from the safety checks, and `machines/excuses.ts` lists their causes.
+   */
+  readonly splits: readonly Span[];
+}
+
+/** A call of a store. */
+export type KeyCallRecord = CallRecord & { readonly plan: KeyCall };
+
+/** The calls of these kinds, in the order of their starts. */
+export function callsOf({ calls }: History, ...kinds: readonly KeyCall["kind"][]): KeyCallRecord[] {
+  return [...calls.values()].filter(({ plan }) => kinds.includes(plan.kind));
+}
+
+/** The result of a call, unless it has none, or a split may have undone it. */
+export function resultOf({ splits }: StoreRun, { called, settled }: CallRecord): LineOf<"settled"> | undefined {
+  return settled?.code === "resolved" && !overlaps(splits, [called.at, settled.at]) ? settled : undefined;
+}
+
+/** When a clock first became wrong, or all clocks skipped some time. The store's clock keeps such a step. */
+export function firstClockFaultMs({ outages }: History): number {
+  return outages.find(({ outage }) => "byMs" in outage)?.at ?? Number.POSITIVE_INFINITY;
+}
+
+/** Each outage with its recovery, and each moment at which a process, a holder or a leader has changed. */
+export function disturbancesOf(history: History): Span[] {
+  const isChange = (line: LineOf): boolean =>
+    ["spawned", "ready", "ending", "exited"].includes(line.event) ||
+    (line.event === "disk" && line.did === "pass") ||
+    (line.event === "note" && line.peer > 0);
+  return [
+    ...outagesOf(history, "partition", "cut", "full-disk", "freeze"),
+    ...history.outages.flatMap(({ at, outage }): Span[] => [at, at + outage.forMs].map((atMs) => [atMs, atMs])),
+    ...history.lines.filter(isChange).map(({ at }): Span => [at, at]),
+  ];
+}

@@ -1,0 +1,100 @@
+/**
+ * Draws the plans of the workloads `keys` and `locks`. A third are plans of `directories`, where several processes share
+ * each of one or three directories. The others are plans of `machines`, with one to seven directories and an operator.
+ * Both get the calls of a store, and further faults. They have no second service, no full store and no deletion of the
+ * store or of a directory in use.
+ */
+import { Dice } from "../common/dice.js";
+import type { Step } from "../common/plan.js";
+import { drawDirectoryPlan } from "../directories/draw-plan.js";
+import { type DirectoryPlan, directoryOf } from "../directories/plan.js";
+import { drawCommon, drawRoutine } from "../machines/draw-faults.js";
+import { drawMachinePlan } from "../machines/draw-plan.js";
+import type { Load } from "../machines/load.js";
+import type { Fault, MachinePlan, Operation, Role } from "../machines/plan.js";
+import { loadOf } from "./load.js";
+import type { StorePlan, StoreWorkload } from "./plan.js";
+
+/** The seeds of `machines` from here on have special plans. */
+const ordinarySeeds = 800_000;
+
+/** A seed that is divisible by 3 has shared directories. */
+export function drawStorePlan(store: StoreWorkload, randomSeed: number): StorePlan {
+  const dice = new Dice(randomSeed * 613 + store.length);
+  if (randomSeed % 3 === 0) return { ...drawDirectories(dice, loadOf(store, dice)), randomSeed, store };
+  const plan = drawMachines(dice);
+  return { ...plan, randomSeed, store, clients: plan.machines > 1 ? dice.pick([0, 0, 1, 2]) : 0 };
+}
+
+/** Steps that are noticed within a lease, that outlast the keys with `ttlMs`, and that are hours off. */
+function drawClockStepMs(dice: Dice): number {
+  return dice.pick([1, -1]) * dice.pick([3_000, 70_000, 7_200_000]);
+}
+
+/** Only an operator's plans grow, because those know when the new directories have a store of their own. */
+function drawDirectories(dice: Dice, load: Load): DirectoryPlan {
+  let plan: DirectoryPlan;
+  do plan = drawDirectoryPlan(dice.between(1, ordinarySeeds));
+  while (plan.growth !== undefined);
+  const endMs = plan.steps.at(-1)!.atMs;
+  const services = [...plan.slots.keys()].filter((slot) => plan.slots[slot]!.script === undefined);
+  const steps: Step[] = plan.steps.filter((step) => step.do !== "delete");
+  for (let atMs = 0; atMs < endMs; atMs += dice.between(1, 2 * load.gapMaxMs))
+    steps.push({ atMs, slot: dice.pick(services), do: "calls", stages: [[]] });
+  if (dice.oneIn(4)) {
+    const [slot, gapMs, fromMs] = [dice.pick(services), dice.pick([100, 700, 2_500]), dice.between(0, endMs)];
+    dice.repeat(3, 6, (index) => steps.push({ atMs: fromMs + index * gapMs, slot, do: "crash", downMs: 50 }));
+  }
+  if (dice.oneIn(4)) {
+    const [directory, atMs] = [directoryOf(dice.pick(plan.slots)), dice.between(0, endMs)];
+    const fault = { atMs, do: "clock", byMs: drawClockStepMs(dice), forMs: dice.between(1_000, 30_000) } as const;
+    for (const [slot, one] of plan.slots.entries()) if (directoryOf(one) === directory) steps.push({ ...fault, slot });
+  }
+  return {
+    ...plan,
+    slots: plan.slots.map(({ queues: _queues, ...slot }) => ({
+      ...slot,
+      concurrency: 0,
+      ...(slot.script && { script: slot.script.map(() => load.uncontended(0)) }),
+    })),
+    steps: steps
+      .sort((one, other) => one.atMs - other.atMs)
+      .map((step) => (step.do === "calls" ? { ...step, stages: [dice.repeat(1, 2, () => load.next())] } : step)),
+  };
+}
+
+/** Half of these plans are about the operations of `machines`, and the others about what is special in a store. */
+function drawMachines(dice: Dice): MachinePlan {
+  const { neighbors: _neighbors, ...plan } = drawMachinePlan(dice.between(1, ordinarySeeds - 1));
+  // Only a queue can ask for the seats of dedicated replicas.
+  const operations = plan.operations.filter((operation) => operation.do !== "dedicate").slice(0, 2);
+  if (dice.oneIn(2)) return { ...plan, operations };
+  const machines = dice.pick([1, 2, 3, 3, 3, 3, 3, 5]);
+  const first = drawOperation(dice, machines);
+  return { ...plan, machines, operations: dice.oneIn(3) ? [first, drawRoutine(dice)] : [first] };
+}
+
+function drawOperation(dice: Dice, machines: number): Operation {
+  const common = drawCommon(dice);
+  const fault: Fault = {
+    do: dice.pick(["partition", "cut", "power-loss", "power-loss", "freeze", "full-disk"]),
+    roles: dice.pick<Role[]>([
+      ["leader"],
+      ["leader"],
+      ["follower"],
+      ["leader", "follower"],
+      ["leader", "follower", "spare"],
+    ]),
+    afterMs: dice.pick([0, 0, 2, 10]),
+    forMs: dice.pick([500, 8_000, 20_000]),
+  };
+  const anywhere: Operation[] = [
+    { do: "crash-loop", ...common, livesMs: dice.repeat(2, 5, () => dice.pick([0, 20, 200, 2_500])) },
+    { do: "clock-jump", ...common, byMs: drawClockStepMs(dice), faults: [{ ...fault, roles: [common.role] }] },
+    { do: "diverge", ...common, by: machines >= 3 && !dice.oneIn(3) ? "recovery" : "founding" },
+  ];
+  if (machines < 3) return dice.pick(anywhere);
+  const how = dice.pick(["power-loss", "partition", "freeze", "drain"]);
+  const interrupt: Operation = { do: "interrupt", ...common, how, floods: dice.oneIn(8), faults: [fault] };
+  return dice.pick<Operation>([...anywhere, { do: "failover", ...common, how }, interrupt, interrupt]);
+}

@@ -1,0 +1,126 @@
+/** Runs the plans of the workloads `keys` and `locks`. */
+import { callsSettle } from "../common/checks/calls.js";
+import { recordedFailures } from "../common/checks/processes.js";
+import { type Violation, violation } from "../common/checks/violation.js";
+import type { History } from "../common/history.js";
+import type { CheckReport } from "../common/run.js";
+import { runCluster } from "../common/virtual-cluster.js";
+import { DirectoryCluster } from "../directories/cluster.js";
+import { callsResume, oneProcessHoldsAFile, writesAreRead } from "../directories/holder-checks.js";
+import { drainsSucceed } from "../directories/job-checks.js";
+import type { DirectoryPlan, DirectorySlot } from "../directories/plan.js";
+import { Deployment, Stalled } from "../machines/deployment.js";
+import { expectHealth, expectService } from "../machines/health.js";
+import { ownMachineLibrary } from "../machines/library.js";
+import { isMachinePlan, type MachinePlan } from "../machines/plan.js";
+import { perform } from "../machines/simulate.js";
+import type { Software } from "../machines/software.js";
+import type { Coverage } from "../queues/model/single-server.js";
+import { KeysApp, localStoreOf } from "./app.js";
+import { copiesAreEqual, coverageOf, violationsOf } from "./checks.js";
+import { callsOf, type StoreRun } from "./conditions.js";
+import { loadOf, lockTtlsMs } from "./load.js";
+import type { KeyCall, StorePlan } from "./plan.js";
+
+/** The result of a run. */
+export type StoreReport = Pick<CheckReport, "violations"> & StoreRun & { readonly coverage: Coverage };
+
+/** The last calls read all keys, and take each lock once all earlier waiters have had it or given up. */
+function lastCallsOf({ store }: StorePlan): KeyCall[] {
+  const locks = Object.keys(lockTtlsMs).map((key): KeyCall => ({ kind: "lock", key, callTimeoutMs: 120_000 }));
+  return [{ kind: "list", prefix: "", callTimeoutMs: 120_000 }, ...(store === "locks" ? locks : [])];
+}
+
+function* lastCallsSucceed(history: History): Iterable<Violation> {
+  const { probe } = history.phases;
+  const calls = callsOf(history, "list", "lock").filter(({ called }) => called.index > probe!.index);
+  if (calls.length === 0) yield violation("calls settle", "the last calls are not made", probe!, history.last);
+  for (const { name, plan, called, settled = history.last } of calls)
+    if (settled.event !== "settled" || settled.code !== "resolved")
+      yield violation(
+        plan.kind === "lock" ? "a lock becomes free" : "a majority is enough",
+        `${name} fails`,
+        called,
+        settled,
+      );
+}
+
+/** Runs a plan in the simulator. */
+export async function simulateStore(plan: StorePlan): Promise<StoreReport> {
+  const { violations, ...run } = await (isMachinePlan(plan) ? onMachines(plan) : inDirectories(plan));
+  const { history, splits } = run;
+  // A failure cuts the history short, so other checks would only report its consequences.
+  const all = history.failures.length > 0 ? [...recordedFailures(history)] : [...violationsOf(run), ...violations];
+  return { violations: all, history, splits, coverage: coverageOf(run) };
+}
+
+async function inDirectories(plan: StorePlan & DirectoryPlan): Promise<Omit<StoreReport, "coverage">> {
+  const cluster = new DirectoryCluster(plan, (peer, host, slot: DirectorySlot) => new KeysApp(peer, host, slot.script));
+  const { violations, history } = await runCluster(cluster, {
+    safety: [writesAreRead, oneProcessHoldsAFile, callsResume, drainsSucceed],
+    recovery: ({ history }, eventually) => [
+      () => eventually([callsSettle]),
+      () => {
+        cluster.record(0, { event: "phase", phase: "probe" });
+        cluster.sendCommand(history.survivors[0]!.number, { do: "calls", stages: [lastCallsOf(plan)] });
+        return eventually([lastCallsSucceed, copiesAreEqual]);
+      },
+    ],
+    tally: () => ({}),
+  });
+  return { violations, history, splits: [] };
+}
+
+async function onMachines(plan: StorePlan & MachinePlan): Promise<Omit<StoreReport, "coverage">> {
+  const software: Software = {
+    start: ({ peer, host, opened }) => new KeysApp(peer, host, [], opened),
+    localOf: localStoreOf,
+    loadOf: (dice) => loadOf(plan.store, dice),
+  };
+  const deployment = new Deployment(plan, ownMachineLibrary, software);
+  const { cluster, dice, excuses } = deployment;
+  try {
+    await deployment.boot(deployment.add(plan.machines), dice.pick([0, 0, 50, 2_000]));
+    await deployment.boot(deployment.add(plan.clients ?? 0, "client"));
+    await expectHealth(deployment);
+    for (const operation of plan.operations) {
+      const { machines } = deployment;
+      await perform(deployment, operation);
+      await checkClients(deployment, machines !== deployment.machines);
+    }
+    await finish(deployment, plan);
+  } catch (error) {
+    if (!(error instanceof Stalled)) throw error;
+  }
+  return { violations: deployment.violations, history: cluster.history, splits: excuses.spansOf("order", "loss") };
+}
+
+/** Clients must work too. They get the addresses of new machines at a restart. */
+async function checkClients(deployment: Deployment, needsRestart: boolean): Promise<void> {
+  const { clients } = deployment;
+  if (clients.length === 0) return;
+  if (needsRestart) {
+    await deployment.stop(clients, "drain");
+    await deployment.boot(clients);
+  }
+  await expectService(deployment, clients);
+}
+
+async function finish(deployment: Deployment, plan: StorePlan): Promise<void> {
+  const { cluster, machines, clients } = deployment;
+  const { history } = cluster;
+  const expect = (check: (history: History) => Iterable<Violation>, guarantee: Violation["promise"]) =>
+    deployment.expect(guarantee, () => [...check(history)][0]?.message);
+  deployment.hasLoad = false;
+  await deployment.wait(1);
+  await expect(callsSettle, "calls settle");
+  cluster.record(0, { event: "phase", phase: "probe" });
+  deployment.send(machines[0]!, lastCallsOf(plan));
+  await expect(lastCallsSucceed, plan.store === "locks" ? "a lock becomes free" : "a majority is enough");
+  await deployment.expect("copies are equal", () => {
+    for (const { number } of history.survivors) cluster.sendCommand(number, { do: "report" });
+    return history.survivors.some(({ state }) => !state) ? "no report comes" : [...copiesAreEqual(history)][0]?.message;
+  });
+  cluster.record(0, { event: "phase", phase: "shutdown" });
+  await deployment.stop([...machines, ...clients], "drain");
+}
