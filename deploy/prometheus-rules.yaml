@@ -141,6 +141,50 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot write the file of the queue {{ $labels.queue }}"
+      # The rules for stores work like those for queues.
+      - alert: HearsayStoreUnavailable
+        expr: >-
+          max by (job, store) (hearsay_store_missing_copies) > 0
+          or min by (job, store) (hearsay_store_has_leader) == 0
+          or label_replace(
+            max by (job, store) (
+              (hearsay_store_voters offset 2m unless on (job, instance) hearsay_build_info)
+              or ALERTS{alertname="HearsayStoreUnavailable", cause="vanished"}
+            ) and on (job, store) last_over_time(hearsay_store_voters[7d])
+            unless on (job, store) hearsay_store_has_leader,
+            "cause", "vanished", "", ""
+          )
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The store {{ $labels.store }} has too few replicas to accept writes"
+      - alert: HearsayStoreVoterMissing
+        expr: >-
+          max by (job, store) (
+            (
+              hearsay_store_missing_voters > 0
+              or hearsay_store_failures_tolerated == 0
+                and on (job, store) max_over_time(hearsay_store_failures_tolerated[7d]) > 0
+            )
+            and hearsay_store_needs_majority == 1
+          )
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store {{ $labels.store }} has lost a voter"
+          description: "The dashboard shows how many more failures it survives."
+      - alert: HearsayStoreAlmostFull
+        expr: max by (job, store) (hearsay_store_usage_ratio) > 0.8
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The budget of the store {{ $labels.store }} is {{ $value | humanizePercentage }} full"
+      - alert: HearsayStoreFileFailing
+        expr: hearsay_store_file_failing == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the file of the store {{ $labels.store }}"
       - alert: HearsayDispatchFailed
         # A topic's series begins with its first job, so increase() alone misses a failure before the next scrape.
         expr: >-

@@ -15,6 +15,7 @@ import dashboardFiles from "./dashboard-files.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";
 import { firstPage } from "./first-page.js";
 import { type Access, Guard, hasLink, isOpen } from "./guard.js";
+import { LeaderSurvey } from "./leader-survey.js";
 import { splitLink } from "./link.js";
 import { type EndpointMetrics, endpointMetrics } from "./metrics.js";
 import type { MetricsRegistry } from "./metrics-registry.js";
@@ -26,6 +27,7 @@ import { RequestFailure } from "./request-failure.js";
 import type { Route, RouteServices, StatusAnswer } from "./route.js";
 import { routesFor } from "./routes.js";
 import type { eventsQuerySchema } from "./schemas.js";
+import { storeStatusAnswerOf } from "./store-routes.js";
 import { StreamedResponse } from "./streamed-response.js";
 import type { Subject } from "./subject.js";
 import { Topics } from "./topics.js";
@@ -99,7 +101,12 @@ export function createApplication(subject: Subject, access: Access, options: App
     measuring ??= endpointMetrics(subject, stream, registry);
     return measuring;
   };
-  const askers = { overview: new Overview(subject), topics: new Topics(), queues: new Queues() };
+  const askers = {
+    overview: new Overview(subject),
+    topics: new Topics(),
+    queues: new Queues(),
+    stores: new LeaderSurvey("stores", () => storeStatusAnswerOf),
+  };
   const files = new WebFiles(webFolder ?? dashboardFiles);
   if (playgroundFolder !== undefined) files.addFolder(playgroundPath, playgroundFolder);
   const hasPlayground = files.has(playgroundPath);

@@ -8,6 +8,7 @@ import { type Aggregator, Counter, collectDefaultMetrics, Gauge, Histogram, type
 import { HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
 import type { PeerCounters } from "../core/peer-events.js";
+import { localStores } from "../keys/store-status.js";
 import { type CustomMetric, type CustomMetrics, readMetric } from "../observe/custom-metrics.js";
 import { version } from "../observe/version.js";
 import { localQueues } from "../queue/internal.js";
@@ -17,6 +18,7 @@ import type { MetricsRegistry } from "./metrics-registry.js";
 import { countsOf } from "./peer-pages.js";
 import { queueMetrics } from "./queue-metrics.js";
 import { linkSecurities } from "./schemas.js";
+import { storeMetrics } from "./store-metrics.js";
 import type { PeerPages, Subject } from "./subject.js";
 import { TopicMetrics, topicLabelHelp } from "./topic-metrics.js";
 
@@ -99,6 +101,7 @@ export class Metrics {
       this.#addPeers();
       this.#addTopics();
       this.#addQueues();
+      this.#addStores();
       this.#addShards();
     }
     if (subject.kind !== "peer") this.#addSeeds();
@@ -236,6 +239,11 @@ export class Metrics {
   #addQueues(): void {
     const read = () => this.#subject.peers().flatMap(({ peer }) => localQueues(peer));
     for (const [name, metric] of queueMetrics(read)) this.#add(name, metric);
+  }
+
+  #addStores(): void {
+    const read = () => this.#subject.peers().flatMap(({ peer }) => localStores(peer));
+    for (const [name, metric] of storeMetrics(read)) this.#add(name, metric);
   }
 
   /** A set of shards has series from the moment when this process hosts it. */

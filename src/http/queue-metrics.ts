@@ -1,10 +1,7 @@
-/**
- * The metrics of the queues that a process has open. A scrape sends nothing over the network. Only a queue's leader
- * reports its state, so that a sum over all processes counts each job once.
- */
-import { type Aggregator, Counter, Gauge, type Metric } from "prom-client";
-import type { LocalQueue, QueueStatus, QueueTotals, VotingStatus } from "../queue/index.js";
-import { missingVoters } from "../queue-admin/voters.js";
+/** The metrics of the queues that a process has open. */
+import { Counter, Gauge, type Metric } from "prom-client";
+import type { LocalQueue, QueueStatus, QueueTotals } from "../queue/index.js";
+import { type LeaderGauge, ofLeader, oncePerScrape, replicaGauges } from "./replica-gauges.js";
 
 const totals: Readonly<Record<keyof QueueTotals, string>> = {
   added: "Jobs accepted while this process led the queue.",
@@ -13,7 +10,7 @@ const totals: Readonly<Record<keyof QueueTotals, string>> = {
   failed: "Jobs whose last attempt failed while this process led the queue.",
 };
 
-const leaderGauges: readonly (readonly [name: string, help: string, read: (status: QueueStatus) => number])[] = [
+const leaderGauges: readonly LeaderGauge<QueueStatus>[] = [
   [
     "oldest_waiting_seconds",
     "How long the oldest waiting job has been due.",
@@ -29,89 +26,26 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
   ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs }) => completedJobs],
   ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],
   ["workers", "Processes that can be given jobs.", ({ workers }) => workers],
-  ["replicas", "Running replicas, including standbys.", ({ replicas }) => replicas.length],
-  ["missing_copies", "Further replicas that the queue needs to accept jobs.", ({ missingCopies }) => missingCopies],
 ];
-
-const votingGauges: readonly (readonly [name: string, help: string, read: (voting: VotingStatus) => number])[] = [
-  ["voters", "Copies whose votes count, including missing ones.", ({ voters }) => voters.length],
-  ["missing_voters", "Voters that are absent, or cannot store the queue.", (voting) => missingVoters(voting).length],
-  ["needs_majority", "1 if the queue waits without a majority, else 0.", (voting) => Number(voting.needsMajority)],
-  [
-    "failures_tolerated",
-    "Further replicas that can fail at once without stopping the queue.",
-    ({ failuresTolerated }) => failuresTolerated,
-  ],
-];
-
-const ofLeader = (help: string): string => `${help} Only the leader reports it.`;
 
 /** The metrics by name, in no registry yet. `read` is called at each scrape. */
 export function queueMetrics(read: () => readonly LocalQueue[]): Map<string, Metric> {
-  const metrics = new Map<string, Metric>();
-  let snapshot: readonly LocalQueue[] | undefined;
-  /** Reads the queues once for all metrics of a scrape. */
-  const queues = (): readonly LocalQueue[] => {
-    if (snapshot === undefined) {
-      snapshot = read();
-      queueMicrotask(() => {
-        snapshot = undefined;
-      });
-    }
-    return snapshot;
-  };
-  const gauge = (
-    suffix: string,
-    help: string,
-    aggregator: Aggregator,
-    fill: (gauge: Gauge, queue: LocalQueue) => void,
-  ): void => {
-    const name = `hearsay_queue_${suffix}`;
-    const metric = new Gauge({
-      name,
-      help,
-      aggregator,
-      labelNames: ["queue", "state"],
-      registers: [],
-      collect() {
-        // A former leader must not keep reporting its last values.
-        this.reset();
-        for (const queue of queues()) fill(this, queue);
-      },
-    });
-    metrics.set(name, metric);
-  };
-
-  gauge(
-    "jobs",
-    ofLeader("Stored jobs, by state: waiting, delayed, running or failed."),
-    "max",
-    (metric, { name: queue, status }) => {
-      if (status === undefined) return;
-      for (const [state, count] of Object.entries(status.counts)) metric.set({ queue, state }, count);
+  const queues = oncePerScrape(read);
+  const jobsName = "hearsay_queue_jobs";
+  const jobs = new Gauge({
+    name: jobsName,
+    help: ofLeader("Stored jobs, by state: waiting, delayed, running or failed."),
+    aggregator: "max",
+    labelNames: ["queue", "state"],
+    registers: [],
+    collect() {
+      this.reset();
+      for (const { name: queue, status } of queues())
+        if (status !== undefined)
+          for (const [state, count] of Object.entries(status.counts)) this.set({ queue, state }, count);
     },
-  );
-  for (const [suffix, help, valueFor] of leaderGauges) {
-    gauge(suffix, ofLeader(help), "max", (metric, { name: queue, status }) => {
-      if (status !== undefined) metric.set({ queue }, valueFor(status));
-    });
-  }
-  for (const [suffix, help, valueFor] of votingGauges) {
-    gauge(suffix, ofLeader(help), "max", (metric, { name: queue, status }) => {
-      if (status?.voting !== undefined) metric.set({ queue }, valueFor(status.voting));
-    });
-  }
-  gauge(
-    "has_leader",
-    "1 if this process knows a leader, else 0. Processes without a replica report it too.",
-    "min",
-    (metric, { name: queue, leader }) => {
-      metric.set({ queue }, Number(leader !== undefined));
-    },
-  );
-  gauge("file_failing", "1 if this replica cannot write its file, else 0.", "max", (metric, local) => {
-    if (local.role !== "client") metric.set({ queue: local.name }, Number(local.fileError !== undefined));
   });
+  const metrics = new Map<string, Metric>([[jobsName, jobs], ...replicaGauges("queue", queues, leaderGauges)]);
   for (const total of Object.keys(totals) as (keyof QueueTotals)[]) {
     const name = `hearsay_queue_jobs_${total}_total`;
     const metric = new Counter({

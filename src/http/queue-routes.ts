@@ -1,29 +1,17 @@
 /** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
-import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { deleteQueue, type JobInfo, type Queue } from "../queue/index.js";
 import { createMissingQueue, replacePayload, retryAllFailed } from "../queue-admin/actions.js";
 import { jobWithOptions, schedulesWithTiming } from "../queue-admin/details.js";
 import { addJob, listRange, logTail, stateOf } from "../queue-admin/pages.js";
 import { withQueue } from "../queue-admin/survey.js";
+import { onPeer, waitMs } from "./leader-calls.js";
 import { failedJobOf, jobAnswerOf, jobPage, payloadAnswerOf, peerRefsOf, shortened } from "./queue-jobs.js";
-import { type FailureStatus, RequestFailure } from "./request-failure.js";
+import { RequestFailure } from "./request-failure.js";
 import { get, post, type Route, type RouteServices } from "./route.js";
 import * as schemas from "./schemas.js";
-import type { PeerPages } from "./subject.js";
 
 const kinds = ["peer", "network"] as const;
-/** The timeout of queue calls. It is long enough for a failover, and shorter than the dashboard's request timeout. */
-const waitMs = 8_000;
-
-/** The HTTP status for each error code. All other queue errors are temporary, and get 503. */
-const statuses: Readonly<Partial<Record<HearsayErrorCode, FailureStatus>>> = {
-  "bad-option": 400,
-  "bad-payload": 400,
-  "bad-topic": 400,
-  "no-responder": 404,
-  "too-large": 413,
-};
 
 const summaries = {
   retry: "Gives failed jobs all their attempts again.",
@@ -258,17 +246,6 @@ async function jobIn(queue: Queue, keyOrId: string): Promise<JobInfo> {
   const job = await queue.get(keyOrId, { waitMs });
   if (job === undefined) throw noJob(keyOrId);
   return job;
-}
-
-async function onPeer<Result>({ subject }: RouteServices, use: (pages: PeerPages) => Promise<Result>): Promise<Result> {
-  const [pages] = subject.peers();
-  if (pages === undefined) throw new RequestFailure(404, "nobody", "no native peer is running here");
-  try {
-    return await use(pages);
-  } catch (error) {
-    if (!(error instanceof HearsayError)) throw error;
-    throw new RequestFailure(statuses[error.code] ?? 503, error.code, error.message);
-  }
 }
 
 function onQueue<Result>(

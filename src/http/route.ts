@@ -2,10 +2,11 @@
 
 import type { z } from "zod";
 import type { EventStream } from "./event-stream.js";
+import type { LeaderSurvey } from "./leader-survey.js";
 import type { EndpointMetrics } from "./metrics.js";
 import type { Overview } from "./overview.js";
 import type { Queues } from "./queues.js";
-import type { SelfAnswer } from "./schemas.js";
+import type { SelfAnswer, StoreStatusAnswer } from "./schemas.js";
 import { noQuerySchema } from "./schemas.js";
 import type { Subject } from "./subject.js";
 import type { Topics } from "./topics.js";
@@ -23,6 +24,7 @@ export interface RouteServices {
   readonly overview: Overview;
   readonly topics: Topics;
   readonly queues: Queues;
+  readonly stores: LeaderSurvey<StoreStatusAnswer>;
 }
 
 /** A request that has been validated. */

@@ -7,6 +7,7 @@ import { queueRoutes } from "./queue-routes.js";
 import { RequestFailure, unknownNameFailure } from "./request-failure.js";
 import { get, pageOf, post, type Route, type RouteServices } from "./route.js";
 import * as schemas from "./schemas.js";
+import { storeRoutes } from "./store-routes.js";
 import type { ClassicPages, PeerPages, SeedPages, Subject, WriteRequest } from "./subject.js";
 
 const everybody = ["peer", "seed", "network"] as const;
@@ -299,7 +300,9 @@ const actions: readonly Route[] = [
 
 /** All routes of an endpoint of this kind. */
 export function routesFor(kind: Subject["kind"]): Route[] {
-  return [...health, ...readings, ...actions, ...queueRoutes].filter(({ kinds }) => kinds.includes(kind));
+  return [...health, ...readings, ...actions, ...queueRoutes, ...storeRoutes].filter(({ kinds }) =>
+    kinds.includes(kind),
+  );
 }
 
 function peerOf(subject: Subject, name: string | undefined): PeerPages {

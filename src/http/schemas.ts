@@ -18,4 +18,5 @@ export * from "./schemas/peer-answers.js";
 export * from "./schemas/queries.js";
 export * from "./schemas/queues.js";
 export * from "./schemas/requests.js";
+export * from "./schemas/stores.js";
 export * from "./schemas/topics.js";

@@ -93,7 +93,6 @@ export {
   durationMaxMs,
   type EntryRecord,
   type EventRecord,
-  errorCharactersMax,
   idOf,
   isMarkedOverdue,
   isOfBullmq,

@@ -22,6 +22,7 @@ const refused = of("a", "hearsay_connections_refused_total", ',reason="wrong-sec
 const lost = of("a", "hearsay_messages_lost_total");
 const expiry = of("a", "hearsay_certificate_expiry_time_seconds");
 const queue = (name: string, instance = "a") => of(instance, `hearsay_queue_${name}`, ',queue="mail"');
+const store = (name: string) => of("a", `hearsay_store_${name}`, ',store="app"');
 const jobs = (state: string) => of("a", "hearsay_queue_jobs", `,queue="mail",state="${state}"`);
 const oldest = queue("oldest_waiting_seconds");
 const dispatchFailed = of("a", "hearsay_jobs_failed_total", ',topic="mail"');
@@ -54,7 +55,6 @@ const healthy: Series = {
   [jobs("failed")]: always(0),
   [dispatchFailed]: always(0),
   [failedOpens]: always(0),
-  [lostStates]: always(0),
   [refused]: always(0),
   [expiry]: always(30 * 86_400),
   'up{job="other",instance="a"}': always(0),
@@ -160,7 +160,6 @@ const cases: readonly (readonly [
     [10, 14, 19, 24, 29],
   ],
   ["a host has recovered", { [failedOpens]: "0+0x9 48+0x180" }, undefined, [21, 180]],
-  ["states were lost long ago", { [lostStates]: "0+0x9 16+0x180" }, undefined, [16, 180]],
   ["a queue lacks a replica", { [queue("missing_copies")]: always(1) }, "HearsayQueueUnavailable", [2, 20]],
   [
     "a queue has no replica",
@@ -248,6 +247,17 @@ const cases: readonly (readonly [
   ],
   ["a queued job fails", { [jobs("failed")]: always(1) }, "HearsayQueueJobsFailed", [0, 20]],
   ["a disk is full", { [queue("file_failing")]: always(1) }, "HearsayQueueFileFailing", [2]],
+  ["a store lacks a replica", { [store("missing_copies")]: always(1) }, "HearsayStoreUnavailable", [2, 20]],
+  ["a store has no leader", { [store("has_leader")]: always(0) }, "HearsayStoreUnavailable", [2]],
+  ["a store changes its leader", { [store("has_leader")]: "1 0 1+0x20" }, undefined, [1, 3]],
+  [
+    "a store's voter stays away",
+    { [store("missing_voters")]: always(1), [store("needs_majority")]: always(1) },
+    "HearsayStoreVoterMissing",
+    [10],
+  ],
+  ["a store fills up", { [store("usage_ratio")]: always(0.9) }, "HearsayStoreAlmostFull", [2]],
+  ["a store's disk is full", { [store("file_failing")]: always(1) }, "HearsayStoreFileFailing", [2]],
   ["a dispatched job fails", { [dispatchFailed]: "0+0x9 1+0x20" }, "HearsayDispatchFailed", [10, 13]],
   ["a topic's first job fails", { [dispatchFailed]: "_x10 1+0x20" }, "HearsayDispatchFailed", [10, 13]],
   ["a scrape fails long after a job", { [dispatchFailed]: "1+0x9 stale 1+0x20" }, undefined, [9, 11, 15]],

@@ -1,6 +1,8 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { beforeAll, describe, expect, test } from "vitest";
+import { openKeys } from "../../src/keys/index.js";
 import { openQueue } from "../../src/queue/index.js";
+import { openOnDisk, queueOfStore } from "../../src/queue/internal.js";
 import { until } from "../support/patience.js";
 import {
   eventsUntil,
@@ -44,6 +46,8 @@ const bodies: Record<string, unknown> = {
 };
 
 const queries: Record<string, string> = {
+  "/api/v1/stores/keys": "?store=app",
+  "/api/v1/stores/value": "?store=app&key=motd",
   "/api/v1/queues/failed": "?queue=mail",
   "/api/v1/queues/jobs": "?queue=mail&state=waiting",
   "/api/v1/queues/job": "?queue=mail&job=welcome",
@@ -75,6 +79,9 @@ describe("responses match the API description", () => {
       for (const pages of scene.subject.peers().slice(0, 1)) {
         const mail = await openQueue(pages.peer, "mail", { store: true, copies: 1 });
         await Promise.all([mail.add("ann", { key: "welcome" }), mail.schedule("daily", "", { everyMs: 86_400_000 })]);
+        // These peers have no data directory, so the store is kept in memory.
+        await openOnDisk(pages.peer, queueOfStore("app"), { store: true, copies: 1 }, "keys");
+        await (await openKeys(pages.peer, "app")).set("motd", "hello");
       }
       if (kind !== "seed") {
         const stream = await scene.get("/api/v1/events?types=message");
@@ -99,7 +106,7 @@ describe("responses match the API description", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 39, seed: 8, network: 50 }[kind]);
+      expect(called).toHaveLength({ peer: 42, seed: 8, network: 53 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

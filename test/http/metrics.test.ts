@@ -1,8 +1,10 @@
 import { readFileSync } from "node:fs";
 import { beforeAll, expect, test } from "vitest";
+import { openKeys } from "../../src/keys/index.js";
 import { queryDirectory } from "../../src/net/diagnostics/directory-query.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
+import { openOnDisk, queueOfStore } from "../../src/queue/internal.js";
 import { environment } from "../../src/runtime/environment.js";
 import { openShards } from "../../src/shards/index.js";
 import { allMetrics } from "../../tools/build/metrics.js";
@@ -21,6 +23,7 @@ beforeAll(async () => {
   const made = {
     peer: peerScene({}, { insecure: true }),
     queue: peerScene().then(withQueue),
+    store: peerScene().then(withStore),
     shards: peerScene().then(withShards),
     seed: seedScene(),
     network: networkScene(3),
@@ -37,6 +40,13 @@ beforeAll(async () => {
 
 async function withQueue(scene: PeerScene): Promise<PeerScene> {
   await (await openQueue(scene.first.peer, "mail", { store: true, copies: 1 })).counts();
+  return scene;
+}
+
+async function withStore(scene: PeerScene): Promise<PeerScene> {
+  // These peers have no data directory, so the store is kept in memory.
+  await openOnDisk(scene.first.peer, queueOfStore("app"), { store: true, copies: 1 }, "keys");
+  await (await openKeys(scene.first.peer, "app")).set("motd", "hello");
   return scene;
 }
 

@@ -137,7 +137,17 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
 
   test("nothing is cut off or too small to read, even on a phone", async () => {
     await page.setViewportSize({ width: 390, height: 844 });
-    for (const part of ["Incidents", "Overlay", "Topics", "Queues", "Directory", "Timeline", "Maps", "Messages"]) {
+    for (const part of [
+      "Incidents",
+      "Overlay",
+      "Topics",
+      "Queues",
+      "Stores",
+      "Directory",
+      "Timeline",
+      "Maps",
+      "Messages",
+    ]) {
       await page.getByRole("navigation").getByRole("button", { name: part }).click();
       expect(await page.evaluate(misfits), part).toEqual([]);
     }

@@ -2,6 +2,7 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Peer } from "../../src/index.js";
+import type { Keys } from "../../src/keys/index.js";
 import type { Queue } from "../../src/queue/index.js";
 import { until, Workshop } from "../cli/running.js";
 import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
@@ -167,6 +168,37 @@ describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => 
     expect(await asking).toContain("It is running. Its handler goes on");
     await said(page, "Removed a running job. Its handler goes on");
     await said(page, "You have removed this job.");
+  });
+
+  test("a store is shown with its trouble and its keys, and a value is read whole, all as text", async () => {
+    const { peer, url } = await application();
+    const keys: Keys = await (await built("keys/index.js")).openKeys(peer, "app", { maxBytes: 100_000 });
+    const note = `<img src=x>\u202e${"word ".repeat(600)}end`;
+    await keys.set("note\u202e", note, { ttlMs: 3_600_000 });
+    await expect(async () => {
+      for (let at = 100; at < 1_000; at++) await keys.set(`user/${at}`, { bio: "x".repeat(1_000) });
+    }).rejects.toMatchObject({ code: "busy" });
+    const page = await pageAt(`${url}#/incidents`);
+    await said(page, /The store “app” is .*full/);
+    expect(await page.innerText(".wall")).not.toMatch(/No recent incidents|queue “/);
+    await page.getByRole("link", { name: "app", exact: true }).click();
+    await said(page, /leader, file/);
+    await press(page, "note\\x202e");
+    expect(await readWhole(page)).toBe(JSON.stringify(note).replace("\u202e", "\\x202e"));
+    await page.getByLabel("Prefix of the keys").fill("user/");
+    await page.reload();
+    await press(page, "Next");
+    await said(page, "user/120");
+    expect(await page.locator(".job-title button").allTextContents()).toEqual(
+      Array.from({ length: 20 }, (_, at) => `user/${120 + at}`),
+    );
+    await expectAccessible(page, ".stores");
+
+    await page.getByRole("link", { name: "Stores" }).click();
+    await said(page, "1 store");
+    await expectAccessible(page, ".stores");
+    await page.evaluate("location.hash = '#/queues'");
+    await said(page, "1 queue");
   });
 
   test("a job that is added while the process is stalled may have been added, and stays in the form", async () => {

@@ -8,6 +8,8 @@ test.each<Partial<Place>>([
   {},
   { view: "values", dock: "values", stage: "graph", peer: "127.0.0.1:5000" },
   { view: "graph", stage: "wall", dock: "timeline" },
+  { view: "messages", topic: odd },
+  { view: "stores", stage: "stores", inStores: { store: odd, prefix: odd } },
   { view: "queues", stage: "queues", inQueues: { sort: "failed" } },
   { view: "queues", stage: "queues", inQueues: { queue: odd, list: "failed", page: 3, range: "1h", job: odd } },
 ])("the URL of %j round-trips", (changes) => {

@@ -37,6 +37,7 @@ import {
   totals,
   view,
 } from "./state.js";
+import { StoresView } from "./stores/stores-view.js";
 import { TimelineView } from "./timeline-view.js";
 import { TokenForm } from "./token-form.js";
 import { TopicsView } from "./topics-view.js";
@@ -60,6 +61,7 @@ const views: readonly (readonly [view: View, words: string, path: string])[] = [
   ],
   ["topics", "Topics", "M6.500 2.500l-1.500 11M11 2.500l-1.500 11M3 6h10.500M2.500 10h10.500"],
   ["queues", "Queues", "M2 4v8M5.500 4v8M9 8h5M11.800 5.500L14.200 8l-2.400 2.500"],
+  ["stores", "Stores", "M3 4a5 1.800 0 1 0 10 0a5 1.800 0 1 0-10 0v8a5 1.800 0 0 0 10 0v-8M3 8a5 1.800 0 0 0 10 0"],
   ["messages", "Messages", "M2.500 3.500h11v7h-6l-3 3v-3h-2Z"],
   ["directory", "Directory", "M3 4h10M3 8h10M3 12h10"],
   ["seeds", "Seeds", "M2.500 2.500h4v4h-4ZM2.500 9.500h4v4h-4ZM9.500 4.500h4M9.500 11.500h4"],
@@ -165,7 +167,7 @@ function isPartHere(part: View): boolean {
   return hasPart(part) && (part !== "actions" || !hasWall.value);
 }
 
-/** Incidents, overlay, topics and queues. Seeds and classic peers ask no other peers, so they have only the overlay. */
+/** Incidents, overlay, topics, queues and stores. Seeds and classic peers ask no other peers, so they have only the overlay. */
 function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
   if (!hasWall.value) return <GraphView />;
   return (
@@ -181,6 +183,7 @@ function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
       {stage.value === "graph" ? <GraphView /> : null}
       {stage.value === "topics" ? <TopicsView endpoint={endpoint} /> : null}
       {stage.value === "queues" ? <QueuesView endpoint={endpoint} /> : null}
+      {stage.value === "stores" ? <StoresView endpoint={endpoint} /> : null}
     </div>
   );
 }

@@ -37,7 +37,8 @@ export function formatRate(perS: number | null | undefined): string {
 export function formatBytes(count: number | null): string {
   if (count === null) return "–";
   if (count < 1_000) return count === 0 ? "0" : `${count} B`;
-  return count < 1_000_000 ? `${(count / 1_000).toFixed(1)} kB` : `${(count / 1_000_000).toFixed(1)} MB`;
+  if (count < 1e6) return `${(count / 1_000).toFixed(1)} kB`;
+  return count < 1e9 ? `${(count / 1e6).toFixed(1)} MB` : `${(count / 1e9).toFixed(1)} GB`;
 }
 
 const digits = new Intl.NumberFormat("en", { useGrouping: true });

@@ -9,6 +9,7 @@ const keys: readonly (readonly [key: string, does: string, part?: View])[] = [
   ["i", "incidents", "wall"],
   ["o", "topics", "topics"],
   ["q", "queues", "queues"],
+  ["k", "stores and their keys", "stores"],
   ["d", "directory", "directory"],
   ["s", "the seeds’ lists", "seeds"],
   ["l", "timeline"],
@@ -56,6 +57,8 @@ function press(key: string): boolean {
       return go("topics", "#search-topics");
     case "q":
       return go("queues", "#search-queues");
+    case "k":
+      return go("stores", ".stores h2");
     case "d":
       return go("directory", ".directory button, .directory input");
     case "s":

@@ -1,7 +1,7 @@
 /** Keeps the URL and the page in agreement, so that links, reloads and the Back button work. */
 import { batch, computed, effect } from "@preact/signals";
 import { docks, fragmentOf, type Place, placeOf } from "./place.js";
-import { dock, followedTopic, hasPart, inQueues, isOnStage, selected, self, stage, view } from "./state.js";
+import { dock, followedTopic, hasPart, inQueues, inStores, isOnStage, selected, self, stage, view } from "./state.js";
 
 function currentPlace(): Place {
   return {
@@ -11,6 +11,7 @@ function currentPlace(): Place {
     peer: selected.value,
     topic: followedTopic.value || undefined,
     inQueues: inQueues.value,
+    inStores: inStores.value,
   };
 }
 
@@ -24,6 +25,7 @@ function showLocation(): void {
     selected.value = place.peer;
     followedTopic.value = place.topic ?? "";
     inQueues.value = place.inQueues;
+    inStores.value = place.inStores ?? {};
   });
 }
 
@@ -55,11 +57,19 @@ function writeLocation(): void {
   const place = currentPlace();
   const fragment = fragmentOf(place);
   if (fragment === location.hash) return;
-  // The arrow keys step through the peers, and a topic is typed. A history entry for each key would bury the previous view.
+  // The arrow keys step through the peers, and topics and prefixes are typed. A history entry for each key would bury the previous view.
   const before = placeOf(location.hash);
   // Going back to a tab that this endpoint lacks would lead here again.
   const isCorrected = before === undefined || !hasPart(before.view) || !hasPart(before.dock);
-  if (isCorrected || fragmentOf({ ...before, peer: place.peer, topic: place.topic }) === fragment)
+  if (
+    isCorrected ||
+    fragmentOf({
+      ...before,
+      peer: place.peer,
+      topic: place.topic,
+      inStores: { ...before.inStores, prefix: place.inStores?.prefix },
+    }) === fragment
+  )
     history.replaceState(null, "", fragment);
   else history.pushState(null, "", fragment);
 }

@@ -6,6 +6,7 @@ const paths = {
   graph: "overlay",
   topics: "topics",
   queues: "queues",
+  stores: "stores",
   messages: "messages",
   directory: "directory",
   seeds: "seeds",
@@ -15,7 +16,7 @@ const paths = {
 } as const;
 
 /** The tabs in the middle, on wide screens. */
-export const stages = ["wall", "graph", "topics", "queues"] as const;
+export const stages = ["wall", "graph", "topics", "queues", "stores"] as const;
 /** The tabs at the bottom, on wide screens. */
 export const docks = ["directory", "seeds", "timeline", "values"] as const;
 /** What the page of a queue can list. */
@@ -43,6 +44,13 @@ export interface QueuePlace {
   readonly job?: string | undefined;
 }
 
+/** The location within the Stores tab. Without a store, the tab lists all stores. */
+export interface StorePlace {
+  readonly store?: string | undefined;
+  /** Only keys that begin with it are listed. */
+  readonly prefix?: string | undefined;
+}
+
 /** The view state that a URL encodes. */
 export interface Place {
   readonly view: View;
@@ -53,10 +61,11 @@ export interface Place {
   /** The topic whose messages are listed. Default: all. */
   readonly topic?: string | undefined;
   readonly inQueues: QueuePlace;
+  readonly inStores?: StorePlace | undefined;
 }
 
 /** The fragment for a place, such as `#/queues?queue=mail&list=failed`. Values that the view implies are omitted. */
-export function fragmentOf({ view, stage, dock, peer, topic, inQueues }: Place): string {
+export function fragmentOf({ view, stage, dock, peer, topic, inQueues, inStores }: Place): string {
   const { sort, queue, list, page, range, job } = stage === "queues" ? inQueues : ({} as QueuePlace);
   const values = {
     stage: stage === (stages.find((one) => one === view) ?? "wall") ? undefined : paths[stage],
@@ -67,6 +76,7 @@ export function fragmentOf({ view, stage, dock, peer, topic, inQueues }: Place):
     page: page === 1 ? undefined : page,
     range,
     job,
+    ...(stage === "stores" && inStores),
     peer,
     topic,
   };
@@ -78,6 +88,11 @@ export function fragmentOf({ view, stage, dock, peer, topic, inQueues }: Place):
 /** The link to a place in the Queues tab. */
 export function queueLink(inQueues: QueuePlace): string {
   return fragmentOf({ view: "queues", stage: "queues", dock: "directory", peer: undefined, inQueues });
+}
+
+/** The link to a place in the Stores tab. */
+export function storeLink(inStores: StorePlace): string {
+  return fragmentOf({ view: "stores", stage: "stores", dock: "directory", peer: undefined, inQueues: {}, inStores });
 }
 
 /** The reverse of {@link fragmentOf}. Undefined if it names no view. Values that make no sense are ignored. */
@@ -97,6 +112,7 @@ export function placeOf(fragment: string): Place | undefined {
     range: given("range") === "1h" ? "1h" : undefined,
     job: given("job"),
   };
+  const inStores = given("store") === undefined ? undefined : { store: given("store"), prefix: given("prefix") };
   return {
     view,
     stage: tabOf(stages, "stage"),
@@ -104,5 +120,6 @@ export function placeOf(fragment: string): Place | undefined {
     peer: given("peer"),
     topic: given("topic"),
     inQueues,
+    inStores,
   };
 }

@@ -30,7 +30,7 @@ import { incidentsOf, shortIdOf } from "./incidents.js";
 import type { Message } from "./messages.js";
 import { labelsOf } from "./names.js";
 import { conditionsOf } from "./overview.js";
-import { docks, type Place, type QueuePlace, stages, type View } from "./place.js";
+import { docks, type Place, type QueuePlace, type StorePlace, stages, type View } from "./place.js";
 import type { TimelineLine } from "./timeline.js";
 
 /** The state of the connection to the endpoint. */
@@ -123,7 +123,7 @@ export const isClassic = computed(() => self.value?.kind === "network" && self.v
 
 /** Whether the endpoint has anything to show in a part of the page. */
 export function hasPart(part: View): boolean {
-  if (part === "wall" || part === "topics" || part === "queues") return hasWall.value;
+  if (part === "wall" || part === "topics" || part === "queues" || part === "stores") return hasWall.value;
   if (part === "directory" || part === "values") return !isClassic.value;
   return part !== "seeds" || (self.value?.kind === "network" && self.value.dialect !== "native");
 }
@@ -135,18 +135,22 @@ export const stage = signal<Place["stage"]>("wall");
 /** What the Queues tab shows. */
 export const inQueues = signal<QueuePlace>({});
 
+/** What the Stores tab shows. */
+export const inStores = signal<StorePlace>({});
+
 /** Whether a part is one of {@link stages}. */
 export function isOnStage(part: View): part is Place["stage"] {
   return stages.some((one) => one === part);
 }
 
-/** Shows a part of the page. The Queues tab begins with the list of all queues. */
+/** Shows a part of the page. The tabs of queues and stores begin with their lists. */
 export function show(part: View): void {
   batch(() => {
     view.value = part;
     if (isOnStage(part)) stage.value = part;
     dock.value = docks.find((tab) => tab === part) ?? dock.value;
     if (part === "queues") inQueues.value = {};
+    if (part === "stores") inStores.value = {};
   });
 }
 

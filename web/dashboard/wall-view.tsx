@@ -6,13 +6,17 @@ import { keyOf } from "../graph/picture.js";
 import { StatusIcon } from "../graph/status-icon.js";
 import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
+import { printableText } from "./escapes.js";
 import { counted, formatBytes, formatLatency, formatNumber, formatRate } from "./format.js";
 import { describeIncident, type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
 import { conditionIcons, figuresOf, groupingTags, groupsOf, isLate, type PeerCondition } from "./overview.js";
 import { areQueuesFine, QueueIncidents } from "./queues/queue-incidents.js";
-import { queueTroubles, useQueues } from "./queues/queue-state.js";
+import { queues, useQueues } from "./queues/queue-state.js";
+import { Troubles } from "./queues/queue-troubles.js";
+import { useSurvey } from "./queues/surveyed.js";
 import { saveFile } from "./save-file.js";
 import { conditions, incidents, labels, overview, overviewBefore, self } from "./state.js";
+import { areStoresFine, stores } from "./stores/store-state.js";
 
 const signs: Readonly<Record<IncidentKind, Marker>> = {
   killed: "dead",
@@ -35,6 +39,7 @@ const nameOf = (peer: string) => labels.value.get(peer) ?? peer;
 /** The incidents of the whole network, and the state of all peers. Any peer can show them. */
 export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
   useQueues(endpoint);
+  useSurvey(stores, endpoint);
   const { value } = overview;
   if (value === undefined) {
     return (
@@ -56,6 +61,12 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
         <p class="why">Classic peers send no reports. The overlay and the timeline show them.</p>
       ) : null}
       <QueueIncidents endpoint={endpoint} />
+      {stores.failure.value === undefined ? null : (
+        <p class="late" role="note">
+          The stores can’t be read: {printableText(stores.failure.value)}
+        </p>
+      )}
+      <Troubles among={stores.troubles.value} />
       <Incidents />
       <Disagreements />
       <Peers />
@@ -111,7 +122,8 @@ function lateness({ report }: OverviewPeer): string {
 }
 
 function Incidents() {
-  if (incidents.value.length === 0) return areQueuesFine.value ? <p class="calm">No recent incidents.</p> : null;
+  if (incidents.value.length === 0)
+    return areQueuesFine.value && areStoresFine.value ? <p class="calm">No recent incidents.</p> : null;
   return (
     <ol class="incidents">
       {incidents.value.map((incident) => (
@@ -286,7 +298,7 @@ function save(): void {
     (incident) => `${clockMs(incident.at)} ${describeIncident(incident, nameOf).join(" → ")}`,
   );
   const text = JSON.stringify(
-    { incidents: lines, queues: queueTroubles.value, overview: overview.value },
+    { incidents: lines, queues: queues.troubles.value, stores: stores.troubles.value, overview: overview.value },
     undefined,
     1,
   );

@@ -57,8 +57,8 @@ export const queueStatusSchema = z
     hasRetried: z.boolean().optional().describe("an attempt has failed under this leader, and was to be repeated"),
     bytes: count,
     usage: z.number().min(0).describe("the share of the capacity that no eviction can free"),
-    copies: count.describe("replicas that must have a job before it is accepted"),
-    missingCopies: count.describe("above 0, the queue accepts no jobs"),
+    copies: count.describe("replicas that must have a write before it is confirmed"),
+    missingCopies: count.describe("above 0, no write is accepted"),
     voting: votingSchema.optional().describe("absent before the first election"),
     workers: count.describe("processes that can be given jobs"),
     replicas: z.array(
@@ -81,6 +81,14 @@ export const queueStatusSchema = z
   })
   .meta({ id: "QueueStatus" });
 
+/** What the status of a queue and that of a store have in common. */
+export const replicationSchema = queueStatusSchema.pick({
+  copies: true,
+  missingCopies: true,
+  voting: true,
+  replicas: true,
+});
+
 /** One queue. */
 export const queueSchema = z
   .object({
@@ -99,7 +107,7 @@ export const queueSchema = z
             "damaged-file",
             "missing-voter",
           ]),
-          text: z.string().describe("for people; it continues the words “the queue”"),
+          text: z.string().describe("for people; it continues the words “the queue” or “the store”"),
           remedy: z.string(),
         }),
       )
@@ -352,6 +360,8 @@ export const addedJobSchema = z
 
 /** See {@link queueStatusSchema}. */
 export type QueueStatusAnswer = z.infer<typeof queueStatusSchema>;
+/** See {@link replicationSchema}. */
+export type ReplicationAnswer = z.infer<typeof replicationSchema>;
 /** See {@link queueSchema}. */
 export type QueueAnswer = z.infer<typeof queueSchema>;
 /** See {@link queuesSchema}. */

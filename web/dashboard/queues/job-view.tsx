@@ -11,8 +11,8 @@ import { fateOf } from "./job-fate.js";
 import { JobPayload } from "./job-payload.js";
 import { attemptsText, durationText, relativeTime } from "./job-text.js";
 import { PeerLink } from "./peer-link.js";
-import type { QueueProps } from "./queue-state.js";
-import { QueueTroubles } from "./queue-troubles.js";
+import { type QueueProps, queues } from "./queue-state.js";
+import { Troubles } from "./queue-troubles.js";
 import { useAnswer } from "./use-answer.js";
 
 const restMs = 2_500;
@@ -57,7 +57,7 @@ export function JobView({ job: wanted, ...props }: QueueProps & { readonly job: 
       ) : job === undefined ? (
         <p class="empty">Loading …</p>
       ) : null}
-      {job?.finishedAt === null ? <QueueTroubles queue={queue} /> : null}
+      {job?.finishedAt === null ? <Troubles among={queues.troubles.value} of={queue} /> : null}
       {job === undefined ? null : <Facts job={job} />}
       {/* It stays when the job has gone, because it may hold an edit that was not saved. */}
       {answer === undefined ? null : <JobPayload key={answer.id} job={answer} isGone={isGone} {...props} />}

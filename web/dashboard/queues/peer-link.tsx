@@ -4,7 +4,7 @@ import { open } from "../action-client.js";
 import { printableText } from "../escapes.js";
 import { shortIdOf } from "../incidents.js";
 import { nameOf } from "../state.js";
-import { localNameOf } from "./queue-state.js";
+import { localNameOf } from "./surveyed.js";
 
 /** The name of a replica or a worker. Of one that the member list has forgotten, only the id is known. */
 export function peerName(peer: PeerRef): string {

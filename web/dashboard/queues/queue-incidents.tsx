@@ -5,16 +5,16 @@ import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
 import { queueLink } from "../place.js";
 import { isRetrying, LatestFailures } from "./latest-failures.js";
-import { queues, queuesAnswer, queuesFailure } from "./queue-state.js";
-import { QueueTroubles } from "./queue-troubles.js";
+import { queues } from "./queue-state.js";
+import { Troubles } from "./queue-troubles.js";
 import { missingVoterCount } from "./queue-voters.js";
 
 /** Whether all queues are known to be fine. Until they have answered, the page must not say that all is well. */
 export const areQueuesFine = computed(
   () =>
-    queuesAnswer.value !== undefined &&
-    queuesFailure.value === undefined &&
-    queues.value.every(({ status, troubles }) => status !== null && troubles.length === 0 && isFine(status)),
+    queues.answer.value !== undefined &&
+    queues.failure.value === undefined &&
+    queues.all.value.every(({ status, troubles }) => status !== null && troubles.length === 0 && isFine(status)),
 );
 
 function isFine(status: QueueStatusAnswer): boolean {
@@ -26,15 +26,15 @@ function isFine(status: QueueStatusAnswer): boolean {
 export function QueueIncidents({ endpoint }: { readonly endpoint: Endpoint }) {
   return (
     <div class="queue-incidents">
-      {queuesFailure.value === undefined ? null : (
+      {queues.failure.value === undefined ? null : (
         <p class="late" role="note">
-          The queues can’t be read: {printableText(queuesFailure.value)}
+          The queues can’t be read: {printableText(queues.failure.value)}
         </p>
       )}
       <JobCount list="failed" countOf={({ counts }) => counts.failed} />
-      <LatestFailures queues={queues.value} endpoint={endpoint} />
+      <LatestFailures queues={queues.all.value} endpoint={endpoint} />
       <JobCount list="doubtful" countOf={({ doubtfulJobs }) => doubtfulJobs ?? 0} />
-      <QueueTroubles />
+      <Troubles among={queues.troubles.value} />
     </div>
   );
 }
@@ -46,7 +46,7 @@ function JobCount({
   readonly list: "failed" | "doubtful";
   countOf(status: QueueStatusAnswer): number;
 }) {
-  const affected = queues.value.filter(({ status }) => status !== null && countOf(status) > 0);
+  const affected = queues.all.value.filter(({ status }) => status !== null && countOf(status) > 0);
   if (affected.length === 0) return null;
   const total = affected.reduce((sum, { status }) => sum + countOf(status!), 0);
   const queue = affected.length === 1 ? affected[0]!.name : undefined;

@@ -1,25 +1,24 @@
 import { useRef, useState } from "preact/hooks";
 import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
-import { keyOf } from "../../graph/picture.js";
 import { ActionButton } from "../actions-view.js";
 import { printableText } from "../escapes.js";
-import { counted, formatDuration, formatNumber, formatRate } from "../format.js";
+import { formatDuration, formatNumber, formatRate } from "../format.js";
 import { queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { AddJobForm } from "./add-job-form.js";
 import { DeleteButton } from "./delete-button.js";
 import { JobList } from "./job-list.js";
-import { PeerLink } from "./peer-link.js";
 import { QueueChart } from "./queue-chart.js";
-import { isCurrent, leaderOf, localNameOf, type QueueProps, queues, queuesAnswer } from "./queue-state.js";
-import { QueueTroubles } from "./queue-troubles.js";
-import { QueueVoters, servicesSuffix } from "./queue-voters.js";
+import { type QueueProps, queues } from "./queue-state.js";
+import { Troubles } from "./queue-troubles.js";
 import { QueueWarnings } from "./queue-warnings.js";
+import { Replicas } from "./replicas.js";
+import { leaderOf, localNameOf } from "./surveyed.js";
 
 /** One queue: its figures, its chart, its replicas and its jobs. */
 export function QueuePage(props: QueueProps) {
   const { queue: name, actionClient } = props;
-  const queue = queues.value.find((one) => one.name === name);
+  const queue = queues.all.value.find((one) => one.name === name);
   const status = queue?.status ?? undefined;
   // A failover is what the operator has come to watch, so the chart and the list stay during one.
   const lastStatus = useRef<QueueStatusAnswer>(undefined);
@@ -49,29 +48,21 @@ export function QueuePage(props: QueueProps) {
           </div>
         ) : null}
       </header>
-      {queue === undefined ? <p class="empty">{whyUnlisted(name)}</p> : null}
-      <QueueTroubles queue={name} />
+      {queue === undefined ? <p class="empty">{queues.whyUnlisted(name)}</p> : null}
+      <Troubles among={queues.troubles.value} of={name} />
       {isAdding ? <AddJobForm {...props} close={() => setAdding(false)} /> : null}
       {lastStatus.current === undefined ? null : (
         <>
           <Figures status={status} />
           <QueueChart {...props} />
-          <Replicas {...props} status={status} />
-          {status?.voting !== undefined && isCurrent.value ? (
-            <QueueVoters voting={status.voting} status={status} />
-          ) : null}
+          <Replicas status={queues.isCurrent.value ? status : undefined}>
+            {status === undefined ? null : <KillButton {...props} status={status} />}
+          </Replicas>
           <JobList {...props} status={lastStatus.current} />
         </>
       )}
     </article>
   );
-}
-
-function whyUnlisted(name: string): string {
-  if (queuesAnswer.value === undefined) return "Loading …";
-  const { queues: listed, total } = queuesAnswer.value;
-  if (listed.length === total || name < listed.at(-1)!.name) return "No running peer stores or processes this queue.";
-  return `The dashboard shows the first ${formatNumber(listed.length)} of ${counted(total, "queue")}. For this one, use hearsay queue status.`;
 }
 
 function FindJob() {
@@ -121,35 +112,16 @@ function Figures({ status }: { readonly status: QueueStatusAnswer | undefined })
   );
 }
 
-function Replicas({ status, actionClient }: QueueProps & { readonly status: QueueStatusAnswer | undefined }) {
-  if (status === undefined || !isCurrent.value) return <p class="replicas">No leader is known at the moment.</p>;
+/** Only the peers of `hearsay up` can be killed. */
+function KillButton({ status, actionClient }: QueueProps & { readonly status: QueueStatusAnswer }) {
   const leader = leaderOf(status);
-  // Only the peers of `hearsay up` can be killed.
   const leaderName = leader && localNameOf(leader);
-  return (
-    <div class="replicas">
-      <ul aria-label="Replicas">
-        <li>
-          {counted(status.replicas.length, "replica")}, {status.copies} required:
-        </li>
-        {status.replicas.map(({ peer, role, hasFile, isSynced, isDraining, awaitsSeat, services }) => (
-          <li key={keyOf(peer)}>
-            <PeerLink peer={peer} /> {role}, {hasFile ? "file" : "memory"}
-            {isDraining ? ", draining" : ""}
-            {isSynced || role === "standby" ? null : <span class="bad">, not synced</span>}
-            {awaitsSeat ? ", awaits a seat" : ""}
-            {servicesSuffix(services)}
-          </li>
-        ))}
-      </ul>
-      {leaderName === undefined ? null : (
-        <ActionButton
-          action="kill"
-          label="Kill the leader"
-          title={`Terminate ${leaderName} immediately, like SIGKILL`}
-          run={() => actionClient.peer("kill", leaderName)}
-        />
-      )}
-    </div>
+  return leaderName === undefined ? null : (
+    <ActionButton
+      action="kill"
+      label="Kill the leader"
+      title={`Terminate ${leaderName} immediately, like SIGKILL`}
+      run={() => actionClient.peer("kill", leaderName)}
+    />
   );
 }

@@ -6,8 +6,8 @@ import { counted, formatDuration, formatNumber, formatRate } from "../format.js"
 import { type QueuePlace, queueLink } from "../place.js";
 import { inQueues } from "../state.js";
 import { LatestFailures } from "./latest-failures.js";
-import { queues, queuesAnswer } from "./queue-state.js";
-import { QueueTroubles } from "./queue-troubles.js";
+import { queues } from "./queue-state.js";
+import { Troubles } from "./queue-troubles.js";
 import { QueueWarnings } from "./queue-warnings.js";
 
 /** More troubles would push the table off the screen. */
@@ -18,7 +18,7 @@ const search = signal("");
 /** All queues, after their troubles and latest failures. By default they are sorted by name, so that links don't move. */
 export function QueueTable({ endpoint }: { readonly endpoint: Endpoint }) {
   const wanted = search.value.trim().toLowerCase();
-  const matching = queues.value.filter(({ name }) => name.toLowerCase().includes(wanted));
+  const matching = queues.all.value.filter(({ name }) => name.toLowerCase().includes(wanted));
   const { sort } = inQueues.value;
   if (sort !== undefined)
     matching.sort((one, other) => (other.status?.counts[sort] ?? 0) - (one.status?.counts[sort] ?? 0));
@@ -38,7 +38,10 @@ export function QueueTable({ endpoint }: { readonly endpoint: Endpoint }) {
           }}
         />
       </header>
-      <QueueTroubles among={matching.map(({ name }) => name)} shownMax={troublesMax} />
+      <Troubles
+        among={queues.troubles.value.filter(({ name }) => name.toLowerCase().includes(wanted))}
+        shownMax={troublesMax}
+      />
       <LatestFailures queues={matching} endpoint={endpoint} />
       {matching.length === 0 ? (
         <p class="empty">{emptyText()}</p>
@@ -75,14 +78,14 @@ export function QueueTable({ endpoint }: { readonly endpoint: Endpoint }) {
 }
 
 function summary(matching: number): string {
-  if (queuesAnswer.value === undefined) return "";
-  const { total } = queuesAnswer.value;
+  if (queues.answer.value === undefined) return "";
+  const { total } = queues.answer.value;
   return matching < total ? `${formatNumber(matching)} of ${counted(total, "queue")}` : counted(total, "queue");
 }
 
 function emptyText(): string {
-  if (queuesAnswer.value === undefined) return "Looking for queues …";
-  return queuesAnswer.value.total === 0
+  if (queues.answer.value === undefined) return "Looking for queues …";
+  return queues.answer.value.total === 0
     ? "No peer stores or processes a queue. Open one with hearsay/queue. Jobs from dispatch are listed under Topics."
     : "No queue matches. Clear the search to see all.";
 }

@@ -1,6 +1,6 @@
 import { printableText } from "../escapes.js";
-import { queueLink } from "../place.js";
-import { queueTroubles } from "./queue-state.js";
+import { queueLink, storeLink } from "../place.js";
+import type { NamedTrouble } from "./surveyed.js";
 
 const byUrgency = [
   "damaged-file",
@@ -13,27 +13,33 @@ const byUrgency = [
 ];
 
 interface TroublesProps {
-  /** The queue whose page this is. */
-  readonly queue?: string;
-  /** On other pages, the queues to include. Default: all. */
-  readonly among?: readonly string[];
+  /** The troubles of queues, or those of stores. */
+  readonly among: readonly NamedTrouble[];
+  /** The queue or store whose page this is. Only its troubles are shown. */
+  readonly of?: string;
   /** Further troubles are left to the Incidents page. */
   readonly shownMax?: number;
 }
 
-/** The queues that need an operator now, each with its remedy, the most urgent first. */
-export function QueueTroubles({ queue, among, shownMax = Number.POSITIVE_INFINITY }: TroublesProps) {
-  const troubles = queueTroubles.value
-    .filter(({ name }) => among?.includes(name) ?? name === (queue ?? name))
+/** The queues or stores that need an operator now, each with its remedy, the most urgent first. */
+export function Troubles({ among, of, shownMax = Number.POSITIVE_INFINITY }: TroublesProps) {
+  const troubles = among
+    .filter(({ name }) => name === (of ?? name))
     .sort((one, other) => byUrgency.indexOf(one.cause) - byUrgency.indexOf(other.cause));
   if (troubles.length === 0) return null;
   return (
-    <ul class="queue-troubles" aria-label="Queues in trouble">
-      {troubles.slice(0, shownMax).map(({ name, cause, text, remedy }) => (
+    <ul class="queue-troubles" aria-label={troubles[0]!.kind === "queue" ? "Queues in trouble" : "Stores in trouble"}>
+      {troubles.slice(0, shownMax).map(({ name, kind, cause, text, remedy }) => (
         <li key={`${cause} ${name}`} data-cause={cause}>
           <strong>
-            The queue “
-            {queue === undefined ? <a href={queueLink({ queue: name })}>{printableText(name)}</a> : printableText(name)}
+            The {kind} “
+            {of === undefined ? (
+              <a href={kind === "queue" ? queueLink({ queue: name }) : storeLink({ store: name })}>
+                {printableText(name)}
+              </a>
+            ) : (
+              printableText(name)
+            )}
             ” {printableText(text)}
           </strong>{" "}
           <span class="still">ongoing</span>

@@ -1,12 +1,12 @@
-import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { ReplicationAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
 import { PeerLink } from "./peer-link.js";
 
-type Voting = NonNullable<QueueStatusAnswer["voting"]>;
+type Voting = NonNullable<ReplicationAnswer["voting"]>;
 
 /** The number of missing voters, for a queue that needs a majority. */
-export function missingVoterCount({ voting }: QueueStatusAnswer): number {
+export function missingVoterCount({ voting }: ReplicationAnswer): number {
   if (!voting?.needsMajority) return 0;
   return voting.voters.filter(({ isPresent, error }) => !isPresent || error !== undefined).length;
 }
@@ -18,7 +18,7 @@ export function servicesSuffix(services: readonly string[] = []): string {
 }
 
 /** Who votes, who is missing, and how many more failures the queue survives. A missing voter has only an address. */
-export function QueueVoters({ voting, status }: { readonly voting: Voting; readonly status: QueueStatusAnswer }) {
+export function QueueVoters({ voting, status }: { readonly voting: Voting; readonly status: ReplicationAnswer }) {
   const nameAt = (address: string, isPresent: boolean) => {
     const replica = isPresent ? status.replicas.find(({ peer }) => peer.address === address) : undefined;
     return replica === undefined ? printableText(address) : <PeerLink peer={replica.peer} />;
@@ -42,7 +42,7 @@ export function QueueVoters({ voting, status }: { readonly voting: Voting; reado
 }
 
 /** The same words as in `hearsay queue status`. */
-function marginOf(voting: Voting, { copies, replicas }: QueueStatusAnswer): string {
+function marginOf(voting: Voting, { copies, replicas }: ReplicationAnswer): string {
   const { voters, needsMajority, hasMajority, failuresTolerated } = voting;
   if (needsMajority && !hasMajority) return "no majority";
   const isOnOneDisk = copies === 1 && voters.length === 1 && replicas.every(({ hasFile }) => hasFile);

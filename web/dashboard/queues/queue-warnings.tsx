@@ -1,13 +1,18 @@
-import type { QueueAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { QueueStatusAnswer, StoreStatusAnswer } from "../../../src/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
 import { missingVoterCount } from "./queue-voters.js";
+import type { Surveyed } from "./surveyed.js";
 
 /** As in the alert HearsayQueueAlmostFull. */
 const almostFull = 0.8;
 
-/** What is wrong with a queue at this moment, in a few words each. */
-export function QueueWarnings({ queue: { status, error } }: { readonly queue: QueueAnswer }) {
+/** What is wrong with a queue or store at this moment, in a few words each. */
+export function QueueWarnings({
+  queue: { status, error },
+}: {
+  readonly queue: Surveyed<QueueStatusAnswer | StoreStatusAnswer>;
+}) {
   const warnings = status === null ? [`Unavailable: ${printableText(error ?? "")}`] : warningsOf(status);
   return (
     <>
@@ -20,8 +25,9 @@ export function QueueWarnings({ queue: { status, error } }: { readonly queue: Qu
   );
 }
 
-function warningsOf(status: QueueStatusAnswer): string[] {
-  const { missingCopies, isPaused, workers, usage, replicas, doubtfulJobs, voting } = status;
+function warningsOf(status: QueueStatusAnswer | StoreStatusAnswer): string[] {
+  const { missingCopies, usage, replicas, voting } = status;
+  const { isPaused, workers, doubtfulJobs }: Partial<QueueStatusAnswer> = status;
   const missingVoters = missingVoterCount(status);
   const warnings: string[] = [];
   if (voting?.needsMajority && !voting.hasMajority) warnings.push("Unavailable: no majority");

@@ -5,7 +5,7 @@ import { printableText } from "../escapes.js";
 import { inQueues } from "../state.js";
 import { JobView } from "./job-view.js";
 import { QueuePage } from "./queue-page.js";
-import { changeCount, queuesFailure, useQueues } from "./queue-state.js";
+import { changeCount, queues, useQueues } from "./queue-state.js";
 import { QueueTable } from "./queue-table.js";
 
 /** The Queues tab: all durable queues of the network, one of them, or one job. */
@@ -22,9 +22,9 @@ export function QueuesView({ endpoint }: { readonly endpoint: Endpoint }) {
   const props = { endpoint, actionClient };
   return (
     <section class="queues" aria-label="Queues" ref={section}>
-      {queuesFailure.value === undefined ? null : (
+      {queues.failure.value === undefined ? null : (
         <p class="banner" role="alert">
-          The queues can’t be refreshed: {printableText(queuesFailure.value)}
+          The queues can’t be refreshed: {printableText(queues.failure.value)}
         </p>
       )}
       {queue === undefined ? (

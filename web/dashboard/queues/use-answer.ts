@@ -12,7 +12,7 @@ export interface Reading<Answer> {
 }
 
 /**
- * Keeps the response of a queue route up to date while a component is shown, and reads it again after each action.
+ * Keeps the response of a route of queues or stores up to date while a component is shown, and reads it again after each action.
  *
  * @param restMs - the leader sends whole payloads, so lists are read rarely unless the queue's status shows a change
  */

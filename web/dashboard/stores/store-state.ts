@@ -1,0 +1,18 @@
+/** The status of all key-value stores. */
+import { computed } from "@preact/signals";
+import type { StoreStatusAnswer } from "../../../src/http/schemas.js";
+import { missingVoterCount } from "../queues/queue-voters.js";
+import { Survey } from "../queues/surveyed.js";
+
+/** The stores. */
+export const stores = new Survey<StoreStatusAnswer>("store");
+
+/** Whether all stores are known to be fine. Until they have answered, the page must not say that all is well. */
+export const areStoresFine = computed(
+  () =>
+    stores.answer.value !== undefined &&
+    stores.failure.value === undefined &&
+    stores.all.value.every(
+      ({ status, troubles }) => status?.missingCopies === 0 && missingVoterCount(status) === 0 && troubles.length === 0,
+    ),
+);

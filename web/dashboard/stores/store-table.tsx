@@ -1,0 +1,78 @@
+import type { StoreAnswer } from "../../../src/http/schemas.js";
+import { printableText } from "../escapes.js";
+import { counted, formatBytes, formatNumber } from "../format.js";
+import { storeLink } from "../place.js";
+import { PeerLink } from "../queues/peer-link.js";
+import { Troubles } from "../queues/queue-troubles.js";
+import { QueueWarnings } from "../queues/queue-warnings.js";
+import { leaderOf } from "../queues/surveyed.js";
+import { stores } from "./store-state.js";
+
+/** More troubles would push the table off the screen. */
+const troublesMax = 2;
+
+/** All stores by name, after their troubles. */
+export function StoreTable() {
+  const all = stores.all.value;
+  const total = stores.answer.value?.total;
+  return (
+    <div class="queue-page">
+      <header>
+        <h2 tabIndex={-1}>Stores</h2>
+        {total === undefined ? null : (
+          <span class="why">
+            {all.length < total ? `the first ${formatNumber(all.length)} of ` : ""}
+            {counted(total, "store")}
+          </span>
+        )}
+      </header>
+      <Troubles among={stores.troubles.value} shownMax={troublesMax} />
+      {all.length === 0 ? (
+        <p class="empty">
+          {total === undefined ? "Looking for stores …" : "No peer keeps a store. Open one with hearsay/keys."}
+        </p>
+      ) : (
+        <table class="queue-table">
+          <thead>
+            <tr>
+              <th scope="col">Store</th>
+              <th scope="col">Keys</th>
+              <th scope="col">Size</th>
+              <th scope="col" class="wide">
+                Budget
+              </th>
+              <th scope="col" class="wide">
+                Replicas
+              </th>
+              <th scope="col" class="wide">
+                Leader
+              </th>
+            </tr>
+          </thead>
+          <tbody>
+            {all.map((store) => (
+              <Row key={store.name} store={store} />
+            ))}
+          </tbody>
+        </table>
+      )}
+    </div>
+  );
+}
+
+function Row({ store }: { readonly store: StoreAnswer }) {
+  const { name, status } = store;
+  const leader = status && leaderOf(status);
+  return (
+    <tr>
+      <th scope="row">
+        <a href={storeLink({ store: name })}>{printableText(name)}</a> <QueueWarnings queue={store} />
+      </th>
+      <td>{status && formatNumber(status.keys)}</td>
+      <td>{status && formatBytes(status.bytes)}</td>
+      <td class="wide">{status && formatBytes(status.maxBytes)}</td>
+      <td class="wide">{status && formatNumber(status.replicas.length)}</td>
+      <td class="wide">{leader && <PeerLink peer={leader} />}</td>
+    </tr>
+  );
+}
