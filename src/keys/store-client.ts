@@ -1,4 +1,6 @@
-/** One use of a store by this process. It works on the JSON texts of values, so shards can compare them without parsing. */
+/**
+ * One use of a store by this process. It works on the JSON texts of values, so shards can compare them without parsing.
+ */
 
 import { HearsayError } from "../api/errors.js";
 import {
@@ -69,7 +71,10 @@ export class StoreClient {
     this.endpoint = endpoint;
   }
 
-  /** The limit for the JSON of a value, in bytes of UTF-8. It follows from the smallest `maxPayloadBytes` of the replicas. */
+  /**
+   * The limit for the JSON of a value, in bytes of UTF-8. It follows from the smallest `maxPayloadBytes` of the
+   * replicas.
+   */
   get valueMaxBytes(): number {
     return this.endpoint.group.jobMaxBytes - callBytes;
   }

@@ -3,19 +3,24 @@
 /** Options of `openKeys`. */
 export interface KeysOptions {
   /**
-   * The store's budget of memory: its keys and the JSON of their values, plus 160 bytes for each key. A write beyond it fails
-   * with `busy`. The leader's value applies.
+   * The store's budget of memory: its keys and the JSON of their values, plus 160 bytes for each key. A write beyond it
+   * fails with `busy`. The leader's value applies.
    *
    * Default: all stores of a process share an eighth of its heap, and the smallest heap among the replicas counts.
    */
   readonly maxBytes?: number | undefined;
-  /** The name of another network whose file of this store the data directory accepts, after a renaming. Default: none. */
+  /**
+   * The name of another network whose file of this store the data directory accepts, after a renaming. Default: none.
+   */
   readonly adoptFrom?: string | undefined;
 }
 
 /** Options of every call of a store. */
 export interface KeyCallOptions {
-  /** How long the call waits for the store, before it fails with `timeout`. A write may still take effect. Default 30,000. */
+  /**
+   * How long the call waits for the store, before it fails with `timeout`. A write may still take effect. Default
+   * 30,000.
+   */
   readonly waitMs?: number | undefined;
   /** Ends the wait with `aborted`. A write may still take effect. */
   readonly signal?: AbortSignal | undefined;
@@ -37,7 +42,10 @@ export interface SetOptions extends DeleteOptions {
 export interface IncrementOptions extends DeleteOptions {
   /** An integer, which may be negative. Default 1. */
   readonly by?: number | undefined;
-  /** Applies only if this call creates the counter, so later calls don't extend the window of a rate limit. Default: it never expires. */
+  /**
+   * Applies only if this call creates the counter, so later calls don't extend the window of a rate limit. Default: it
+   * never expires.
+   */
   readonly ttlMs?: number | undefined;
 }
 
@@ -118,14 +126,15 @@ export interface Keys<Value = unknown> extends AsyncDisposable {
   increment(key: string, options?: IncrementOptions & { readonly ifVersion?: undefined }): Promise<number>;
   increment(key: string, options: IncrementOptions): Promise<number | undefined>;
   /**
-   * The keys in ascending order, read in pages. Each page is linearizable, and a key that exists all the while is listed
-   * once.
+   * The keys in ascending order, read in pages. Each page is linearizable, and a key that exists all the while is
+   * listed once.
    */
   list<Read extends Value = Value>(options?: ListOptions | string): AsyncGenerator<KeyEntry<Read>, void, void>;
   /**
    * Takes a lock. Waiting processes take turns. Locks have names of their own, apart from keys, and are not reentrant.
    *
-   * @throws HearsayError `timeout` as a rejection, if it is still held after `waitMs`, or the store has not answered for 30 s
+   * @throws HearsayError `timeout` as a rejection, if it is still held after `waitMs`, or the store has not answered
+   *   for 30 s
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   /** Waits for the open calls, and releases the locks of this handle. The keys stay. */

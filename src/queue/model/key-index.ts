@@ -4,7 +4,9 @@ import type { Writable } from "../../core/writable.js";
 import type { ValueRecord } from "./key-records.js";
 import { SortedList } from "./sorted-list.js";
 
-/** What a key takes of the heap besides its texts: its record, the headers of two strings, and its places in the lists. */
+/**
+ * What a key takes of the heap besides its texts: its record, the headers of two strings, and its places in the lists.
+ */
 const keyOverheadBytes = 160;
 
 const compareKeys = (one: ValueRecord, other: ValueRecord): number =>

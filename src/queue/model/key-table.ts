@@ -1,6 +1,6 @@
 /**
- * The keys of one copy of a store. Two copies are never merged: a copy changes by the writes of one log, in their order,
- * or by a *transfer*, which makes it equal to another copy at once.
+ * The keys of one copy of a store. Two copies are never merged: a copy changes by the writes of one log, in their
+ * order, or by a *transfer*, which makes it equal to another copy at once.
  *
  * Specification: docs/internals/protocol/stores.md.
  */

@@ -37,8 +37,8 @@ export class KeyMerge {
   }
 
   /**
-   * The position after which the leader must fetch the other replica's keys, if that is ahead. Undefined if it has them.
-   * The leader may write during a fetch, so ask again afterwards.
+   * The position after which the leader must fetch the other replica's keys, if that is ahead. Undefined if it has
+   * them. The leader may write during a fetch, so ask again afterwards.
    */
   get lacksAfter(): KeyPosition | undefined {
     const { writer, version } = this.#term.copy.store.keys.head;

@@ -1,9 +1,9 @@
 /**
  * The leader's side of locks.
  *
- * Only the holder of a lock is stored. Its lease is timed in the leader's memory, on a monotonic clock, so that no wrong
- * time of day can free a lock early, and a renewal needs no write. A new leader can't know the last renewal, and gives
- * each lock a whole lease.
+ * Only the holder of a lock is stored. Its lease is timed in the leader's memory, on a monotonic clock, so that no
+ * wrong time of day can free a lock early, and a renewal needs no write. A new leader can't know the last renewal, and
+ * gives each lock a whole lease.
  *
  * Specification: docs/internals/protocol/stores.md, "Locks".
  */
@@ -86,7 +86,9 @@ export class Locks {
     return this.#term.copy.store.keys.index.countBefore(firstKey);
   }
 
-  /** Starts the leases of the stored locks once the leader is elected, when no earlier leader can renew one any more. */
+  /**
+   * Starts the leases of the stored locks once the leader is elected, when no earlier leader can renew one any more.
+   */
   review(): void {
     if (this.#isReviewed || !this.#term.isReplicated) return;
     this.#isReviewed = true;
