@@ -6,7 +6,7 @@ import { type Note, noteOf, writeNote } from "../messages/message-note.js";
 import { joined, PayloadCopies, text, WithPayload } from "../messages/payload.js";
 import { redactPayload, withoutPasswords } from "../messages/redaction.js";
 import { errorCharactersMax, textOf } from "../messages/thrown.js";
-import { AnswerWait } from "../outbound/unicast.js";
+import { AnswerWait, internalReplyWait } from "../outbound/unicast.js";
 import { defaultTimeoutMs } from "./call.js";
 import { ChunkWindows } from "./chunk-windows.js";
 import type { CallContext } from "./context.js";
@@ -263,9 +263,7 @@ export class ReplySender {
   /** @param run - if it is an isolated job, its isolation lasts until this reply is acknowledged or lost */
   #reply(to: InboundCall, { kind, payload, note }: SentReply, run?: Run): void {
     const { unicast, schedule } = this.#sources;
-    // A queue resends a call whose reply is lost, so that loss must not fail a drain.
-    if (run?.handler.kind === "internal")
-      unicast.reply(to, kind, payload, note, { wait: { resolve() {}, reject() {} } });
+    if (run?.handler.kind === "internal") unicast.reply(to, kind, payload, note, { wait: internalReplyWait });
     else if (run?.request.credit !== "isolated") unicast.reply(to, kind, payload, note);
     else {
       const wait = new AnswerWait(() => schedule.soon(() => run.handler.settled?.(run.request)));

@@ -146,6 +146,9 @@ export class AnswerWait implements Wait<undefined> {
 
 const ignored = new AnswerWait(() => {});
 
+/** Tracks the reply of an internal responder. A queue resends a call whose reply is lost, so that loss fails no drain. */
+export const internalReplyWait: Wait<undefined> = { resolve() {}, reject() {} };
+
 /**
  * Matches the core's acknowledgements and replies to the calls that await them, by a token that is never reused. Each
  * call gets an outcome unless it is forgotten or withdrawn. A reply to the application never overtakes its sender's
@@ -172,6 +175,11 @@ export class Unicast {
   /** Number of unacknowledged messages and replies. */
   get unacked(): number {
     return this.#sending.size;
+  }
+
+  /** How many of those are replies of internal responders. */
+  get unackedInternalReplies(): number {
+    return [...this.#sending.values()].filter((wait) => wait === internalReplyWait).length;
   }
 
   /** Sends a message to one peer. `wait` is resolved when that peer acknowledges it. */

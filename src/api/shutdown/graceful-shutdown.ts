@@ -283,9 +283,13 @@ export class GracefulShutdown {
     const state = (): string => `${this.#unacked} ${this.#services.sender.progress}`;
     const isUploading = (): boolean =>
       this.#remainingMs === undefined && this.#runner.call((core, now) => core.isUploading(now));
+    // A follower has nearly always just replied to its leader. If that has frozen, the reply is not worth the whole
+    // timeout, because a queue repeats the call.
+    const areInternal = (): boolean => this.#unacked === this.#services.unicast.unackedInternalReplies;
     for (let before = ""; this.#unacked > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft));) {
       before = state();
-      await this.#waitUntil(() => state() !== before || this.#haveAllLeft, stepTimeoutMs);
+      const maxMs = areInternal() ? stepTimeoutMs : Number.POSITIVE_INFINITY;
+      await this.#waitUntil(() => state() !== before || this.#haveAllLeft, stepTimeoutMs, maxMs);
     }
   }
 

@@ -144,8 +144,6 @@ describe("a standby whose holder drains before the other process of its director
     async function drainMsOf(role: "holders" | "others") {
       const world = await deployment("abcd");
       const { network } = world;
-      // A close waits until its replies are acknowledged, so the leader must first get that to its last `append`.
-      await network.advance(1_000);
       for (const peer of world.holders("abc")) network.freeze(peer);
       const startedAt = network.now;
       await network.until(drain(world[role]("d"), { timeoutMs }));
