@@ -38,6 +38,21 @@ function sendBulk({ bulk, wait }: PendingBulk): Promise<void> {
   return bulk.send().then((result) => result && wait.resolve(result), wait.reject);
 }
 
+/** Splits jobs into pages, each of which has at least one. */
+function pagesOf(jobs: readonly PendingJob[], pageBytes: number): PendingJob[][] {
+  const pages: PendingJob[][] = [];
+  let bytes = Number.POSITIVE_INFINITY;
+  for (const job of jobs) {
+    bytes += job.bytes;
+    if (bytes > pageBytes) {
+      pages.push([]);
+      bytes = job.bytes;
+    }
+    pages.at(-1)!.push(job);
+  }
+  return pages;
+}
+
 /** The producer of one process. It has one page of jobs, or one larger bulk, under way at a time. */
 export class Producer {
   readonly #group: Group;
@@ -133,9 +148,10 @@ export class Producer {
     return calls;
   }
 
-  #send(whole: readonly PendingJob[]): Promise<void> {
+  async #send(whole: readonly PendingJob[]): Promise<void> {
     let batch = whole;
-    return new Promise((resolve) => {
+    const splitOff: Promise<void>[] = [];
+    await new Promise<void>((resolve) => {
       this.#lanes.add.push(
         "add",
         {},
@@ -152,12 +168,17 @@ export class Producer {
           recordsToResend: (isInDoubt) => {
             if (!isInDoubt) for (const one of batch) if (!this.#pending.has(one)) this.#numbers.giveBack(one.job.seq);
             batch = batch.filter((one) => this.#pending.has(one));
+            // A member with a lower payload limit may have joined since the page was made, and would refuse it for ever.
+            const [first = [], ...others] = pagesOf(batch, this.#group.pageBytes);
+            batch = first;
+            for (const page of others) splitOff.push(this.#send(page));
             if (batch.length === 0) resolve();
             return batch.map(({ job }) => job);
           },
         },
       );
     });
+    if (splitOff.length > 0) await Promise.all(splitOff);
   }
 
   /**

@@ -40,14 +40,29 @@ test("a replica reports full shared maps, and joins when they have capacity", as
   expect(await counts()).toEqual(empty);
 });
 
+test("a page that waits is split when a member with a lower payload limit becomes the leader", async () => {
+  const place = { listen: "127.0.0.1:0", network: "queue-limits", secret: createSecret() };
+  await using client = await createPeer(place);
+  await using first = await createPeer({ ...place, peers: [client.address] });
+  first.on("queue-trouble", () => {});
+  const [queue, alone] = [await openQueue(client, "mail"), await openQueue(first, "mail", { store: true })];
+  await queue.status();
+  const added = Promise.all(numbers(100).map((number) => queue.add(number.padEnd(1_000))));
+  await queue.status();
+  await alone.close();
+  await using second = await createPeer({ ...place, peers: [client.address], config: small });
+  await openQueue(second, "mail", { store: true, copies: 1 });
+  await added;
+  expect((await Array.fromAsync(queue.list("waiting"))).map((job) => job.text().trim())).toEqual(numbers(100));
+  await queue.purge("waiting");
+});
+
 test("pages and new jobs fit the member with the lowest payload limit", async () => {
   const place = { listen: "127.0.0.1:0", network: "queue-limits", secret: createSecret() };
   await using first = await createPeer({ ...place, dataDir: tempFolder() });
   await using second = await createPeer({ ...place, dataDir: tempFolder(), peers: [first.address], config: small });
   const queue = await openQueue(first, "mail", { copies: 2 });
   await openQueue(second, "mail", { copies: 2 });
-  // A page can fit only the members that its sender knows.
-  await expect.poll(async () => (await queue.status()).replicas).toHaveLength(2);
   await Promise.all(numbers(100).map(() => queue.add("x".repeat(1_000))));
   await expect(queue.add("x".repeat(40_000))).rejects.toMatchObject({ code: "too-large" });
 });
