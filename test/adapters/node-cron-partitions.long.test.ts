@@ -70,3 +70,14 @@ test("a process that can't reach the store leaves its runs to one that needs non
   await network.until(network.peers[0]!.drain({ timeoutMs: 10_000 }));
   expect(await waiting).toBe(false);
 });
+
+test("new machines do not catch up on the runs from before their deployment was complete", async () => {
+  const { network, coordinators } = await start({ seeds: 1, dataDir: ["b", "c"] });
+  const early = coordinators.map((one) => one.shouldRun("early").catch(() => false));
+  await network.advance(10_000);
+  network.addPeer({ dataDir: "a" });
+  await network.advance(10_000);
+  const late = coordinators.map((one) => one.shouldRun("late"));
+  const answers = await network.until(Promise.all([Promise.all(early), Promise.all(late)]));
+  expect(answers.map(runsIn)).toEqual([0, 1]);
+});

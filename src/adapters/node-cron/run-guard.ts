@@ -9,6 +9,11 @@ import type { Peer, PeerId } from "../../index.js";
 
 /** Longest wait for the store or for consent. A process that is cut off for longer skips the run. */
 const waitMs = 60_000;
+/**
+ * The same before this process has ever reached the store. New machines wait for the first one, which runs the tasks
+ * without claims until it restarts to join them. They must not repeat those runs afterwards.
+ */
+const firstWaitMs = 5_000;
 /** How long the store keeps the claim to a run. It outlasts that wait, and the usual differences between clocks. */
 const claimTtlMs = 600_000;
 
@@ -48,7 +53,10 @@ export class RunGuard {
     const signal = this.#exclusion.leaving;
     try {
       const store = await this.#exclusion.store();
-      return (await store.get(claimOf(key), { waitMs, signal })).version === 0;
+      return (
+        (await store.get(claimOf(key), { waitMs: this.#exclusion.hasBeenReachable ? waitMs : firstWaitMs, signal }))
+          .version === 0
+      );
     } catch (error) {
       if (signal.aborted) return false;
       throw error;

@@ -62,6 +62,7 @@ export class Exclusion {
   #rule: "unused" | "gossip" | "store" = "unused";
   #store: Promise<LeaderStore> | undefined;
   #isReachable = false;
+  #hasBeenReachable = false;
   #isProbing = false;
   /** When the next failure is reported. Undefined while the store works. */
   #warnAt: number | undefined;
@@ -79,6 +80,10 @@ export class Exclusion {
   /** Whether the store has taken the last probe. A process that can't get a lock must leave the work to others. */
   get isReachable(): boolean {
     return this.#isReachable;
+  }
+
+  get hasBeenReachable(): boolean {
+    return this.#hasBeenReachable;
   }
 
   /** Aborts when the peer begins to drain or close. That waits for calls of the store, so those for new work end then. */
@@ -201,6 +206,7 @@ export class Exclusion {
   #setReachable(isReachable: boolean): void {
     if (isReachable === this.#isReachable || this.#sources.schedule.isEnded) return;
     this.#isReachable = isReachable;
+    this.#hasBeenReachable ||= isReachable;
     for (const listener of this.#listeners) listener();
   }
 }
