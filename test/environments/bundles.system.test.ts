@@ -104,3 +104,22 @@ test.for([
   expect(seen.page).toBe(readFileSync("lib/web/index.html", "utf8"));
   expect(seen.script === readFileSync(join("lib/web", /src="([^"]+)"/.exec(seen.page)![1]!), "utf8")).toBe(true);
 });
+
+test.for([
+  ["", 'add import "hearsay/keys"'],
+  ['import "hearsay/keys";', "elected"],
+] as const)("on several directories, a bundle with `%s` prints `%s`", async ([line, wanted]) => {
+  const program = `${line}
+    import { createTestNetwork } from "hearsay";
+    await using network = await createTestNetwork({ dataDir: ["a", "b", "c"] });
+    try {
+      network.peers[0].elect("report", () => console.log("elected"));
+      await network.advance(10_000);
+    } catch (error) {
+      console.log(error.message);
+    }`;
+  const file = join(tempFolder(), "server.mjs");
+  await bundlers.esbuild!(join(projectWith({ "main.mjs": program }), "main.mjs"), file, "esm");
+  const { stdout } = await promisify(execFile)(process.execPath, [file], { timeout: patienceMs });
+  expect(stdout).toContain(wanted);
+});

@@ -106,12 +106,13 @@ export class Exclusion {
         `${what} would run on both sides of a partition, because this peer may have others on several machines, and knows of no data directory. Pass atLeast to ${where}: a majority of the processes, such as 2 of 3, or 1 to accept two runs. Or give three machines a data directory, and start them before the processes that have none`,
       );
     }
-    if (!isOnOneMachine && keyStores.open === undefined && keyStores.isMissing)
+    if (this.#rule === "unused") {
+      this.#rule = "gossip";
+      if (isOnOneMachine) dataDirectory?.onCheck(this.#reviewSoon);
+      this.#review();
+    }
+    if (this.usesStore && keyStores.open === undefined && keyStores.isMissing)
       throw new HearsayError("bad-option", `${what} needs a lock on several machines, but ${missingCodeText}`);
-    if (this.#rule !== "unused") return;
-    this.#rule = "gossip";
-    if (isOnOneMachine) dataDirectory?.onCheck(this.#reviewSoon);
-    this.#review();
   }
 
   /** Calls the listener when {@link usesStore} or {@link isReachable} changes. @returns a function that removes it */
