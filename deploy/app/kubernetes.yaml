@@ -31,7 +31,7 @@ metadata:
   name: shop
   labels: { app: shop }
 spec:
-  # Each pod is a replica of every queue, and a job needs two of them.
+  # Each pod is a replica of every queue and store, and a job needs two of them.
   # Never autoscale this: scaling down can remove the majority.
   replicas: 3
   serviceName: shop-peers

@@ -63,7 +63,7 @@ spec:
           args:
             - queue
             - replica
-            # It also stores any other queue that the network uses. BullMQ's have a prefix, as in bull:mail.
+            # It also keeps any other queue or store of the network. BullMQ's queues have a prefix, as in bull:mail.
             - mail
             - --copies=2
             - --drain-timeout=60s

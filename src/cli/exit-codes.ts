@@ -18,10 +18,10 @@ export const exitPortForbidden = 4;
 /** The list of seeds or the identity file can't be read, is empty, or is invalid. */
 export const exitConfig = 5;
 
-/** A trace, a picture, an overlay or the export of a queue can't be written. */
+/** A trace, a picture, an overlay or the export of a queue or store can't be written. */
 export const exitUnwritable = 6;
 
-/** No other peer was found, or none that serves the topic or queue. */
+/** No other peer was found, or none that serves the topic, queue or store. */
 export const exitAlone = 7;
 
 /** An acknowledgement, an answer, or the messages of `--count` did not arrive in time. */

@@ -4,6 +4,7 @@ import { version } from "../observe/version.js";
 import { askCommand } from "./commands/ask-command.js";
 import { dispatchCommand, requestCommand } from "./commands/call-commands.js";
 import { doctorCommand } from "./commands/doctor-command.js";
+import { keysCommand } from "./commands/keys-command.js";
 import { getCommand, setCommand } from "./commands/latest-commands.js";
 import { peerCommand } from "./commands/peer-command.js";
 import { peersCommand } from "./commands/peers-command.js";
@@ -31,6 +32,7 @@ const commands = [
   requestCommand,
   dispatchCommand,
   queueCommand,
+  keysCommand,
   topicsCommand,
   getCommand,
   setCommand,

@@ -43,7 +43,8 @@ export async function openStore(
   options: KeysOptions = {},
   role: "keys" | "visitor" = "keys",
 ): Promise<StoreClient> {
-  checkCanStore(peer);
+  // A visitor may be a command that reads a copied file, with neither a data directory nor peers.
+  if (role !== "visitor") checkCanStore(peer);
   checkStoreName(name);
   checkNames(options, { maxBytes: true, adoptFrom: true });
   const queue = await openOnDisk(peer, queueOfStore(name), options, role);

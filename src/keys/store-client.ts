@@ -41,7 +41,8 @@ export interface ListedText extends KeyText {
   readonly text: string;
 }
 
-function checkedStoreKey(key: string): string {
+/** @throws HearsayError `bad-option` unless an application can have this key */
+export function checkedStoreKey(key: string): string {
   if (checkedKey("the key", key).startsWith(lockPrefix))
     throw new HearsayError("bad-option", "a key can't begin with the character U+0000");
   return key;
@@ -98,7 +99,7 @@ export class StoreClient {
     if (text === undefined) return (await this.delete(key, options)) === undefined ? undefined : 0;
     const record: ValueRecord = { type: "value", key: checkedStoreKey(key), version: 0, expiresAt: 0, value: text };
     const args = { ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
-    this.#checkSize(record);
+    this.checkSize(record);
     return this.#valueOf(await this.send("setKey", args, options, argsBytes, [record]));
   }
 
@@ -157,7 +158,8 @@ export class StoreClient {
     return this.send(name, args, options, argsBytes + 6 * args.key.length);
   }
 
-  #checkSize({ key, value }: ValueRecord): void {
+  /** @throws HearsayError `too-large` */
+  checkSize({ key, value }: Pick<ValueRecord, "key" | "value">): void {
     const { valueMaxBytes } = this;
     const bytes = 3 * value.length <= valueMaxBytes ? 0 : Buffer.byteLength(value);
     if (bytes > valueMaxBytes)

@@ -108,7 +108,7 @@ export function surveyedTroubles(
     return [...withDisagreement(peer, name, troubles), ...others];
   }
   const remedy = "check that its replicas are neither frozen nor cut off, and read their logs";
-  return [shortageOf(replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
+  return [shortageOf(name, replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   ownServicesOf,
   runningReplicasIn,
   type Trouble,
+  titleOf,
   voterShortageOf,
 } from "../queue/internal.js";
 
@@ -48,7 +49,7 @@ export function lostMajorityText(status: QueueStatus, peer: Peer): string | unde
   const wait = founding
     ? describeFoundingWait(name, founding)
     : shortage && describeShortage(name, shortage, runningReplicasIn(status), own);
-  return wait && `the queue ${JSON.stringify(name)} ${wait.text}: ${wait.remedy}`;
+  return wait && `${titleOf(name)} ${wait.text}: ${wait.remedy}`;
 }
 
 /**

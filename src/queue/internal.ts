@@ -103,6 +103,7 @@ export {
   nameOf,
   placements,
   processOf,
+  recordBytes,
   runKeyOf,
   runKeyPrefix,
   type StateExtension,
@@ -111,7 +112,15 @@ export {
 } from "./model/records.js";
 export type { ScheduleEntry } from "./model/schedule-entry.js";
 export { Store } from "./model/store.js";
-export { isStore, queueOfStore, storeNameMaxBytes, storeOfQueue, titleOf } from "./model/store-name.js";
+export {
+  commandFor,
+  contentOf,
+  isStore,
+  queueOfStore,
+  storeNameMaxBytes,
+  storeOfQueue,
+  titleOf,
+} from "./model/store-name.js";
 export { extensionOf } from "./model/transitions.js";
 export { truncate } from "./model/truncate.js";
 export { type JobView, viewsOf } from "./model/views.js";
@@ -132,6 +141,7 @@ export {
   type CommandName,
   type Destination,
   type ImportCounts,
+  type KeyImportCounts,
   lanes,
   lockPollMs,
   type Range,

@@ -44,7 +44,7 @@ export function warnOfNewDirectory(path: string, { dataDir = path, logger }: Giv
   }
   if (hasOtherGitIgnore(path)) {
     warn(
-      `the data directory ${path} already has a .gitignore, which was left as it is: add secret, hearsay.json, processes, holder and the *.queue files to it, or use a directory of its own`,
+      `the data directory ${path} already has a .gitignore, which was left as it is: add secret, hearsay.json, processes, holder and the *.queue and *.keys files to it, or use a directory of its own`,
       logger,
     );
   }

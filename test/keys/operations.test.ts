@@ -1,9 +1,10 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import type { QueueTroubleEvent } from "../../src/api/events/queue-trouble-event.js";
 import type { TestNetworkOptions } from "../../src/index.js";
 import { deleteStore, listStores, localStores, recoverStore } from "../../src/keys/index.js";
 import { visitStore } from "../../src/keys/internal.js";
-import { deleteQueue, listQueues, openQueue } from "../../src/queue/index.js";
-import { deployment, layouts, threeMachines } from "./support.js";
+import { deleteQueue, listQueues, openQueue, retireDirectory } from "../../src/queue/index.js";
+import { deployment, layouts, oneMachine, threeMachines } from "./support.js";
 
 async function started(options: TestNetworkOptions) {
   const all = await deployment(options);
@@ -62,4 +63,41 @@ it("recoverStore continues a store that has lost its majority, and no other", as
   expect(await until(recoverStore(peer, "app", { copies: 1 }))).toMatchObject({ copies: 1, missingReplicas: 0 });
   await until(keys.set("size", 3));
   expect((await until(keys.get("color"))).value).toBe("red");
+});
+
+it("a store without its majority is reported as a store, with the command that recovers it", async () => {
+  const { peer, peers, network } = await started(threeMachines);
+  const troubles: QueueTroubleEvent[] = [];
+  peer.on("queue-trouble", (event) => troubles.push(event));
+  await network.advance(20_000);
+  for (const other of peers.slice(1)) network.crash(other);
+  await network.advance(60_000);
+  expect(troubles).toMatchObject([{ store: "app", cause: "missing-copies" }]);
+  expect(troubles[0]!.message).toMatch(/^the store "app" waits for a majority .* run: hearsay keys recover app\./);
+  expect(troubles[0]!.message).not.toMatch(/job|queue/);
+});
+
+it("a nearly full store warns until keys are deleted", async () => {
+  const { peer, open, until, network } = await started(oneMachine);
+  const messages: string[] = [];
+  peer.on("queue-trouble", ({ message }) => messages.push(message));
+  const small = await open(peer, "small", { maxBytes: 10_000 });
+  await until(small.set("large", "x".repeat(8_500)));
+  await network.advance(20_000);
+  await until(small.delete("large"));
+  await network.advance(20_000);
+  expect(messages).toEqual([
+    expect.stringContaining('the store "small" is at least 80% full (maxBytes is 10000): delete keys'),
+    'the store "small" is no longer nearly full',
+  ]);
+});
+
+it("retireDirectory moves the seats of stores, so that all old machines can go", async () => {
+  const { peers, start, open, until, network } = await started(threeMachines);
+  const [successor] = ["d", "e", "f"].map((dataDir) => start(dataDir));
+  await network.advance(20_000);
+  for (const peer of peers)
+    expect(await until(retireDirectory(peer))).toMatchObject({ queues: [], stores: [{ name: "app" }] });
+  for (const peer of peers) network.crash(peer);
+  expect((await until((await open(successor!)).get("color", { waitMs: 120_000 }))).value).toBe("red");
 });

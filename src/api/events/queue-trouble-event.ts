@@ -3,11 +3,13 @@
 /** Why a queue does not run its jobs, or soon will not accept more. */
 export type QueueTroubleCause = "missing-copies" | "no-worker" | "nearly-full" | "paused";
 
-/** A queue that this peer has open has had a problem for eight seconds, or has been free of it for eight seconds. */
+/** A queue or store that this peer has open has had a problem for eight seconds, or has been free of it for eight seconds. */
 export interface QueueTroubleEvent {
   readonly type: "queue-trouble";
-  /** Name of the queue. */
+  /** Name of the queue. For a store, it is `hearsay/keys/` and the store's name. */
   readonly queue: string;
+  /** Name of the store, if the trouble is that of a store. Its cause is then `missing-copies` or `nearly-full`. */
+  readonly store?: string | undefined;
   /** The kind of trouble. Match this rather than `message`. */
   readonly cause: QueueTroubleCause;
   /**

@@ -15,6 +15,7 @@ import {
 } from "../options/flags.js";
 import { countValue, durationValue, tagValues } from "../options/values.js";
 import { queueHelp, subcommandHelp } from "./queue-help.js";
+import { recoverCommand, visitingCommand, withSubcommands } from "./stored-commands.js";
 
 const inspect = () => import("./queue/inspect.js");
 const browse = () => import("./queue/browse.js");
@@ -86,11 +87,9 @@ export function queueCommand(): Command {
       .option("--new-ids", "give the jobs new ids, to restore jobs that this queue has completed or removed")
       .option("--allow-incomplete", "accept an export that is cut off, or from which jobs were deleted")
       .action(lazyAction(async () => (await import("./queue/run-import.js")).runImport)),
-    clientCommand("recover", "continue without voters that are gone for good; what only they had is lost")
-      .argument("[queue]", "name of the queue (default: all that wait for their voters)")
-      .option("--copies <count>", "copies from now on; 1 continues on one machine (default: as before)", positive)
-      .option("--yes", "do not ask for confirmation in a terminal")
-      .action(lazyAction(async () => (await import("./queue/run-recover.js")).runRecover)),
+    recoverCommand("queue", "all queues and stores that wait for their voters").action(
+      lazyAction(async () => (await import("./queue/run-recover.js")).runRecover),
+    ),
     retireCommand(),
     replicaCommand(),
   ];
@@ -99,17 +98,11 @@ export function queueCommand(): Command {
     .description("Inspects and manages the queues that programs open with hearsay/queue.")
     .helpCommand(false)
     .addHelpText("after", queueHelp);
-  for (const command of commands) {
-    const help = subcommandHelp[command.name()];
-    queue.addCommand(help === undefined ? command : command.addHelpText("after", help));
-  }
-  return queue;
+  return withSubcommands(queue, commands, subcommandHelp);
 }
 
 function clientCommand(name: string, summary: string): Command {
-  return contactOptions(new Command(name).description(summary))
-    .addOption(portOption())
-    .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for each response of the queue", 10));
+  return visitingCommand(name, summary, "queue");
 }
 
 function namedCommand(name: string, summary: string): Command {
@@ -158,7 +151,7 @@ function retireCommand(): Command {
   return contactOptions(new Command("retire"))
     .summary("move a data directory's seats to other machines, so that it can be stopped")
     .description(
-      "Moves the seats of this machine's data directory to other machines, in all its queues, and returns when its processes can be stopped. The directory stays retiring across restarts, until you undo it.",
+      "Moves the seats of this machine's data directory to other machines, in all its queues and stores, and returns when its processes can be stopped. The directory stays retiring across restarts, until you undo it.",
     )
     .option("--undo", "let the directory take seats again")
     .addOption(portOption())
@@ -168,12 +161,17 @@ function retireCommand(): Command {
 
 function replicaCommand(): Command {
   return contactOptions(new Command("replica"))
-    .summary("run a dedicated replica, which stores jobs and runs none")
+    .summary("run a dedicated replica, which stores jobs and keys, and runs no job")
     .description(
-      "Stores the jobs of these queues in a data directory, until you stop it. " +
+      "Keeps these queues and stores in a data directory, until you stop it. " +
         "On SIGTERM or Ctrl-C, it hands them over first.",
     )
-    .argument("<queues...>", "names of the queues")
+    .argument("[queues...]", "names of the queues (default: none, which needs --store)")
+    .option(
+      "--store <name>",
+      "name of a key-value store to keep; can be repeated (default: none)",
+      (name, others: string[] = []) => [...others, name],
+    )
     .option("--memory", "keep the jobs in memory instead, where they end with the last replica")
     .addOption(portOption())
     .addOption(serviceOption())
@@ -189,7 +187,7 @@ function replicaCommand(): Command {
     )
     .option(
       "--max-bytes <count>",
-      "limit for their size (default: a share of the heap, or 67108864 with --memory)",
+      "limit for the size of each queue or store (default: a share of the heap, or 67108864 with --memory)",
       positive,
     )
     .addOption(

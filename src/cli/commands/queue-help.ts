@@ -82,9 +82,10 @@ Examples:
   gunzip < mail.jsonl.gz | hearsay queue import newsletter`,
 
   recover: `
-Without a name, it covers all queues of the data directory, or of the network if
-there is no directory. It skips those that have their majority. It waits 5 s for
-the missing voters, and then asks for confirmation, but only in a terminal.
+Without a name, it covers all queues and stores of the data directory, or of the
+network if there is no directory. It skips those that have their majority. It
+waits 5 s for the missing voters, and then asks for confirmation, but only in a
+terminal.
 
 Give it the application's peers and secret. On a stopped directory without them,
 it can't see that the other machines still run. It then warns, and continues
@@ -118,5 +119,6 @@ then lacks copies. Watch it with the alerts in deploy/prometheus-rules.yaml.
 
 Examples:
   export HEARSAY_DATA_DIR=/var/lib/hearsay
-  hearsay queue replica mail reports --http 8080`,
+  hearsay queue replica mail reports --http 8080
+  hearsay queue replica --store app --store shards/rooms`,
 };

@@ -31,7 +31,7 @@ export function basePortValue(text: string): number {
 /** Parses whole numbers from `min` to `max`. */
 export function countValue(min: number, max: number): (text: string) => number {
   return (text) => {
-    const count = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
+    const count = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
     if (!(count >= min && count <= max))
       throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
     return count;

@@ -13,7 +13,12 @@ export function onOneLine(text: string): string {
 
 /** JSON with escapes for the control characters that `JSON.stringify` leaves as they are. The value is the same. */
 export function printableJson(value: object): string {
-  return JSON.stringify(value).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, jsonEscapes);
+  return printableJsonText(JSON.stringify(value));
+}
+
+/** Like {@link printableJson}, for JSON that `JSON.stringify` has written. */
+export function printableJsonText(json: string): string {
+  return json.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, jsonEscapes);
 }
 
 /** Writes each UTF-16 code unit of a string as a JSON escape, such as `\u00e9`. */

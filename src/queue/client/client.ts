@@ -41,6 +41,8 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   setKey: "set",
   deleteKey: "delete",
   incrementKey: "increment",
+  exportKeys: "export",
+  importKeys: "import",
   takeLock: "lock",
 };
 

@@ -14,6 +14,7 @@ import { Requests } from "../group/storage-requests.js";
 import { TroubleWatch } from "../health/trouble-watch.js";
 import { noteWorker, registryOf } from "../local-queues.js";
 import { idOf } from "../model/records.js";
+import { titleOf } from "../model/store-name.js";
 import { type Reply, type Request, refusal } from "../protocol/messages.js";
 import { type HostedReplica, ReplicaSlot } from "../replica/replica-slot.js";
 import type { Totals } from "../replication/term.js";
@@ -126,7 +127,7 @@ export class Endpoint implements GroupListener {
       peer.onDrain(() => this.#drain()),
       hooks.explainDrain(() => {
         const work = describeOpenWork(this);
-        return work === "" ? undefined : `the queue ${JSON.stringify(queue)} (${work})`;
+        return work === "" ? undefined : `${titleOf(queue)} (${work})`;
       }),
       hooks.onClose(() => this.#close()),
       hooks.schedule.whenEnded(() => void this.#end()),
@@ -317,7 +318,7 @@ export class Endpoint implements GroupListener {
    * process's own, so it is a task, which does not make the drain fail.
    */
   #stayForAwaited(): void {
-    const task = { name: `the jobs of the queue ${JSON.stringify(this.group.queue)} that another process awaits` };
+    const task = { name: `the jobs of ${titleOf(this.group.queue)} that another process awaits` };
     this.#peer.onDrain({ tasks: () => (this.#replica?.leader?.servesAwaitedJobs ? [task] : []) });
   }
 

@@ -2,7 +2,7 @@
 import type { Group } from "../group/group.js";
 import type { Requests } from "../group/storage-requests.js";
 import { runningReplicasOf, undoAdvice } from "../group/voter-shortage.js";
-import { shellWord } from "../model/shell-word.js";
+import { commandFor, titleOf } from "../model/store-name.js";
 import type { HostedReplica } from "../replica/replica-slot.js";
 
 /** Emits `storage` if a voter has drained, the majority leaves with it, and another process has the queue open. */
@@ -20,6 +20,6 @@ export function reportLostMajority(replica: HostedReplica, group: Group, request
     requests.processes.some((one) => one.id === id && one.isLeaving) ||
     group.replicas.some((one) => one.id === id && one.replica.isDraining);
   if (!requests.byQueue.get(queue)?.some(({ id, use }) => use !== undefined && !isLeaving(id))) return;
-  const message = `the queue ${JSON.stringify(queue)} loses the majority of its voters with this shutdown, although other processes still use it. Their calls wait until a stopped voter is started again with its disk. ${undo}If ${undo ? "no voter" : "none"} returns, run: hearsay queue recover ${shellWord(queue)}`;
+  const message = `${titleOf(queue)} loses the majority of its voters with this shutdown, although other processes still use it. Their calls wait until a stopped voter is started again with its disk. ${undo}If ${undo ? "no voter" : "none"} returns, run: ${commandFor(queue, "recover")}`;
   hooks.emit({ type: "storage", code: "majority-lost", path: storage?.path ?? "", message });
 }

@@ -15,6 +15,7 @@ import { describeOpenWork } from "../endpoint/open-work.js";
 import { attributeRecords } from "../model/attributes.js";
 import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
+import { titleOf } from "../model/store-name.js";
 import { viewsOf } from "../model/views.js";
 import {
   badOption,
@@ -359,7 +360,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
     if (isLate)
       throw new HearsayError(
         "timeout",
-        `the queue ${JSON.stringify(this.name)} was closed after ${waitMs} ms, with work unfinished${openWork && ` (${openWork})`}`,
+        `${titleOf(this.name)} was closed after ${waitMs} ms, with work unfinished${openWork && ` (${openWork})`}`,
       );
   }
 

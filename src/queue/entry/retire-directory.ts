@@ -15,8 +15,8 @@ export type { RetirementResult };
 const retirementWaitMs = 300_000;
 
 /**
- * Moves the seats of a peer's data directory to other machines, in all its queues. Any process of the directory may
- * call it, before its drain. Once it resolves, the directory's processes may end in any way. Until then they keep
+ * Moves the seats of a peer's data directory to other machines, in all its queues and stores. Any process of the
+ * directory may call it, before its drain. Once it resolves, the directory's processes may end in any way. Until then they keep
  * working, and the directory keeps its files.
  *
  * ```ts

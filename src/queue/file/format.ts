@@ -10,6 +10,7 @@
 import { crc32 } from "node:zlib";
 import { pageMaxBytes, type RecordSource } from "../model/pages.js";
 import { latestFormat, type QueueRecord, recordBytes } from "../model/records.js";
+import { titleOf } from "../model/store-name.js";
 import { encodeInto } from "../protocol/codec.js";
 
 const magic = "hearsayq";
@@ -232,5 +233,5 @@ export function networkOf(head: Buffer): string | undefined {
  */
 export function whyForeign({ format = latestFormat, name: owner }: FileIdentity, name: string): string | undefined {
   if (format > latestFormat) return `it has format ${format}, and this release reads up to ${latestFormat}`;
-  return owner === undefined || owner === name ? undefined : `it holds the queue ${JSON.stringify(owner)}`;
+  return owner === undefined || owner === name ? undefined : `it holds ${titleOf(owner)}`;
 }

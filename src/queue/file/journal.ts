@@ -10,6 +10,7 @@ import { compareHistories, type History } from "../model/history.js";
 import { pageMaxBytes, sourceOf } from "../model/pages.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
+import { contentOf, isStore } from "../model/store-name.js";
 import { Damage } from "./damage.js";
 import { type DeletedFile, isDispensable, keptFileMessage, unkeptFileMessage } from "./deleted-files.js";
 import { type FileBytes, inPieces } from "./file-bytes.js";
@@ -120,7 +121,7 @@ export class Journal implements Compactable {
         this.#isCompactionDue = true;
         owner.report(
           "file-replaced",
-          `${storage.path} was replaced while it was in use. The queue keeps its jobs, and the other file is now ${path}. To restore a backup, stop all processes first`,
+          `${storage.path} was replaced while it was in use. ${isStore(owner.name) ? "The store keeps its keys" : "The queue keeps its jobs"}, and the other file is now ${path}. To restore a backup, stop all processes first`,
         );
       },
     });
@@ -339,7 +340,10 @@ export class Journal implements Compactable {
     const { condition, head, skewMs = this.skewMs } = restored;
     this.#writable.skewMs = skewMs;
     if (this.#locked?.wasEmpty)
-      report("file-empty", `${path} had no bytes, so any jobs that it held must come from other replicas`);
+      report(
+        "file-empty",
+        `${path} had no bytes, so any ${contentOf(this.#owner.name)} that it held must come from other replicas`,
+      );
     if (condition === "torn") report("file-torn", `${path} ends with an incomplete write, which was discarded`);
     if (condition === "damaged") this.#damage.found(store, head);
     return restored;

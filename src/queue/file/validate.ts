@@ -4,6 +4,7 @@ import { isCatalog } from "../model/catalog-entry.js";
 import { contentBytes } from "../model/records.js";
 import { shellWord } from "../model/shell-word.js";
 import { largePartsOf, Store } from "../model/store.js";
+import { storeOfQueue } from "../model/store-name.js";
 import type { FileBytes } from "./file-bytes.js";
 import { type FileIdentity, whyForeign } from "./format.js";
 import { recordsInPage } from "./load.js";
@@ -31,8 +32,10 @@ export function mustOwn(file: FileIdentity, { name, network, adoptFrom }: FileOw
   // A catalog has no jobs, and no application could pass `adoptFrom` for it. It follows its directory's network.
   if (isCatalog(name)) return;
   const quoted = JSON.stringify(origin);
+  const store = storeOfQueue(name);
+  const which = store === undefined ? shellWord(name) : `--store ${shellWord(store)}`;
   throw new Error(
-    `it belongs to the network ${quoted}, not to ${JSON.stringify(network)}. If that network was renamed, pass adoptFrom: ${quoted}, or run hearsay queue replica ${shellWord(name)} --adopt-from ${shellWord(origin)} once on its directory (see docs/operate/one-machine.md#renaming-the-network)`,
+    `it belongs to the network ${quoted}, not to ${JSON.stringify(network)}. If that network was renamed, pass adoptFrom: ${quoted}, or run hearsay queue replica ${which} --adopt-from ${shellWord(origin)} once on its directory (see docs/operate/one-machine.md#renaming-the-network)`,
   );
 }
 

@@ -2,8 +2,8 @@
 import type { Voter, VoterList } from "../consensus/voter-list.js";
 import type { Deletion } from "../model/deletion.js";
 import type { QueueRecord } from "../model/records.js";
-import { shellWord } from "../model/shell-word.js";
 import type { Store } from "../model/store.js";
+import { commandFor, contentOf } from "../model/store-name.js";
 import type { FoundingWait } from "../types.js";
 import type { Condition } from "./condition.js";
 import type { ReplicaMember } from "./members.js";
@@ -43,7 +43,7 @@ export function describeFoundingWait(
   queue: string,
   { cause, addresses }: FoundingWait,
 ): { readonly text: string; readonly remedy: string } {
-  const recover = `hearsay queue recover ${shellWord(queue)}`;
+  const recover = commandFor(queue, "recover");
   const places = addresses.join(", ");
   const startOthers = "start the other machines with their data directories, and check HEARSAY_PEERS or HEARSAY_SEEDS";
   switch (cause) {
@@ -51,7 +51,7 @@ export function describeFoundingWait(
       const [has, machine, it] =
         addresses.length === 1 ? ["has", "that machine", "it is"] : ["have", "those machines", "they are"];
       return {
-        text: `waits for ${places}, which ${has} not answered and may have its jobs`,
+        text: `waits for ${places}, which ${has} not answered and may have its ${contentOf(queue)}`,
         remedy: `start ${machine} with the same HEARSAY_NETWORK, secret and peers. If ${it} gone for good, correct HEARSAY_PEERS on all machines, or run: ${recover}`,
       };
     }

@@ -1,6 +1,6 @@
 /** The messages for a queue that lacks a majority of its voters. Errors, warnings and `hearsay doctor` share them. */
 import type { ExtensionHooks } from "../../api/extension.js";
-import { shellWord } from "../model/shell-word.js";
+import { commandFor, contentOf } from "../model/store-name.js";
 import type { QueueStatus, VotingStatus } from "../types.js";
 import type { ReplicaMember, ReplicaTraits, VoterShortage } from "./members.js";
 
@@ -83,12 +83,12 @@ export function describeShortage(
   own?: readonly string[],
 ): { readonly text: string; readonly remedy: string } {
   const { voters, absent, failing } = shortage;
-  const recover = `hearsay queue recover ${shellWord(queue)}`;
+  const recover = commandFor(queue, "recover");
   const foreign = foreignRemedy(shortage, own);
   const undo = undoAdvice(replicas, shortage.services);
   if (voters === 1 && absent.length === 1) {
     return {
-      text: `waits for its only voter (last seen at ${absent[0]}), which stopped last and so has the latest jobs`,
+      text: `waits for its only voter (last seen at ${absent[0]}), which stopped last and so has the latest ${contentOf(queue)}`,
       remedy:
         foreign ??
         `start that machine with its data directory, and check HEARSAY_PEERS or HEARSAY_SEEDS. ${undo}If ${undo ? "the voter's" : "its"} data is gone for good, run: ${recover}`,
@@ -119,6 +119,6 @@ export function describeShortage(
  */
 export function recoverAloneRemedy(hasNames: boolean): string {
   return hasNames
-    ? "If those are gone for good, run this for each queue of your own service: hearsay queue recover <queue> --copies 1"
+    ? "If those are gone for good, run this for each queue of your own service: hearsay queue recover <queue> --copies 1. For its stores, which hearsay keys list shows, run: hearsay keys recover <store> --copies 1"
     : "If those are gone for good, run: hearsay queue recover --copies 1";
 }

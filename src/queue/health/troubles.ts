@@ -5,6 +5,7 @@ import type { ReplicaMember } from "../group/members.js";
 import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.js";
 import { settingOf } from "../model/memory-limit.js";
 import { shellWord } from "../model/shell-word.js";
+import { isStore } from "../model/store-name.js";
 import type { QueueStatus } from "../types.js";
 
 /** The same threshold as in the alert HearsayQueueAlmostFull. */
@@ -16,7 +17,7 @@ const nearlyFull = 0.8;
  */
 export interface Trouble<Cause extends string = QueueTroubleCause> {
   readonly cause: Cause;
-  /** The rest of a sentence that begins with "the queue". */
+  /** The rest of a sentence that begins with "the queue" or "the store". */
   readonly text: string;
   readonly remedy: string;
   /** Set if all queues that share a heap with this one have the same trouble. */
@@ -42,7 +43,8 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
     troubles.push({ cause: "missing-copies", ...describeFoundingWait(name, status.founding) });
   else if (shortage !== undefined)
     troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage, runningReplicasIn(status), own) });
-  else if (missingCopies > 0) troubles.push(shortageOf(replicas.length, copies) ?? unsynced(status));
+  else if (missingCopies > 0) troubles.push(shortageOf(name, replicas.length, copies) ?? unsynced(status));
+  if (isStore(name)) return status.usage < nearlyFull ? troubles : [...troubles, fullnessOfStore(status)];
   if (isPaused) {
     const remedy = `call queue.resume(), or run: hearsay queue resume ${shellWord(name)}`;
     troubles.push({ cause: "paused", text: "is paused, so no job starts", remedy });
@@ -56,27 +58,34 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
 }
 
 /** The trouble of a queue whose replicas have found their files damaged. */
-export function damageOf({ replicas }: QueueStatus): Trouble<"damaged-file"> | undefined {
+export function damageOf({ name, replicas }: QueueStatus): Trouble<"damaged-file"> | undefined {
   return damageAt(
+    name,
     replicas.flatMap(({ address, damagedFiles = [] }) => damagedFiles.map((path) => `${path} at ${address}`)),
   );
 }
 
 /** Like {@link damageOf}, given the paths of the copies that were set aside. */
-export function damageAt(places: readonly string[]): Trouble<"damaged-file"> | undefined {
+export function damageAt(queue: string, places: readonly string[]): Trouble<"damaged-file"> | undefined {
   if (places.length === 0) return undefined;
+  const [risk, step] = isStore(queue)
+    ? ["writes that no other replica had may be lost", "import any missing keys from a backup"]
+    : ["jobs that no other replica had may be lost or repeated", "add any missing jobs again"];
   return {
     cause: "damaged-file",
-    text: `has had a damaged file (${places.join(", ")}), so jobs that no other replica had may be lost or repeated`,
-    remedy:
-      "check the disk, and add any missing jobs again. Then move or delete the .damaged copy, which ends this report",
+    text: `has had a damaged file (${places.join(", ")}), so ${risk}`,
+    remedy: `check the disk, and ${step}. Then move or delete the .damaged copy, which ends this report`,
   };
 }
 
 /** The trouble of a queue with too few replicas, which any process can tell without a leader. */
-export function shortageOf(replicas: number, copies: number): Trouble | undefined {
+export function shortageOf(queue: string, replicas: number, copies: number): Trouble | undefined {
   if (replicas >= copies) return undefined;
   const has = replicas === 0 ? "no replica" : `only ${replicas} of the ${copies} replicas that it needs`;
+  if (isStore(queue)) {
+    const remedy = "start more machines with a dataDir. On one machine, use a dataDir without seeds or peers";
+    return { cause: "missing-copies", text: `has ${has}, so its calls wait`, remedy };
+  }
   return {
     cause: "missing-copies",
     text: `has ${has}, so no job is added or started`,
@@ -124,10 +133,10 @@ function lackOfWorkers({ counts }: QueueStatus, hasTopicWorker: () => boolean): 
   return { cause: "no-worker", text: "has due jobs, but no worker", remedy };
 }
 
-function unsynced({ copies, missingCopies }: QueueStatus): Trouble {
+function unsynced({ name, copies, missingCopies }: QueueStatus): Trouble {
   return {
     cause: "missing-copies",
-    text: `lacks ${missingCopies} of its ${copies} copies although enough replicas run, so no job is added`,
+    text: `lacks ${missingCopies} of its ${copies} copies although enough replicas run, so ${isStore(name) ? "its calls wait" : "no job is added"}`,
     remedy: "unless a replica is still catching up, look for full disks and unreachable peers in the replicas' logs",
   };
 }
@@ -152,5 +161,21 @@ function fullness(status: QueueStatus): Trouble {
     cause: "nearly-full",
     text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
     remedy: `${failed}add workers, or raise ${sharesHeap ? `maxJobs if that is the limit, and otherwise ${settingOf(limitedBy)},` : "the limits"} on all replicas`,
+  };
+}
+
+function fullnessOfStore({ usage, ownUsage, maxBytes, sharesHeap, limitedBy }: QueueStatus): Trouble {
+  const tenths = Math.floor(10 * usage);
+  const state = tenths >= 10 ? "full, so writes reject with busy" : `at least ${10 * tenths}% full`;
+  const raise = `raise ${sharesHeap ? settingOf(limitedBy) : "maxBytes"} on all replicas`;
+  if (ownUsage < nearlyFull) {
+    const remedy = `delete keys of the largest (hearsay keys list), or ${raise}`;
+    return { cause: "nearly-full", text: `shares a budget with other stores that is ${state}`, remedy, isShared: true };
+  }
+  const budget = sharesHeap ? "its budget is a share of the heap" : `maxBytes is ${maxBytes}`;
+  return {
+    cause: "nearly-full",
+    text: `is ${state} (${budget})`,
+    remedy: `delete keys, write them with ttlMs, or ${raise}`,
   };
 }

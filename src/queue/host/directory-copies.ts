@@ -9,6 +9,7 @@ import { isBinding, type VoterList } from "../consensus/voter-list.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { recoverAloneRemedy } from "../group/voter-shortage.js";
 import { catalogNameOf, isCatalog } from "../model/catalog-entry.js";
+import { titleOf } from "../model/store-name.js";
 import type { ReplicaDirectory } from "../options.js";
 
 /** What {@link DirectoryCopies} needs of its directory. */
@@ -75,7 +76,7 @@ export class DirectoryCopies implements ReplicaDirectory {
     const { path } = hooks.dataDirectory!;
     const where = voters.map(({ address }) => address).join(", ");
     const role = voters.length < 3 ? "is one of several that have stored" : `is one of ${voters.length} that store`;
-    const message = `the data directory ${path} ${role} the queue ${JSON.stringify(queue)} (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. ${recoverAloneRemedy(services !== undefined || hooks.serviceNames.length > 0)}`;
+    const message = `the data directory ${path} ${role} ${titleOf(queue)} (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. ${recoverAloneRemedy(services !== undefined || hooks.serviceNames.length > 0)}`;
     hooks.emit({ type: "storage", code: "peers-missing", path, message });
   }
 }

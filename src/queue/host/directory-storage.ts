@@ -18,6 +18,7 @@ import {
 import { registryOf } from "../local-queues.js";
 import { isCatalog } from "../model/catalog-entry.js";
 import { HeapShare } from "../model/heap-share.js";
+import { titleOf } from "../model/store-name.js";
 import { defaultLimits } from "../options.js";
 import { DirectoryDeployment } from "./deployment.js";
 import { DirectoryCopies } from "./directory-copies.js";
@@ -405,7 +406,7 @@ export class DirectoryStorage implements StoragePolicy {
       if (error === undefined || error === this.#reported.get(queue) || this.#requests.own(queue).use === undefined)
         continue;
       this.#reported.set(queue, error);
-      const message = `the queue ${JSON.stringify(queue)} is not stored: ${error}`;
+      const message = `${titleOf(queue)} is not stored: ${error}`;
       this.#hooks.emit({ type: "storage", code: "queue-not-stored", path: this.#directory.path, message });
     }
   }

@@ -22,6 +22,7 @@ import type { Requests } from "../group/storage-requests.js";
 import { registryOf } from "../local-queues.js";
 import { isCatalog } from "../model/catalog-entry.js";
 import { processOf } from "../model/records.js";
+import { titleOf } from "../model/store-name.js";
 import type { FoundingWait } from "../types.js";
 import { statusOf } from "./seat-wait.js";
 
@@ -44,7 +45,7 @@ export function explainFirstStart(peer: Peer): string | undefined {
     const wait = isCatalog(queue) ? undefined : group.leader?.replica.founding;
     if (wait?.cause !== "unanswered" && wait?.cause !== "too-few") continue;
     const { text, remedy } = describeFoundingWait(queue, wait);
-    return `the queue ${JSON.stringify(queue)} ${text}: ${remedy}`;
+    return `${titleOf(queue)} ${text}: ${remedy}`;
   }
   return undefined;
 }

@@ -9,6 +9,7 @@ import type { Peer } from "../../api/peer.js";
 import { isStandby, memberOf, queuePrefix } from "../group/members.js";
 import type { ProcessTraits, Published } from "../group/storage-requests.js";
 import { isCatalog } from "../model/catalog-entry.js";
+import { commandFor, titleOf } from "../model/store-name.js";
 import { kinshipOf } from "./kinship.js";
 
 /** What the report needs of its directory. */
@@ -58,8 +59,8 @@ export function watchSeats(peer: Peer, hooks: ExtensionHooks, directory: VotingD
     const [first, ...others] = new Set(entries.map(({ map }) => map.slice(queuePrefix.length)));
     if (first === undefined) return;
     const { path } = dataDirectory;
-    const which = `the queue ${JSON.stringify(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
-    const message = `the data directory ${path} stops as a voter of ${which}, although a standby could take its seat, because the process that held its files has not drained. Keep its disk until hearsay queue status no longer lists it. Before you remove a machine, run: hearsay queue retire`;
+    const which = `${titleOf(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
+    const message = `the data directory ${path} stops as a voter of ${which}, although a standby could take its seat, because the process that held its files has not drained. Keep its disk until ${commandFor(first, "status")} no longer lists it. Before you remove a machine, run: hearsay queue retire`;
     hooks.emit({ type: "storage", code: "seats-kept", path, message });
   });
 }

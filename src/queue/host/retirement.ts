@@ -12,6 +12,7 @@ import { fileTrouble } from "../../storage/file-trouble.js";
 import { type Condition, repeatDelayMs } from "../group/condition.js";
 import { memberOf, queuePrefix } from "../group/members.js";
 import { isCatalog } from "../model/catalog-entry.js";
+import { isStore, storeOfQueue } from "../model/store-name.js";
 import type { VoterStatus } from "../types.js";
 import { type LeavingDirectory, SeatMove } from "./seat-move.js";
 
@@ -22,6 +23,8 @@ const undoMaxMs = 5_000;
 export interface RetirementResult {
   /** The directory's queues, sorted by name, each with the voters that continue it. */
   readonly queues: readonly { readonly name: string; readonly voters: readonly VoterStatus[] }[];
+  /** Likewise its key-value stores, including those of shards and elections. */
+  readonly stores: RetirementResult["queues"];
 }
 
 /** What a {@link Retirement} needs of its directory's storage. */
@@ -123,7 +126,11 @@ export class Retirement {
     // A catalog that keeps its seat here puts no job at risk, so it must not keep the directory from retiring.
     await Promise.allSettled(this.#storage.queues().filter(isCatalog).map(move));
     if (!isOver()) this.#mayContinue();
-    return { queues: names.map((name) => ({ name, voters: moved.get(name)! })) };
+    const resultOf = (queue: string) => ({ name: storeOfQueue(queue) ?? queue, voters: moved.get(queue)! });
+    return {
+      queues: names.filter((name) => !isStore(name)).map(resultOf),
+      stores: names.filter(isStore).map(resultOf),
+    };
   }
 
   /** @throws HearsayError `closed`, or `failed` if the retirement was undone */

@@ -10,6 +10,7 @@ import { repeatDelayMs } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { isLasting, type ReplicaMember } from "../group/members.js";
 import { Requests } from "../group/storage-requests.js";
+import { isStore, titleOf } from "../model/store-name.js";
 import type { QueueStatus, VoterStatus } from "../types.js";
 import { statusOf } from "./seat-wait.js";
 
@@ -38,7 +39,7 @@ type Finding =
 
 const moving = (why: string): Finding => ({ state: "moving", why });
 const stuck = (why: string): Finding => ({ state: "stuck", why });
-const filling = moving("is copying its jobs to the new voters");
+const filling = moving("is copying its data to the new voters");
 
 /** The wait for one queue. */
 export class SeatMove {
@@ -57,7 +58,7 @@ export class SeatMove {
 
   /** What it waits for, as a sentence. */
   get hindrance(): string {
-    return `the queue ${JSON.stringify(this.#queue)} ${this.#why}`;
+    return `${titleOf(this.#queue)} ${this.#why}`;
   }
 
   /**
@@ -135,7 +136,10 @@ function judge(status: QueueStatus, group: Group, own: ReplicaMember | undefined
   const whose = other === undefined ? "this one's place" : `the seat at ${other.address}, which is retiring too`;
   const undo = retiring.some(({ name }) => name !== own?.name) ? ", or undo the retirement of one that stays" : "";
   const survives = other === undefined && (voting?.failuresTolerated ?? 0) > 0;
-  const otherwise = survives ? ". If you stop this one all the same, the queue keeps running with a missing voter" : "";
+  const kind = isStore(group.queue) ? "store" : "queue";
+  const otherwise = survives
+    ? `. If you stop this one all the same, the ${kind} keeps running with a missing voter`
+    : "";
   const advice = `. Start one with the same service and an empty data directory${undo}${otherwise}`;
   return { state: "stuck", why: `has no machine that can take ${whose}`, advice };
 }

@@ -8,6 +8,7 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { Endpoint } from "../endpoint/endpoint.js";
 import { repeatDelayMs } from "../group/condition.js";
+import { commandFor, titleOf } from "../model/store-name.js";
 import type { QueueStatus } from "../types.js";
 
 /** How long a queue may be silent or unavailable before it counts as stuck. A failover is over sooner. */
@@ -45,7 +46,7 @@ export async function awaitSeat(
       if (changes.isEnded || schedule.now - workedAt >= stuckMs) return;
       if (schedule.now - startedAt >= waitMaxMs) {
         return hooks.warn(
-          `this process reports that it is ready, although its data directory is not yet a voter of the queue ${JSON.stringify(queue)} after ${waitMaxMs / 60_000} minutes: check hearsay queue status before you stop another machine`,
+          `this process reports that it is ready, although its data directory is not yet a voter of ${titleOf(queue)} after ${waitMaxMs / 60_000} minutes: check ${commandFor(queue, "status")} before you stop another machine`,
         );
       }
       await changes.until(() => false, repeatDelayMs(round));

@@ -6,6 +6,7 @@
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import type { CopyLog } from "../model/deletion.js";
+import type { ValueRecord } from "../model/key-records.js";
 import { type MissingJobs, missingJobsOf } from "../model/missing-jobs.js";
 import type { QueueRecord } from "../model/records.js";
 import { isStore } from "../model/store-name.js";
@@ -35,6 +36,7 @@ import { Ranges } from "./commands/ranges.js";
 import { Watches } from "./commands/watches.js";
 import { EventSource } from "./event-source.js";
 import { JobWriter } from "./job-writer.js";
+import { KeyBackups } from "./keys/key-backups.js";
 import { keyCommands } from "./keys/key-commands.js";
 import { KeyWriter } from "./keys/key-writer.js";
 import { Locks } from "./keys/locks.js";
@@ -66,6 +68,7 @@ export class Leader implements Term {
   readonly #exports = new ExportPages(this);
   readonly #keys: KeyWriter;
   readonly #locks: Locks;
+  readonly #backups: KeyBackups;
 
   constructor(
     { group, copy, settings, totals, replica }: Pick<Term, "group" | "copy" | "settings" | "totals" | "replica">,
@@ -118,6 +121,7 @@ export class Leader implements Term {
     const parts = { term: this, writer, keys, capacity, limits, schedules, claims, admission, ranges, startOf };
     this.#keys = keys;
     this.#locks = new Locks(this, keys);
+    this.#backups = new KeyBackups(this, keys, capacity);
     this.#capacity = capacity;
     this.#bulks = new Bulks(parts);
     const importer = new Importer(parts);
@@ -142,6 +146,8 @@ export class Leader implements Term {
       activity: () => ({ value: activity.read() }),
       export: ({ after }) => this.#exports.page(after, this.#missingJobs),
       import: (_args, { records }) => importer.page(records),
+      exportKeys: (args) => this.#backups.exportPage(args, this.#missingJobs),
+      importKeys: (args, { records }) => this.#backups.importPage(args, records as ValueRecord[]),
     });
     this.handover = new Handover(this, this.#replication, this.#placement, this.#scheduler);
     this.#commands = new CommandRequests(this, executor, this.#replication, this.#scheduler, this.handover);
@@ -273,6 +279,7 @@ export class Leader implements Term {
     this.#watches.end();
     this.#keys.end();
     this.#locks.end();
+    this.#backups.end();
     this.changes.end();
   }
 

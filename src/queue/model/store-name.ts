@@ -5,6 +5,8 @@
  * Specification: docs/internals/protocol/stores.md.
  */
 
+import { shellWord } from "./shell-word.js";
+
 const prefix = "hearsay/keys/";
 
 /** The limit for the name of a store, in bytes of UTF-8. With its prefix, it must be a valid name of a queue. */
@@ -28,4 +30,14 @@ export function storeOfQueue(queue: string): string | undefined {
 /** What messages call a queue or store, such as `the queue "mail"` or `the store "app"`. */
 export function titleOf(queue: string): string {
   return `the ${isStore(queue) ? "store" : "queue"} ${JSON.stringify(storeOfQueue(queue) ?? queue)}`;
+}
+
+/** What messages call the content of a queue or store. */
+export function contentOf(queue: string): "jobs" | "keys" {
+  return isStore(queue) ? "keys" : "jobs";
+}
+
+/** The command line for a queue or store, such as `hearsay queue status mail` or `hearsay keys status app`. */
+export function commandFor(queue: string, verb: "status" | "export" | "recover"): string {
+  return `hearsay ${isStore(queue) ? "keys" : "queue"} ${verb} ${shellWord(storeOfQueue(queue) ?? queue)}`;
 }

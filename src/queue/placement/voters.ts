@@ -1,5 +1,6 @@
 /** The leader's upkeep of the voters and of `copies`, so that users configure neither. */
 import { type Membership, majorityOf, markFor, type Voter, type VoterList } from "../consensus/voter-list.js";
+import { isStore, titleOf } from "../model/store-name.js";
 import type { ReachableReplica, Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 import type { VoterStatus, VotingStatus } from "../types.js";
@@ -247,7 +248,10 @@ export class Voters {
     if (stored.voters.length === 1 && copy.journal?.damagedFiles !== undefined) return missing;
     const where = missing.map(({ address }) => address).join(", ");
     const fewer = isWeaker ? `, and with copies: ${copies} instead of ${stored.copies}` : "";
-    const message = `the queue ${JSON.stringify(group.queue)} continues without ${missing.length} of its ${stored.voters.length} voters (last seen at ${where})${fewer}. If they have changes that the running replicas lack, jobs may be missing or run again until they return`;
+    const risk = isStore(group.queue)
+      ? "those writes are lost. If they return, their diverged keys are set aside"
+      : "jobs may be missing or run again until they return";
+    const message = `${titleOf(group.queue)} continues without ${missing.length} of its ${stored.voters.length} voters (last seen at ${where})${fewer}. If they have changes that the running replicas lack, ${risk}`;
     if (!settings.isInspected)
       group.hooks.emit({ type: "storage", code: "queue-recovered", path: settings.storage?.path ?? "", message });
     return missing;

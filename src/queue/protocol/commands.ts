@@ -375,6 +375,13 @@ interface Signatures {
   /** The value says whether the key existed. */
   deleteKey: [KeyWrite & { key: string }, boolean | null];
   incrementKey: [KeyWrite & { key: string; by: number }, number | null];
+  /** Replies with a page of the keys as they were at `now`. `floor` is the highest version at that time. */
+  exportKeys: [
+    { cursor: KeyCursor | undefined },
+    { now: number; floor: number; gap: MissingJobs | undefined; cursor: KeyCursor | undefined },
+  ];
+  /** Carries keys, each with its old version, and in `expiresAt` the time that it has left. All get versions above `floor`. */
+  importKeys: [{ floor: number; overwrites: boolean }, { imported: KeyImportCounts; whyFull: string | undefined }];
   /** `waits`: the caller takes a place in the line if it does not get the lock. */
   takeLock: [
     { name: string; claim: string; ttlMs: number; waits: boolean },
@@ -384,6 +391,21 @@ interface Signatures {
   renewLock: [{ name: string; token: number }, boolean];
   /** Frees the lock, or gives up the place in its line. */
   releaseLock: [{ name: string; claim: string }, never];
+}
+
+/** Where an export of keys continues: in which of the leader's views, and after which key. */
+interface KeyCursor {
+  view: string;
+  after: string;
+}
+
+/** What has become of imported keys. */
+export interface KeyImportCounts {
+  written: number;
+  /** The store had them with the same value. */
+  present: number;
+  /** The store had them with another value, which it keeps. */
+  differing: number;
 }
 
 interface KeyWrite {
@@ -529,6 +551,8 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   setKey: "change",
   deleteKey: "change",
   incrementKey: "change",
+  exportKeys: "read",
+  importKeys: "change",
   takeLock: "change",
   renewLock: "read",
   releaseLock: "change",

@@ -10,6 +10,7 @@
  */
 import type { Group } from "../group/group.js";
 import type { Store } from "../model/store.js";
+import { commandFor, titleOf } from "../model/store-name.js";
 
 /** How long the caller waits for the next change of the voters. A supervisor may allow only 10 s for a shutdown. */
 const stepMaxMs = 8_000;
@@ -88,7 +89,7 @@ export class SeatOffer {
     const isSeated = store.voters.voters.some(({ id }) => id === store.vote.copyId);
     if (!call.isOver && isSeated && !changes.isEnded)
       hooks.warn(
-        `this data directory is still a voter of the queue ${JSON.stringify(queue)}, because the other machines were too slow to take its place. Keep its disk until hearsay queue status no longer lists it`,
+        `this data directory is still a voter of ${titleOf(queue)}, because the other machines were too slow to take its place. Keep its disk until ${commandFor(queue, "status")} no longer lists it`,
       );
     call.isOver = true;
   }

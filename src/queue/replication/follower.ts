@@ -11,6 +11,7 @@ import { recordsOfTransfer } from "../model/key-table.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import { changesOf, recordsOf } from "../model/store.js";
+import { titleOf } from "../model/store-name.js";
 import {
   type Refusal,
   type ReplicaOp,
@@ -290,7 +291,7 @@ export class Follower {
     const { queue, hooks, leader } = this.#group;
     if (this.#reportedLeader !== leader!.name) {
       this.#reportedLeader = leader!.name;
-      const message = `the leader of the queue ${JSON.stringify(queue)} cannot take over, because ${reason}`;
+      const message = `the leader of ${titleOf(queue)} cannot take over, because ${reason}`;
       hooks.emit({ type: "storage", code: "record-too-large", path: "", message });
     }
     return refusal;

@@ -1,5 +1,6 @@
 /** Reports a merge after which the queue continues without voters that it used to wait for. */
 import { isBinding, type VoterList } from "../consensus/voter-list.js";
+import { contentOf, isStore, titleOf } from "../model/store-name.js";
 import type { Term } from "./term.js";
 
 /**
@@ -19,6 +20,7 @@ export function reportOverruledVoters(
   const absent = merged.find(isOverruled)?.voters.filter(({ id }) => !present.includes(id)) ?? [];
   if (absent.length === 0 || settings.isInspected) return;
   const where = absent.map(({ address }) => address).join(", ");
-  const message = `the queue ${JSON.stringify(group.queue)} was created again on new machines, and continues with the jobs of an older disk, but without ${absent.length} of its earlier voters (last seen at ${where}). If they have changes that this disk lacks, jobs may be missing or run again`;
+  const risk = isStore(group.queue) ? "those writes are lost" : "jobs may be missing or run again";
+  const message = `${titleOf(group.queue)} was created again on new machines, and continues with the ${contentOf(group.queue)} of an older disk, but without ${absent.length} of its earlier voters (last seen at ${where}). If they have changes that this disk lacks, ${risk}`;
   group.hooks.emit({ type: "storage", code: "queue-recovered", path: settings.storage?.path ?? "", message });
 }

@@ -7,6 +7,7 @@ import type { Progress } from "../consensus/progress.js";
 import type { Membership } from "../consensus/voter-list.js";
 import { byPreference, type ReplicaMember } from "../group/members.js";
 import { compareHistories, knownListOf } from "../model/history.js";
+import { contentOf, titleOf } from "../model/store-name.js";
 import type { StreamPosition } from "../protocol/messages.js";
 import { isHalfFilled } from "../recovery/foundings.js";
 import type { Merge } from "../recovery/merge.js";
@@ -524,7 +525,7 @@ export class Replication implements Followers, LinkOwner {
     const { changes, copy, group, settings } = this.#term;
     await changes.until(() => false, startTogetherMs);
     if (changes.isEnded || this.#hasMergedCopy) return;
-    const message = `no running replica of the queue ${JSON.stringify(group.queue)} has its earlier jobs. This one had left them to other replicas, so start those with their files`;
+    const message = `no running replica of ${titleOf(group.queue)} has its earlier ${contentOf(group.queue)}. This one had left them to other replicas, so start those with their files`;
     if (copy.journal !== undefined)
       group.hooks.emit({ type: "storage", code: "jobs-missing", path: settings.storage!.path, message });
   }

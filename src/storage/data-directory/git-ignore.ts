@@ -1,14 +1,17 @@
 /**
- * Keeps the secret and the jobs out of Git. Build tools that scan a project follow the same file, and Turbopack crashes
+ * Keeps the secret, the jobs and the keys out of Git. Build tools that scan a project follow the same file, and Turbopack crashes
  * on a socket that is not ignored.
  */
 import { readFileSync } from "node:fs";
+import { appendFile, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 const draft = `.dd${"[0-9a-f]".repeat(10)}`;
 
+const heading = "# The files of Hearsay's data directory.";
+
 /** The directory may also have the application's files, such as `mail.queue.ts`, so no pattern is wider than needed. */
-export const gitIgnore: string = `# The files of Hearsay's data directory.
+export const gitIgnore: string = `${heading}
 /.gitignore
 /hearsay.json
 /hearsay.copies
@@ -32,6 +35,17 @@ export const gitIgnore: string = `# The files of Hearsay's data directory.
 /*.keys.superseded*
 /*${draft}
 `;
+
+/**
+ * Adds the patterns for stores to a `.gitignore` that Hearsay wrote before it had any. The application's own file, and
+ * any lines that a user has added, stay as they are.
+ */
+export async function ignoreStores(path: string): Promise<void> {
+  const text = await readFile(path, "utf8").catch(() => "");
+  if (!text.startsWith(heading) || text.includes("/*.keys")) return;
+  const patterns = gitIgnore.split("\n").filter((line) => line.startsWith("/*.keys"));
+  await appendFile(path, `${text.endsWith("\n") ? "" : "\n"}${patterns.join("\n")}\n`);
+}
 
 /** Whether a directory has a `.gitignore` of the application's that does not cover the secret. */
 export function hasOtherGitIgnore(directory: string): boolean {

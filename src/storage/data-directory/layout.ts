@@ -8,7 +8,7 @@ import { HearsayError } from "../../api/errors.js";
 import { readTextFile } from "../../net/platform/text-file.js";
 import { fileTrouble } from "../file-trouble.js";
 import { createFolder, writeWhole } from "../whole-file.js";
-import { gitIgnore } from "./git-ignore.js";
+import { gitIgnore, ignoreStores } from "./git-ignore.js";
 import { UnfitFolderError } from "./unfit-folder.js";
 
 const format = 1;
@@ -68,7 +68,10 @@ export async function prepareDirectory(
   for (const path of [manifest, secret, processes]) mustOwn(path, path, false);
   await createFolder(directory, 0o700);
   // The directory works without `.gitignore`. If the next writes fail too, their error is the one that matters.
-  const failure = await createOnce(join(directory, ".gitignore"), gitIgnore).catch((error: Error) => error);
+  const ignorePath = join(directory, ".gitignore");
+  const failure = await createOnce(ignorePath, gitIgnore)
+    .then(() => ignoreStores(ignorePath))
+    .catch((error: Error) => error);
   await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
   const stored = await networkOfDirectory(directory);
   await createFolder(processes, 0o700);

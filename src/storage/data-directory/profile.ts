@@ -114,11 +114,11 @@ function recordedServices(directory: string): { name: string; path: string; used
 }
 
 /**
- * The age of a directory without a record: that of its manifest, which is written once, or of an older queue file. The
- * folder's own age says nothing, because an empty folder may be part of a container's image.
+ * The age of a directory without a record: that of its manifest, which is written once, or of an older file of a queue
+ * or store. The folder's own age says nothing, because an empty folder may be part of a container's image.
  */
 function oldestEvidence(directory: string): number {
-  const queues = (ifReadable(() => readdirSync(directory)) ?? []).filter((file) => file.endsWith(".queue"));
+  const queues = (ifReadable(() => readdirSync(directory)) ?? []).filter((file) => /\.(?:queue|keys)$/.test(file));
   let oldest = Date.now();
   for (const path of [layoutOf(directory).manifest, ...queues.map((file) => join(directory, file))]) {
     const { birthtimeMs = 0, mtimeMs = 0 } = ifReadable(() => statSync(path)) ?? {};

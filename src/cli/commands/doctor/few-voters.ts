@@ -1,5 +1,6 @@
 /** Finds the replicated queues that have too few voters to survive the loss of one. */
 import type { QueueStatus } from "../../../queue/index.js";
+import { titleOf } from "../../../queue/internal.js";
 import type { Findings } from "./findings.js";
 
 /** Such queues work, and lose nothing, so this is only a warning, and one for all queues. */
@@ -9,10 +10,10 @@ export function reportFewVoters(statuses: readonly QueueStatus[], findings: Find
     ({ voting }) => voting?.needsMajority && voting.hasMajority && voting.voters.length < 3,
   );
   if (first === undefined) return;
-  const which = `the queue ${JSON.stringify(first.name)} ${others.length === 0 ? "has" : `and ${others.length} more have`}`;
+  const which = `${titleOf(first.name)} ${others.length === 0 ? "has" : `and ${others.length} more have`}`;
   findings.warning("queues", {
     cause: "few-voters",
     text: `${which} fewer than three voters, so the crash of one stops ${others.length === 0 ? "it" : "them"} until that machine is back with its disk`,
-    remedy: "run three data directories of the queue's own service. See docs/operate/queues.md#which-machines-vote",
+    remedy: "run three data directories of its own service. See docs/operate/queues.md#which-machines-vote",
   });
 }

@@ -1,6 +1,8 @@
-/** Checks the queues' files in a data directory. It only reads them, one at a time, and takes no lock. */
+/** Checks the files of queues and stores in a data directory. It only reads them, one at a time, and takes no lock. */
 
 import {
+  commandFor,
+  contentOf,
   DiskBytes,
   DiskFolder,
   damageAt,
@@ -13,6 +15,7 @@ import {
   recordsInPage,
   recoverAloneRemedy,
   Store,
+  titleOf,
   type VoterList,
   whyForeign,
 } from "../../../queue/internal.js";
@@ -24,6 +27,8 @@ import type { Findings } from "./findings.js";
 import { reportGap } from "./gaps.js";
 
 const gapRecords = new Set(["clear", "horizon", "replicaCount", "vote", "voters"]);
+/** A copy that was emptied is whole again once it has one of these. */
+const fillingRecords = new Set(["job", "value", "keys"]);
 
 /** The service that uses a directory. */
 export interface DirectoryUse {
@@ -35,17 +40,17 @@ export interface DirectoryUse {
 /** Reports damaged files. If the service is alone, also reports queues that need other replicas. */
 export async function checkFiles(directory: string, use: DirectoryUse, findings: Findings): Promise<void> {
   const folder = new DiskFolder(directory, { report() {} });
-  const remedy = use.isRunning
-    ? "check the disk, and run hearsay queue export before the next restart, while the jobs are still in memory"
-    : "check the disk. Restore a backup, or start the service, which keeps the readable jobs and sets the file aside";
   const voterTexts = new Set<string>();
   let hasNames = readProfile(directory).services.length > 0;
   for (const queue of folder.queues()) {
     const path = targetOf(folder.pathOf(queue));
+    const remedy = use.isRunning
+      ? `check the disk, and run ${commandFor(queue, "export")} before the next restart, while the ${contentOf(queue)} are still in memory`
+      : `check the disk. Restore a backup, or start the service, which keeps the readable ${contentOf(queue)} and sets the file aside`;
     const report = (text: string, remedy: string): void =>
-      findings.problem("queues", { cause: "damaged-file", text: `the queue ${JSON.stringify(queue)} ${text}`, remedy });
+      findings.problem("queues", { cause: "damaged-file", text: `${titleOf(queue)} ${text}`, remedy });
     // A running replica reports its damaged copies itself.
-    const earlier = use.isRunning ? undefined : damageAt(damagedCopiesOf(path, await siblingsOf(path)));
+    const earlier = use.isRunning ? undefined : damageAt(queue, damagedCopiesOf(path, await siblingsOf(path)));
     if (earlier !== undefined) report(earlier.text, earlier.remedy);
     try {
       const file = await DiskBytes.open(path);
@@ -68,11 +73,15 @@ export async function checkFiles(directory: string, use: DirectoryUse, findings:
 }
 
 function reportStoredVoters(voters: string, hasNames: boolean, { isAlone }: DirectoryUse, findings: Findings): void {
-  const text = `queues of this directory need a majority of ${voters}`;
+  const text = `queues or stores of this directory need a majority of ${voters}`;
   const remedy = `set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and the secret as on the other machines. ${recoverAloneRemedy(hasNames)}`;
   if (isAlone)
     findings.problem("queues", { cause: "missing-copies", text: `${text}, but it has no seeds or peers`, remedy });
-  else findings.skipped("queues", `${text}, and hearsay queue status shows which of them are in reach`);
+  else
+    findings.skipped(
+      "queues",
+      `${text}, and hearsay queue status or hearsay keys status shows which of them are in reach`,
+    );
 }
 
 /**
@@ -89,7 +98,7 @@ async function examine(
   const store = new Store();
   const condition = await readPages(file, head.marker, (page) => {
     for (const record of seeksGap ? recordsInPage(page, head) : []) {
-      if (record.type === "job" ? store.isCleared : gapRecords.has(record.type)) store.apply(record);
+      if (fillingRecords.has(record.type) ? store.isCleared : gapRecords.has(record.type)) store.apply(record);
     }
   });
   return { isDamaged: condition === "damaged", gap: missingJobsOf(store, 1, 1), list: store.voters };

@@ -1,8 +1,7 @@
 /** Finds queues that may lack jobs because their other replicas are out of reach. */
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { type MissingJobs, Transfer } from "../../../queue/internal.js";
-import { withQueue } from "../../../queue-admin/survey.js";
+import { type MissingJobs, Transfer, withVisitor } from "../../../queue/internal.js";
 import { gapRemedy, gapText } from "../queue/gap-text.js";
 import type { Findings } from "./findings.js";
 
@@ -12,7 +11,7 @@ import type { Findings } from "./findings.js";
  */
 export async function gapAtLeader(peer: Peer, queue: string, timeoutMs: number): Promise<MissingJobs | undefined> {
   try {
-    return await withQueue(peer, queue, timeoutMs, async () => (await Transfer.begin(peer, queue, timeoutMs)).gap());
+    return await withVisitor(peer, queue, async () => (await Transfer.begin(peer, queue, timeoutMs)).gap());
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
     return undefined;

@@ -1,6 +1,7 @@
 /** Finds the queues that would not survive the loss of one zone. */
 import type { Peer } from "../../../api/peer.js";
 import type { QueueStatus } from "../../../queue/index.js";
+import { titleOf } from "../../../queue/internal.js";
 import type { Findings } from "./findings.js";
 
 /**
@@ -23,7 +24,7 @@ export function reportZoneMajorities(
     if (zone !== undefined) queuesByZone.set(zone, [...(queuesByZone.get(zone) ?? []), name]);
   }
   for (const [zone, [first, ...others]] of queuesByZone) {
-    const which = `the queue ${JSON.stringify(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
+    const which = `${titleOf(first!)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
     findings.warning("queues", {
       cause: "zone-majority",
       text: `the zone ${JSON.stringify(zone)} has a majority of the voters of ${which}, so losing that zone can stop ${others.length === 0 ? "it" : "them"}`,

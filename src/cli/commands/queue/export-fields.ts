@@ -19,7 +19,25 @@ const depthMax = 10_000;
 
 /** Writes a line of JSON in pure ASCII, which survives a change of encoding, and cannot control a terminal. */
 export function lineOf(fields: object): string {
-  return `${JSON.stringify(fields).replace(/[\x7f-\uffff]/g, jsonEscapes)}\n`;
+  return asciiLine(JSON.stringify(fields));
+}
+
+/** Like {@link lineOf}, for JSON that is written already. */
+export function asciiLine(json: string): string {
+  return `${json.replace(/[\x7f-\uffff]/g, jsonEscapes)}\n`;
+}
+
+/** Throws unless a first line is the header of this command's export, in a version up to the given one. */
+export function checkFormat(fields: Fields, command: "queue" | "keys", version: number): void {
+  const [other, kind] = command === "queue" ? ["keys", "store"] : ["queue", "queue"];
+  if (fields.format === `hearsay-${other}`)
+    throw new Error(`it is the export of a ${kind}: use hearsay ${other} import`);
+  if (fields.format !== `hearsay-${command}`)
+    throw new Error(`it is not the header that hearsay ${command} export writes first`);
+  if (integerOf(fields, "version", 1, countMax) > version)
+    throw new Error(
+      `the export has version ${fields.version}, and this release reads only up to ${version}: upgrade Hearsay`,
+    );
 }
 
 /**

@@ -5,7 +5,7 @@
  */
 import { type Item, isJob } from "../../../queue/internal.js";
 import { entryLine } from "./export-entries.js";
-import { countMax, type Fields, integerOf, lineOf, stringOf, timeMax } from "./export-fields.js";
+import { checkFormat, type Fields, integerOf, lineOf, stringOf, timeMax } from "./export-fields.js";
 import { jobLines } from "./export-jobs.js";
 
 const format = "hearsay-queue";
@@ -49,11 +49,7 @@ export function itemLines(item: Item): string {
 
 /** Reads the first line. Throws if it is not a header, or is from a newer version of the format. */
 export function headerOf(fields: Fields): Header {
-  if (fields.format !== format) throw new Error("it is not the header that hearsay queue export writes first");
-  if (integerOf(fields, "version", 1, countMax) > version)
-    throw new Error(
-      `the export has version ${fields.version}, and this release reads only up to ${version}: upgrade Hearsay`,
-    );
+  checkFormat(fields, "queue", version);
   const exportedAt = integerOf(fields, "exportedAt", 0, timeMax);
   const network = typeof fields.network === "string" && fields.network !== "" && { network: fields.network };
   return { queue: stringOf(fields, "queue"), exportedAt, isPaused: fields.isPaused === true, ...network };

@@ -1,5 +1,6 @@
 /** The words in which `hearsay queue export` and `hearsay doctor` describe a queue that may lack jobs. */
 import type { MissingJobs } from "../../../queue/internal.js";
+import { contentOf, titleOf } from "../../../queue/internal.js";
 
 /** What to do about any {@link MissingJobs}. */
 export const gapRemedy = "start the other replicas with their files, and use the secret and peers of their network";
@@ -8,7 +9,7 @@ export const gapRemedy = "start the other replicas with their files, and use the
 export function gapText(queue: string, { cause, running, known }: MissingJobs): string {
   const why =
     cause === "handed-over"
-      ? "lacks its jobs: they were left to other replicas, which are not in reach"
+      ? `lacks its ${contentOf(queue)}: they were left to other replicas, which are not in reach`
       : `may be outdated: it has had ${known} replicas, and only ${running} ${running === 1 ? "is" : "are"} in reach`;
-  return `the queue ${JSON.stringify(queue)} ${why}`;
+  return `${titleOf(queue)} ${why}`;
 }

@@ -1,9 +1,18 @@
-/** Joins the network for a moment to use one queue. */
+/** Joins the network for a moment to use one queue or store. */
 
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import type { Queue, QueueListing } from "../../../queue/index.js";
-import { checkName, type Endpoint, registryOf } from "../../../queue/internal.js";
+import {
+  checkName,
+  checkNotStore,
+  type Endpoint,
+  isStore,
+  listQueuesAndStoresWithin,
+  registryOf,
+  storeOfQueue,
+  titleOf,
+} from "../../../queue/internal.js";
 import { createMissingQueue } from "../../../queue-admin/actions.js";
 import { knownQueues, withQueue } from "../../../queue-admin/survey.js";
 import { exitAlone, exitFailed } from "../../exit-codes.js";
@@ -15,22 +24,50 @@ import { withQueueObserver } from "./queue-observer.js";
 const explainIntervalMs = 1_000;
 
 /**
+ * What a command does. `add` and `import` create the queue or store in a data directory if it is missing. `export`,
+ * `import`, `purge`, `deletion` and `recovery` print their own progress. `read` stands for the other commands that change
+ * nothing, and undefined for the other changes.
+ */
+export type CommandKind = "read" | "add" | "export" | "import" | "purge" | "deletion" | "recovery" | undefined;
+
+/**
  * Joins, opens the queue, and resolves with the exit code of `work`. With `--json`, an error of the queue is also
  * printed as a result.
- *
- * @param command - `add` and `import` create the queue in a data directory if it is missing. `export`, `import`,
- * `purge`, `deletion` and `recovery` print their own progress. `read` stands for the other commands that change nothing
  */
 export function withObserverQueue(
   name: string,
   options: ObserverOptions,
   work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
-  command?: "read" | "add" | "export" | "import" | "purge" | "deletion" | "recovery",
+  command?: CommandKind,
 ): Promise<number> {
   checkName(name);
+  checkNotStore(name);
+  const { timeout: waitMs } = options;
+  return withObserverVisit(name, options, command, {
+    create: (peer, output) => createQueue(peer, name, waitMs, output),
+    run: (peer, output) => withQueue(peer, name, waitMs, (queue) => work(queue, output, peer)),
+  });
+}
+
+/** The steps of {@link withObserverVisit} that differ between queues and stores. */
+export interface Visit {
+  /** Creates it if it is missing, and says so. */
+  create(peer: Peer, output: Output): Promise<void>;
+  /** Opens it, and does the command's work. */
+  run(peer: Peer, output: Output): Promise<number>;
+}
+
+/** Like {@link withObserverQueue}, for a queue that may hold a store. */
+export function withObserverVisit(
+  name: string,
+  options: ObserverOptions,
+  command: CommandKind,
+  visit: Visit,
+): Promise<number> {
+  const [kind, list] = isStore(name) ? ["store", "hearsay keys list"] : ["queue", "hearsay queue list"];
   const longWork = command === "add" || command === "read" ? undefined : command;
   const creates = command === "add" || command === "import";
-  const unfinished = longWork === undefined ? "the queue had responded" : `the ${longWork} was complete`;
+  const unfinished = longWork === undefined ? `the ${kind} had responded` : `the ${longWork} was complete`;
   const access = creates ? "create" : command === "read" || command === "export" ? "read" : "change";
   return withQueueObserver(
     options,
@@ -39,16 +76,16 @@ export function withObserverQueue(
       // These two commands report what the queue lacks themselves.
       const timer = command === "export" || command === "recovery" ? undefined : explainWait(peer, name, output);
       try {
-        if (creates) await createQueue(peer, name, options.timeout, output);
-        const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output, peer));
-        return await (longWork === undefined ? withProgress(output, "waiting for the queue", working) : working);
+        if (creates) await visit.create(peer, output);
+        const working = visit.run(peer, output);
+        return await (longWork === undefined ? withProgress(output, `waiting for the ${kind}`, working) : working);
       } catch (error) {
         if (!(error instanceof HearsayError) || error.code === "closed") throw error;
         output.jsonLine({ error: error.code, message: error.message });
         if (error.code !== "no-responder") throw error;
-        const similar = similarName(name, await knownQueues(peer, options.timeout));
-        const hint = similar === undefined ? "" : `, but there is a queue ${JSON.stringify(similar)}`;
-        throw new Failure(`${error.message}${hint}; see hearsay queue list`, exitAlone, error);
+        const similar = similarName(name, await listQueuesAndStoresWithin(peer, { waitMs: options.timeout }));
+        const hint = similar === undefined ? "" : `, but there is ${titleOf(similar).replace("the", "a")}`;
+        throw new Failure(`${error.message}${hint}; see ${list}`, exitAlone, error);
       } finally {
         clearInterval(timer);
       }
@@ -63,7 +100,7 @@ function explainWait(peer: Peer, name: string, output: Output): NodeJS.Timeout {
     if (group?.leader === undefined) return;
     const { shortage, copies } = group.leader.replica;
     if (shortage === undefined && group.replicas.length >= copies) return;
-    output.warning(`the queue ${JSON.stringify(name)} is unavailable: ${group.explain(undefined)}`);
+    output.warning(`${titleOf(name)} is unavailable: ${group.explain(undefined)}`);
     clearInterval(timer);
   }, explainIntervalMs);
   return timer.unref();
@@ -97,7 +134,15 @@ async function createQueue(peer: Peer, name: string, waitMs: number, output: Out
     output.warning(`${JSON.stringify(name)} is a new queue, and not the existing ${JSON.stringify(similar)}`);
 }
 
-/** A queue whose name differs only by a prefix. BullMQ's users know their queue `bull:mail` as `mail`. */
+/**
+ * A queue or store whose name differs only by a prefix. BullMQ's users know their queue `bull:mail` as `mail`, and those
+ * of shards know the store `shards/rooms` as `rooms`.
+ */
 function similarName(name: string, queues: readonly QueueListing[]): string | undefined {
-  return queues.map((known) => known.name).find((other) => other.endsWith(`:${name}`) || name.endsWith(`:${other}`));
+  const ending = `/${storeOfQueue(name) ?? name}`;
+  const isSimilar = (other: string): boolean =>
+    isStore(other)
+      ? other !== name && other.endsWith(ending)
+      : other.endsWith(`:${name}`) || name.endsWith(`:${other}`);
+  return queues.map((known) => known.name).find(isSimilar);
 }

@@ -1,9 +1,8 @@
-/** Decides how a command reaches queues: through a data directory, through the network, or in copied files. */
+/** Decides how a command reaches queues and stores: through a data directory, through the network, or in copied files. */
 
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
-import { DiskFolder, isLocked, storeDirectory } from "../../../queue/internal.js";
-import { knownQueues } from "../../../queue-admin/survey.js";
+import { DiskFolder, isLocked, listQueuesAndStoresWithin, storeDirectory } from "../../../queue/internal.js";
 import { directoryError, isDataDirectory, mustOwn } from "../../../storage/data-directory/layout.js";
 import { usageFailure } from "../../failure.js";
 import { type ObserverOptions, observe } from "../../observer.js";
@@ -17,7 +16,7 @@ import { readFolder } from "./copied-files.js";
 export interface QueueUse {
   /** With `create`, neither the queue nor the data directory need exist. */
   readonly access: "read" | "change" | "create";
-  /** Default: all queues. */
+  /** Default: all queues and stores. */
   readonly name?: string;
   /** The error's text if the user ends the command first. */
   readonly unfinished: string;
@@ -57,7 +56,7 @@ export async function withQueueObserver(
   if (hasAddresses(addresses)) {
     // Running replicas have newer jobs than a copied file.
     const exitCode = await observe({ ...addresses, network }, alone, async (peer, output) => {
-      const known = await knownQueues(peer, options.timeout);
+      const known = await listQueuesAndStoresWithin(peer, { waitMs: options.timeout });
       const hasReplica = known.some((queue) => queue.replicas > 0 && names.includes(queue.name));
       return hasReplica || names.length === 0 ? work(peer, output) : undefined;
     });

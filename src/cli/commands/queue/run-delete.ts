@@ -3,12 +3,11 @@ import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { deleteQueue, type Queue } from "../../../queue/index.js";
 import { checkDeletable, storedJobsOf } from "../../../queue/internal.js";
-import { exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure, usageFailure } from "../../failure.js";
+import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import { StandardInput } from "../../terminal/standard-input.js";
-import { isConfirmed } from "./confirm.js";
+import { confirmDeletion } from "./confirm.js";
 import { withObserverQueue } from "./observer-queue.js";
 
 /** Deletes a queue. Resolves with the exit code. */
@@ -21,7 +20,7 @@ export function runDelete(name: string, options: ObserverOptions & { readonly ye
     checkDeletable(status);
     const jobs = storedJobsOf(status) + status.completedJobs;
     const what = `the queue ${JSON.stringify(name)} with ${counted(jobs, "job")} and ${counted(schedules, "schedule")}`;
-    if (!options.yes) await confirm(input, what);
+    if (!options.yes) await confirmDeletion(input, what);
     const { isGone } = await withProgress(output, "deleting the queue", deleteQueue(peer, name, { waitMs }));
     output.note(`Deleted ${what}`);
     if (!isGone) output.warning("the empty queue stays listed while a process has it open, or a replica is down");
@@ -29,9 +28,4 @@ export function runDelete(name: string, options: ObserverOptions & { readonly ye
     return exitFine;
   };
   return withObserverQueue(name, options, work, "deletion").finally(() => input.close());
-}
-
-async function confirm(input: StandardInput, what: string): Promise<void> {
-  if (!process.stdin.isTTY) throw usageFailure(`this would delete ${what}; pass --yes to confirm`);
-  if (!(await isConfirmed(input, `Delete ${what}?`))) throw new Failure("nothing was deleted", exitFailed);
 }

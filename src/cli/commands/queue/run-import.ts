@@ -1,21 +1,16 @@
 /** `hearsay queue import`: adds the jobs and entries of an export. Repeating it adds only what is missing. */
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
-import { stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
-import { readVariable } from "../../../net/platform/read-variable.js";
 import { counted } from "../../../observe/format.js";
-import { DiskFolder, type ImportCounts, type Item, Transfer, withProducers } from "../../../queue/internal.js";
+import { type ImportCounts, type Item, Transfer, withProducers } from "../../../queue/internal.js";
 import type { Queue } from "../../../queue/types.js";
-import { isDataDirectory } from "../../../storage/data-directory/layout.js";
 import { exitFine } from "../../exit-codes.js";
-import { type Failure, usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
-import { readContacts } from "../../options/contacts.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import type { Header } from "./export-format.js";
 import { peekExport } from "./export-peek.js";
 import { ExportReader } from "./export-reader.js";
+import { bytesOf, importInput, newDirectoryNote, unnamedDirectory } from "./import-input.js";
 import { withObserverQueue } from "./observer-queue.js";
 import { withProgressReports } from "./progress.js";
 
@@ -32,26 +27,17 @@ export async function runImport(
   options: ImportCommandOptions,
 ): Promise<number> {
   const { newIds = false, allowIncomplete = false } = options;
-  const file = given === "-" ? undefined : given;
-  if (given === undefined && process.stdin.isTTY)
-    throw usageFailure("name the file of an export, or pipe one in; see hearsay queue import --help");
-  const stats =
-    file === undefined ? undefined : await stat(file).catch((error) => Promise.reject(unreadable(file, error)));
-  const source = file ?? "standard input";
-  const input = file === undefined ? process.stdin : bytesOf(file);
+  const { source, input, isFile } = await importInput(given, "queue");
   const newDirectory = await unnamedDirectory(options);
   const peeked = newDirectory === undefined ? undefined : await peekExport(input, source);
   const network = peeked?.header.network;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
-    if (newDirectory !== undefined)
-      output.note(
-        `Created the data directory ${newDirectory} for the network ${JSON.stringify(peer.network)}. If your application names another, import into a new directory with --network`,
-      );
+    if (newDirectory !== undefined) output.note(newDirectoryNote(newDirectory, peer.network));
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const rules = { source, jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
     // Jobs may run as soon as they are added, so a file is validated in full first. A pipe is not, as it can be read
     // only once.
-    const total = stats?.isFile() ? await check(new ExportReader(rules), file!, output) : undefined;
+    const total = isFile ? await check(new ExportReader(rules), source, output) : undefined;
     const reader = new ExportReader(rules);
     async function* items(): AsyncIterable<Item> {
       for await (const item of reader.read(peeked?.bytes ?? input))
@@ -84,18 +70,6 @@ export async function runImport(
   return withObserverQueue(name, network === undefined ? options : { ...options, network }, work, "import");
 }
 
-/**
- * The data directory, if the import creates it and nothing says which network it belongs to. Such a directory gets the
- * network named in the export, because `export` reads that name from its own directory, so the user may never have
- * typed it.
- */
-async function unnamedDirectory(options: ImportCommandOptions): Promise<string | undefined> {
-  const { dataDir, seeds, peers } = await readContacts(options);
-  const isNamed = options.network !== undefined || Boolean(readVariable("HEARSAY_NETWORK")?.trim());
-  if (dataDir === undefined || isNamed || seeds.length + peers.length > 0) return undefined;
-  return isDataDirectory(dataDir) || new DiskFolder(dataDir, { report() {} }).queues().length > 0 ? undefined : dataDir;
-}
-
 function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, output: Output): void {
   const { added, present, finished, duplicates, dropped, entries } = counts;
   output.note(`Imported ${counted(added, "job")} into ${name}${present === 0 ? "" : `; it already had ${present}`}`);
@@ -116,18 +90,6 @@ async function check(reader: ExportReader, file: string, output: Output): Promis
   };
   await withProgressReports(output, () => `checked ${counted(reader.counts.jobs, "job")}`, readAll());
   return reader.counts.jobs;
-}
-
-async function* bytesOf(file: string): AsyncIterable<Uint8Array> {
-  try {
-    yield* createReadStream(file);
-  } catch (error) {
-    throw unreadable(file, error);
-  }
-}
-
-function unreadable(file: string, error: unknown): Failure {
-  return usageFailure(`cannot read ${file}: ${(error as Error).message.split(",")[0]}`);
 }
 
 /**

@@ -1,19 +1,30 @@
-/** `hearsay queue recover`: gives up the missing voters of one queue, or of all queues that wait for theirs. */
+/** `hearsay queue recover` and `hearsay keys recover`: give up the missing voters of queues and stores that wait for them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted, printable } from "../../../observe/format.js";
-import { type QueueStatus, type RecoveryResult, recoverQueue } from "../../../queue/index.js";
-import { DirectoryStorage, describeFoundingWait } from "../../../queue/internal.js";
-import { knownQueues, unopenedQueues, withQueue } from "../../../queue-admin/survey.js";
-import { addressesOf } from "../../../queue-admin/voters.js";
+import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../queue/index.js";
+import {
+  checkHasReplica,
+  DirectoryStorage,
+  describeFoundingWait,
+  isStore,
+  listQueuesAndStoresWithin,
+  storeOfQueue,
+  titleOf,
+  withVisitor,
+} from "../../../queue/internal.js";
+import { surveyQueue, unopenedQueues } from "../../../queue-admin/survey.js";
+import { addressesOf, lostMajorityText } from "../../../queue-admin/voters.js";
 import { exitAlone, exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure, failureOf } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import { StandardInput } from "../../terminal/standard-input.js";
+import { withObserverStore } from "../keys/observer-store.js";
 import { isConfirmed } from "./confirm.js";
+import { countedQueues } from "./counted-queues.js";
 import { withObserverQueue } from "./observer-queue.js";
 import { withQueueObserver } from "./queue-observer.js";
 
@@ -30,15 +41,61 @@ export interface RecoverOptions extends ObserverOptions {
  */
 const searchMs = 5_000;
 
-/** Recovers the queues that lack replicas. Resolves with the exit code. */
+/** Recovers one queue, or all queues and stores that lack replicas. Resolves with the exit code. */
 export function runRecover(name: string | undefined, options: RecoverOptions): Promise<number> {
+  if (name === undefined) return recoverAll(options, "queue or store");
+  return withInput((input) =>
+    withObserverQueue(
+      name,
+      options,
+      (_queue, output, peer) => new Recovery(peer, output, options).run([name], input),
+      "recovery",
+    ),
+  );
+}
+
+/** Like {@link runRecover}, for `hearsay keys recover`, which leaves queues alone. */
+export function runStoreRecover(name: string | undefined, options: RecoverOptions): Promise<number> {
+  if (name === undefined) return recoverAll(options, "store");
+  return withInput((input) =>
+    withObserverStore(
+      name,
+      options,
+      ({ queue }, output, peer) => new Recovery(peer, output, options).run([queue.name], input),
+      "recovery",
+    ),
+  );
+}
+
+function recoverAll(options: RecoverOptions, kind: "store" | "queue or store"): Promise<number> {
+  const use = { access: "change", unfinished: "stopped before the recovery was complete" } as const;
+  return withInput((input) =>
+    withQueueObserver(options, use, async (peer, output) => {
+      const all = await withProgress(output, "waiting for the queues", storedNames(peer, options.timeout));
+      const names = kind === "store" ? all.filter(isStore) : all;
+      if (names.length === 0)
+        throw new Failure(kind === "store" ? "no store was found" : "no stored queue was found", exitAlone);
+      return new Recovery(peer, output, options).run(names, input);
+    }),
+  );
+}
+
+function withInput(work: (input: StandardInput) => Promise<number>): Promise<number> {
   const input = new StandardInput();
-  const work = (peer: Peer, output: Output): Promise<number> => new Recovery(peer, output, options).run(name, input);
-  const running =
-    name === undefined
-      ? withQueueObserver(options, { access: "change", unfinished: "stopped before the recovery was complete" }, work)
-      : withObserverQueue(name, options, (_queue, output, peer) => work(peer, output), "recovery");
-  return running.finally(() => input.close());
+  return work(input).finally(() => input.close());
+}
+
+/** The queues and stores of the data directory, or of the network if there is no data directory. */
+async function storedNames(peer: Peer, waitMs: number): Promise<string[]> {
+  const directory = DirectoryStorage.of(peer);
+  const known = await listQueuesAndStoresWithin(peer, { waitMs });
+  const stored = known.filter(({ name, replicas }) => directory?.hasFile(name) ?? replicas > 0);
+  return [...new Set([...stored.map(({ name }) => name), ...unopenedQueues(peer).keys()])];
+}
+
+/** What identifies a queue or store in a line of JSON. */
+function identityOf(name: string): object {
+  return isStore(name) ? { name: storeOfQueue(name), isStore: true } : { name };
 }
 
 /** One run of the command. A queue that fails does not keep the others from being recovered. */
@@ -54,42 +111,43 @@ class Recovery {
     this.#options = options;
   }
 
-  async run(name: string | undefined, input: StandardInput): Promise<number> {
-    let waiting = await this.#waitingAmong(name === undefined ? await this.#allNames() : [name]);
+  async run(names: readonly string[], input: StandardInput): Promise<number> {
+    let waiting = await this.#waitingAmong(names);
     if (waiting.length > 0) {
       await this.#search();
       waiting = await this.#waitingAmong(waiting.map((status) => status.name));
     }
     if (waiting.length === 0) throw this.#failure ?? new Failure("nothing was recovered", exitFailed);
     for (const status of waiting) this.#output.warning(riskText(status));
-    const question = `Recover ${counted(waiting.length, "queue")}?`;
+    const question = `Recover ${countedQueues(waiting.map(({ name }) => name))}?`;
     if (process.stdin.isTTY && !this.#options.yes && !(await isConfirmed(input, question)))
       throw new Failure("nothing was recovered", exitFailed);
     await withProgress(this.#output, "recovering", Promise.all(waiting.map((status) => this.#recover(status.name))));
+    await this.#warnOfOtherStores(names);
     if (this.#failure !== undefined) throw this.#failure;
     return exitFine;
   }
 
-  /** The names of the data directory's queues, or of the network's queues if there is no data directory. */
-  async #allNames(): Promise<string[]> {
-    const directory = DirectoryStorage.of(this.#peer);
-    const known = await withProgress(
-      this.#output,
-      "waiting for the queues",
-      knownQueues(this.#peer, this.#options.timeout),
-    );
-    const stored = known.filter(({ name, replicas }) => directory?.hasFile(name) ?? replicas > 0);
-    const names = new Set([...stored.map(({ name }) => name), ...unopenedQueues(this.#peer).keys()]);
-    if (names.size === 0) throw new Failure("no stored queue was found", exitAlone);
-    return [...names];
+  async #visit<Result>(name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
+    await checkHasReplica(this.#peer, name, { waitMs: this.#options.timeout });
+    return withVisitor(this.#peer, name, use);
+  }
+
+  /** Shards and elections create stores by themselves, so an operator who names each queue may not know of them. */
+  async #warnOfOtherStores(handled: readonly string[]): Promise<void> {
+    const { timeout: waitMs } = this.#options;
+    const others = (await storedNames(this.#peer, waitMs)).filter((name) => isStore(name) && !handled.includes(name));
+    const surveys = others.map((name) => surveyQueue(this.#peer, { name, replicas: 1, workers: 0 }, waitMs));
+    for (const { status } of await withProgress(this.#output, "checking the stores", Promise.all(surveys))) {
+      const text = status && lostMajorityText(status, this.#peer);
+      if (text) this.#output.warning(text);
+    }
   }
 
   async #waitingAmong(names: readonly string[]): Promise<QueueStatus[]> {
     const { timeout: waitMs } = this.#options;
     const read = (name: string): Promise<QueueStatus | undefined> =>
-      withQueue(this.#peer, name, waitMs, (queue) => queue.status({ waitMs })).catch((error) =>
-        this.#fail(name, error),
-      );
+      this.#visit(name, (queue) => queue.status({ waitMs })).catch((error) => this.#fail(name, error));
     const waiting: QueueStatus[] = [];
     for (const status of await withProgress(this.#output, "waiting for the queues", Promise.all(names.map(read)))) {
       if (status === undefined) continue;
@@ -102,9 +160,9 @@ class Recovery {
         continue;
       }
       const reason = voting?.needsMajority ? "a majority of its voters is in reach" : "it has enough replicas";
-      const message = `the queue ${JSON.stringify(name)} needs no recovery, because ${reason}`;
+      const message = `${titleOf(name)} needs no recovery, because ${reason}`;
       this.#output.warning(message);
-      this.#output.jsonLine({ name, isRecovered: false, message });
+      this.#output.jsonLine({ ...identityOf(name), isRecovered: false, message });
     }
     return waiting;
   }
@@ -122,7 +180,7 @@ class Recovery {
   async #recover(name: string): Promise<void> {
     const { timeout: waitMs, copies } = this.#options;
     try {
-      this.#print(name, await withQueue(this.#peer, name, waitMs, (queue) => recoverQueue(queue, { copies, waitMs })));
+      this.#print(name, await this.#visit(name, (queue) => recoverQueue(queue, { copies, waitMs })));
     } catch (error) {
       this.#fail(name, error);
     }
@@ -130,33 +188,33 @@ class Recovery {
 
   #print(name: string, result: RecoveryResult): void {
     const { voters, copies, missingReplicas } = result;
-    this.#output.line(printable(`Recovered ${name} with ${counted(voters.length, "voter")} and copies: ${copies}`));
-    this.#output.jsonLine({ name, isRecovered: true, ...result });
+    const what = isStore(name) ? `the store ${storeOfQueue(name)}` : name;
+    this.#output.line(printable(`Recovered ${what} with ${counted(voters.length, "voter")} and copies: ${copies}`));
+    this.#output.jsonLine({ ...identityOf(name), isRecovered: true, ...result });
     if (missingReplicas > 0)
       this.#output.warning(
-        `the queue ${JSON.stringify(name)} waits for ${counted(missingReplicas, "more replica")}. Start new machines with empty data directories, or repeat this command with --copies ${copies - missingReplicas}`,
+        `${titleOf(name)} waits for ${counted(missingReplicas, "more replica")}. Start new machines with empty data directories, or repeat this command with --copies ${copies - missingReplicas}`,
       );
   }
 
   #fail(name: string, error: unknown): undefined {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
     this.#output.warning(error.message);
-    this.#output.jsonLine({ name, isRecovered: false, error: error.code, message: error.message });
-    this.#failure ??= new Failure(
-      `the queue ${JSON.stringify(name)} was not recovered`,
-      failureOf(error).exitCode,
-      error,
-    );
+    this.#output.jsonLine({ ...identityOf(name), isRecovered: false, error: error.code, message: error.message });
+    this.#failure ??= new Failure(`${titleOf(name)} was not recovered`, failureOf(error).exitCode, error);
   }
 }
 
 function riskText({ name, voting, founding }: QueueStatus): string {
   if (founding !== undefined)
-    return `the queue ${JSON.stringify(name)} ${describeFoundingWait(name, founding).text}. A recovery begins it without any job that other machines have`;
+    return `${titleOf(name)} ${describeFoundingWait(name, founding).text}. A recovery begins it without any ${isStore(name) ? "key" : "job"} that other machines have`;
   const absent = voting?.voters.filter(({ isPresent }) => !isPresent) ?? [];
   const who =
     absent.length === 0
       ? "its missing replicas"
       : `${absent.length} of its ${voting!.voters.length} voters (last seen at ${addressesOf(absent)})`;
-  return `recovering the queue ${JSON.stringify(name)} gives up ${who}. Jobs that only they had are lost, and jobs that only they saw finished or removed may run again`;
+  const risk = isStore(name)
+    ? "Writes that only they had are lost, and locks that only they knew of are granted again"
+    : "Jobs that only they had are lost, and jobs that only they saw finished or removed may run again";
+  return `recovering ${titleOf(name)} gives up ${who}. ${risk}`;
 }

@@ -1,7 +1,8 @@
-/** `hearsay queue replica`: stores the jobs of some queues until it is stopped, and then hands them over. */
+/** `hearsay queue replica`: keeps some queues and stores until it is stopped, and then hands them over. */
+import { checkStoreName } from "../../../keys/internal.js";
 import { journalOf } from "../../../observe/peer-journal.js";
 import { openQueue } from "../../../queue/index.js";
-import { checkName, DiskFolder } from "../../../queue/internal.js";
+import { checkName, checkNotStore, DiskFolder, openOnDisk, queueOfStore } from "../../../queue/internal.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
 import { isDataDirectory } from "../../../storage/data-directory/layout.js";
@@ -15,8 +16,9 @@ import { printedLog } from "../../terminal/log-print.js";
 import { type OutputOptions, withProgress } from "../../terminal/output.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
 
-/** The flags of `hearsay queue replica`. The limits apply to each of its queues. */
+/** The flags of `hearsay queue replica`. The limits apply to each of its queues and stores. */
 export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
+  readonly store?: readonly string[];
   readonly memory?: boolean;
   readonly adoptFrom?: string;
   readonly copies?: number;
@@ -32,7 +34,8 @@ export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, Ht
 export async function runReplica(names: readonly string[], options: ReplicaCommandOptions): Promise<number> {
   const { adoptFrom, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
   const { service = environment.service } = options;
-  for (const name of names) checkName(name);
+  const { store: stores = [] } = options;
+  checkNames(names, stores, options);
   const { output, shutdown } = takeTerminal(options, "server");
   const place = await endpointSettings(options);
   const contacts = await readContacts(options);
@@ -73,6 +76,14 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
       output.note(`Storing the queue ${name} in ${dataDir ?? "memory"}`);
       output.event("storing", { queue: name, file: folder?.pathOf(name) ?? null });
     }
+    for (const store of new Set(stores)) {
+      if (shutdown.isRequested) break;
+      const queue = queueOfStore(store);
+      const opening = openOnDisk(peer, queue, { store: true, adoptFrom, copies, maxBytes }, "keys");
+      await withProgress(output, `opening the store ${store}`, opening);
+      output.note(`Keeping the store ${store} in ${dataDir}`);
+      output.event("storing", { store, file: folder!.pathOf(queue) });
+    }
     isOpen = true;
     await shutdown.requested;
     await withProgress(output, "handing the jobs over", peer.drain({ timeoutMs: options.drainTimeout }));
@@ -84,6 +95,16 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   }
   output.event("left");
   return exitFine;
+}
+
+function checkNames(queues: readonly string[], stores: readonly string[], { memory }: ReplicaCommandOptions): void {
+  if (queues.length + stores.length === 0)
+    throw usageFailure("name a queue, or a store with --store; see hearsay queue replica --help");
+  if (memory && stores.length > 0)
+    throw usageFailure("a store needs a data directory, so --store conflicts with --memory");
+  for (const name of queues) checkName(name);
+  for (const name of queues) checkNotStore(name);
+  for (const name of stores) checkStoreName(name);
 }
 
 function checkStorage(dataDir: string | undefined, options: ReplicaCommandOptions): void {

@@ -50,10 +50,11 @@ export async function runRetire(options: RetireOptions): Promise<number> {
 
 async function retire(peer: Peer, output: Output, dataDir: string, waitMs: number): Promise<void> {
   const progress = (): string => `Retiring: ${DirectoryStorage.of(peer)?.retirement.progress ?? "reading the queues"}`;
-  const { queues } = await withProgressReports(output, progress, retireDirectory(peer, { waitMs }));
+  const { queues, stores } = await withProgressReports(output, progress, retireDirectory(peer, { waitMs }));
   for (const { name, voters } of queues) output.line(printable(`${name}: voters at ${addressesOf(voters)}`));
+  for (const { name, voters } of stores) output.line(printable(`store ${name}: voters at ${addressesOf(voters)}`));
   output.line(printable(`${dataDir} is retired, and its processes can be stopped`));
-  output.jsonLine({ dataDir, isRetiring: true, queues });
+  output.jsonLine({ dataDir, isRetiring: true, queues, stores });
 }
 
 async function undo(peer: Peer, output: Output, dataDir: string): Promise<void> {
