@@ -94,7 +94,7 @@ async function calls(caller: ChildProcess, hosts: ChildProcess[], options: Shard
     kind: "shard",
     baseline: "plain",
     what: "against a plain request",
-    most: 1.1,
+    most: () => 1.1,
   });
 }
 
@@ -102,9 +102,11 @@ async function served(directories: number, options: ShardsBenchOptions): Promise
   const folder = mkdtempSync(join(tmpdir(), "hearsay-bench-"));
   const dataDirs = Array.from({ length: directories }, (_, index) => join(folder, `${index}`));
   const what = `a write of serve on ${directories === 1 ? "one directory" : "three"} against a shard in memory`;
+  // A lone write has a sync to itself, and three directories each do the store's work.
+  const most = (atOnce: number): number | undefined => (directories === 1 && atOnce > 1 ? 2 : undefined);
   const measure = async (caller: ChildProcess, hosts: ChildProcess[]): Promise<QueueRow[]> => {
     await tell(hosts, "serve");
-    return compare(caller, hosts, options, { kind: "stored", baseline: "shard", what, most: 2 });
+    return compare(caller, hosts, options, { kind: "stored", baseline: "shard", what, most });
   };
   try {
     return await withProcesses(3, options, measure, dataDirs);
@@ -118,7 +120,12 @@ async function compare(
   caller: ChildProcess,
   hosts: ChildProcess[],
   options: ShardsBenchOptions,
-  { kind, baseline, what, most }: { kind: string; baseline: string; what: string; most: number },
+  {
+    kind,
+    baseline,
+    what,
+    most,
+  }: { kind: string; baseline: string; what: string; most: (atOnce: number) => number | undefined },
 ): Promise<QueueRow[]> {
   const all = [caller, ...hosts];
   await tell(hosts, "host");
@@ -138,7 +145,9 @@ async function compare(
       }
     }
     const values = { hearsay: median(costs[kind]!), baseline: median(costs[baseline]!) };
-    rows.push(row(`CPU per call, ${atOnce} at a time, ${what}, µs`, values, ["timesBaseline", "≤", most]));
+    const bound = most(atOnce);
+    const goal = bound === undefined ? undefined : (["timesBaseline", "≤", bound] as const);
+    rows.push(row(`CPU per call, ${atOnce} at a time, ${what}, µs`, values, goal));
   }
   return rows;
 }

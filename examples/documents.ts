@@ -20,11 +20,12 @@ type Document = { version: number; lines: string[] };
 type Entry = { last: Promise<unknown>; document?: Document | undefined; idleTimer?: NodeJS.Timeout };
 
 const idleMs = Number(process.env.IDLE_MS ?? 60_000);
+const timeoutMs = Number(process.env.DATABASE_TIMEOUT_MS ?? 30_000);
 /** A reply holds the whole document, so it must fit into the peer's `maxPayloadBytes`. */
 const documentMaxBytes = 1_000_000;
 
 // The server enforces `statement_timeout`, so only `query_timeout` ends a query whose connection has gone silent.
-const timeouts = { connectionTimeoutMillis: 30_000, statement_timeout: 30_000, query_timeout: 30_000 };
+const timeouts = { connectionTimeoutMillis: timeoutMs, statement_timeout: timeoutMs, query_timeout: timeoutMs };
 const database = new pg.Pool({ ...timeouts, allowExitOnIdle: true });
 database.on("error", (error: Error) => console.error(`an idle connection to PostgreSQL has failed: ${error.message}`));
 // Without the lock, hosts that start together would collide in creating the table.

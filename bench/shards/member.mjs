@@ -57,10 +57,11 @@ const orders = {
     const call = {
       plain: () => peer.request("plain", payload),
       shard: (key) => rooms.request(key, payload),
-      stored: (key) => stored.request(key, payload),
+      // Each loop has one key, which stays loaded, and whose calls share no write.
+      stored: (_key, own) => stored.request(own, payload),
     }[kind];
-    const loop = async () => {
-      while (next < calls) await call(keys[next++ % keys.length]);
+    const loop = async (_, index) => {
+      while (next < calls) await call(keys[next++ % keys.length], keys[index]);
     };
     await Promise.all(Array.from({ length: atOnce }, loop));
   },

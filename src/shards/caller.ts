@@ -72,7 +72,8 @@ export class Caller {
             if (code !== "no-responder" && !(retry && code === "gone")) throw error;
             refusal = code === "gone" ? error.message : "its host has gone";
           }
-        } else if (peer.isDraining && view.hosts.every((host) => host.peer.isSelf)) throw this.#noHost();
+        } else if (peer.isDraining && view.hosts.every((host) => host.peer.isSelf) && this.#roster.isKnown)
+          throw this.#noHost();
         task ??= this.#addWaiting();
         if (this.#runtime.isEnded) throw closedError();
         const pauseMs = Math.min(backoffMs(pauses, pauseMinMs, pauseMaxMs), deadline - peer.now());

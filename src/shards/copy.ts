@@ -5,6 +5,7 @@ import { errorCharactersMax, textOf } from "../api/messages/thrown.js";
 import { backoffMs } from "../core/timing/backoff.js";
 import { HearsayError, type HearsayErrorCode } from "../index.js";
 import type { HostPermit } from "./permit.js";
+import { givenUp } from "./protocol.js";
 import type { Reporter } from "./reporter.js";
 import type { Runtime, ShardCounts } from "./runtime.js";
 import type { OpenShard, Shard, ShardQuestion } from "./types.js";
@@ -128,7 +129,7 @@ export class Copy {
     if (run.shard!.answer === undefined) throw this.#error("failed", "has no answer function");
     const result = run.shard!.answer(question);
     const isAsync = typeof (result as PromiseLike<unknown> | undefined)?.then === "function";
-    return isAsync ? this.#finish(run, result) : this.#checked(result);
+    return isAsync ? this.#finish(run, question, result) : this.#checked(result);
   }
 
   /** Lets the running calls finish, and stops the shard. The copy must be running. */
@@ -204,10 +205,12 @@ export class Copy {
     this.#sources.reporter.report(error);
   }
 
-  async #finish(run: Run, result: Result): Promise<Awaited<Result>> {
+  async #finish(run: Run, question: ShardQuestion, result: Result): Promise<Awaited<Result>> {
     run.calls++;
     try {
       const value = await result;
+      // The peer would answer such a call with `failed`, which hides that its update may be stored.
+      if (this.#sources.isStored && (question as { isCutShort?: boolean }).isCutShort) throw givenUp();
       if (this.#sources.isStored) return value;
       // A call that began before a stall must not be confirmed if another host has taken the shard meanwhile.
       const decision = run.isOver ? undefined : this.#sources.permit.awaitDecision();

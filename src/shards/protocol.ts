@@ -12,9 +12,14 @@ export const refusedHeader = "hearsay-refused";
 
 const failurePrefix = "hearsay-";
 
-/** What a host of `serve` throws for a failure that is not the handler's, so that the caller rejects with this code. */
+/** What a host throws for a failure that is not the handler's, so that the caller rejects with this code. */
 export function callFailure(code: HearsayErrorCode, message: string): AnswerError {
   return new AnswerError(failurePrefix + code, message);
+}
+
+/** The failure of a call whose signal has fired. A caller that was wrongly declared dead still waits for it. */
+export function givenUp(): AnswerError {
+  return callFailure("gone", "the host has given the call up, because it took the caller for gone");
 }
 
 /** Restores the code of a {@link callFailure}. Other errors stay as they are. */

@@ -49,6 +49,7 @@ export class Roster {
   /** The last assignment, because most changes of the member list don't concern hosts. */
   #assigned = { input: "", owners: [] as number[] };
   #written: string | undefined;
+  #isKnown: boolean | undefined;
   #warnedCount: number | undefined;
 
   constructor(runtime: Runtime, name: string, count: number) {
@@ -80,6 +81,17 @@ export class Roster {
   /** Resolves when the entries from before this peer's start have arrived. */
   ready(): Promise<void> {
     return this.#list.ready();
+  }
+
+  /** Whether the view has the entries from before this peer's start, or never will. The view changes when it does. */
+  get isKnown(): boolean {
+    const know = (): void => {
+      this.#isKnown = true;
+      this.invalidate();
+    };
+    if (this.#isKnown === undefined) this.ready().then(know, know);
+    this.#isKnown ??= false;
+    return this.#isKnown;
   }
 
   /** Writes this host's entry, if it has changed. */

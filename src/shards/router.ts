@@ -4,7 +4,7 @@ import { shardOfKey } from "./assignment.js";
 import type { Copy, Result } from "./copy.js";
 import { HeldCalls, refusal } from "./held-calls.js";
 import type { HostPermit, LeaseState } from "./permit.js";
-import { readCall } from "./protocol.js";
+import { givenUp, readCall } from "./protocol.js";
 import type { Runtime } from "./runtime.js";
 import type { ShardQuestion } from "./types.js";
 
@@ -90,7 +90,8 @@ export class Router {
     return this.#sources.runtime.inTurn(() => {
       if (--line.length === 0) this.#lines.delete(shard);
       // A call whose caller has given up must not start.
-      return call.signal.aborted ? refusal("it was canceled") : this.#route(shard, call);
+      if (call.signal.aborted) throw givenUp();
+      return this.#route(shard, call);
     });
   }
 }

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createConnection, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
@@ -166,6 +167,26 @@ describe.skipIf(!isInstalled("postgresql", `${programs}/postgres`, "--version"))
     const line = "x".repeat(600_000);
     expect([(await call("notes", line))?.length, await call("notes", line)]).toEqual([1, undefined]);
     expect([(await call("notes", "short"))?.length, (await stored("notes")).length]).toEqual([2, 2]);
+  });
+
+  test("are served again after a connection to the database has gone silent", async () => {
+    const proxy = createServer((client) => {
+      const upstream = createConnection(Number(server.port), server.host);
+      client.on("data", (bytes) => bytes.includes("unlucky") || upstream.write(bytes));
+      upstream.pipe(client);
+      for (const [one, other] of [
+        [client, upstream],
+        [upstream, client],
+      ])
+        one.on("error", () => {}).on("close", () => other.destroy());
+    }).listen(0, "127.0.0.1");
+    onTestFinished(() => void proxy.close());
+    await once(proxy, "listening");
+    const PGPORT = (proxy.address() as AddressInfo).port;
+    const { start } = await deployment(example, { PGHOST: "127.0.0.1", PGPORT, DATABASE_TIMEOUT_MS: 5_000 });
+    const { call } = await start("a");
+    expect([await call("notes", "first"), await call("notes", "unlucky")]).toEqual([["first"], undefined]);
+    await expect.poll(() => call("notes")).toEqual(["first"]);
   });
 
   test("are read from memory, until they have been idle", async () => {

@@ -159,6 +159,19 @@ describe("a drain", () => {
     await expect(rooms.network.until(call)).rejects.toMatchObject({ code: "no-responder" });
   });
 
+  test("of a caller that has not joined yet finds the hosts, or else fails its call at once", async () => {
+    const rooms = await Rooms.start({ count: 1 });
+    const callAndDrain = async (): Promise<unknown> => {
+      const peer = rooms.network.addPeer();
+      const call = openShards(peer, "rooms", { count: 1 }).request("key");
+      const outcome = call.then((answer) => answer.json()).catch(({ code }) => code);
+      return (await rooms.network.until(Promise.all([outcome, peer.drain()]), { limitMs: 2_000 }))[0];
+    };
+    expect(await callAndDrain()).toBe("no-responder");
+    await rooms.host();
+    expect(await callAndDrain()).toBe(1);
+  });
+
   test("of a caller waits for its call to a shard that is moving", async () => {
     const rooms = await Rooms.start({ count: 1 });
     const old: Host = await rooms.host({ open: () => ({ onClose: () => old.sleep(3_000) }) });

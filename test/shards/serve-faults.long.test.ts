@@ -1,8 +1,9 @@
 /** `serve` through deployments and faults. The checker mixes them at random. */
+import { once } from "node:events";
 import { describe, expect, test } from "vitest";
 import { createTestNetwork } from "../../src/index.js";
 import { openKeys } from "../../src/keys/index.js";
-import { openShards } from "../../src/shards/index.js";
+import { openShards, type StatefulCall } from "../../src/shards/index.js";
 import { callAll, counter, keyAt, keys, networkOf, outcomeOf, type Server, serve } from "./served.js";
 
 describe.each([
@@ -70,7 +71,7 @@ describe.each([
     await network.advance(45_000);
     for (const count of [2, 3]) expect(await callAll(network, healthy)).toEqual([count]);
     network.thaw(frozen.peer);
-    expect([await network.until(slow), announced]).toEqual([expect.stringMatching(/gone|failed/), []]);
+    expect([await network.until(slow), announced]).toEqual(["gone", []]);
     await network.advance(5_000);
     expect(await callAll(network, frozen)).toEqual([4]);
   });
@@ -119,6 +120,20 @@ test("hosts without a disk use the store of other machines, and a stalled one de
   expect(await network.until(Promise.race(calls), { limitMs: 2_000 })).toBe(2);
   network.thaw(stalled!.peer);
   expect(new Set(await network.until(Promise.all(calls)))).toEqual(new Set([2]));
+});
+
+test("a caller that was wrongly declared dead is told that its call may have taken effect", async () => {
+  const network = await networkOf("a", "b", "c");
+  const handler = (call: StatefulCall<number>) => once(call.signal, "abort").then(() => counter(call));
+  serve(network.peers[0]!, handler, { timeoutMs: 60_000 });
+  const caller = network.addPeer();
+  await network.advance(5_000);
+  const call = outcomeOf(openShards(caller, "rooms", { count: 12 }).request("room"));
+  await network.advance(1_000);
+  network.freeze(caller);
+  await network.advance(15_000);
+  network.thaw(caller);
+  expect(await network.until(call)).toBe("gone");
 });
 
 test("without any data directory, calls never answer as if the state were empty, and name the store", async () => {

@@ -1,9 +1,11 @@
 /** The rules of `serve` in one process. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { AnswerError, createPeer, json } from "../../src/index.js";
 import { openKeys } from "../../src/keys/index.js";
 import { type HostOptions, type KeyHandler, openShards, type StatefulCall } from "../../src/shards/index.js";
 import { Runtime } from "../../src/shards/runtime.js";
+import { StateStore } from "../../src/shards/state-store.js";
+import { StoredKey } from "../../src/shards/stored-key.js";
 import { counter, networkOf, outcomeOf, serve } from "./served.js";
 
 async function start<State = number>(handler?: KeyHandler<State>, options?: HostOptions) {
@@ -119,10 +121,36 @@ test.each(["", "read"])(
 
 test("an idle key is unloaded, so its next call sees what the store has", async () => {
   const { network, call, store } = await start();
-  await call("");
+  const answer = vi.spyOn(StoredKey.prototype, "answer");
+  onTestFinished(() => answer.mockRestore());
+  await call("", "");
   await network.until(store.set("room", 10));
   await network.advance(5_000);
-  expect(await call("")).toEqual([11]);
+  expect([await call(""), new Set(answer.mock.contexts).size]).toEqual([[11], 2]);
+});
+
+test("concurrent calls of a key share their writes, and a read that has loaded the key asks nothing more", async () => {
+  // On one virtual directory, a write takes no time.
+  const network = await networkOf("a", "b", "c");
+  const { rooms } = serve(network.peers[0]!);
+  await network.advance(5_000);
+  const spies = (["read", "check", "write"] as const).map((name) => vi.spyOn(StateStore.prototype, name));
+  onTestFinished(() => void vi.restoreAllMocks());
+  await network.until(rooms.request("room", "read"));
+  const calls = Array.from({ length: 100 }, () => outcomeOf(rooms.request("room")));
+  expect((await network.until(Promise.all(calls))).at(-1)).toBe(100);
+  expect(spies.map(({ mock }) => mock.calls.length)).toEqual([1, 0, 2]);
+});
+
+test("calls beyond a host's backlog wait at their caller, and then run once", async () => {
+  const { network, rooms, sleep } = await start<number>((call) => sleep(100).then(() => counter(call)));
+  const answer = vi.spyOn(StoredKey.prototype, "answer");
+  onTestFinished(() => answer.mockRestore());
+  await network.advance(1_000);
+  const calls = Array.from({ length: 80 }, () => outcomeOf(rooms.request("room", new Uint8Array(1_000_000))));
+  await network.advance(50);
+  expect(answer).toHaveBeenCalledTimes(68);
+  expect(new Set(await network.until(Promise.all(calls)))).toEqual(new Set(calls.map((_, index) => index + 1)));
 });
 
 test("a full store refuses a larger state with the cause, and still allows reads and deletions", async () => {

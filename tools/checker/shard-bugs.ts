@@ -41,7 +41,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   "shard-closed-early": bug("result or stated error", 1, "copy", "if (run.calls > 0) {", "if (run.calls < 0) {"),
   // The others do not wait for the lease of a host that is cut off.
   "shard-lease-ignored": {
-    ...bug("one host at a time", 20, "permit", "{ atLeast, leaseMs, ", "{ atLeast, leaseMs: 4 * leaseMs, "),
+    ...bug("one host at a time", 22, "permit", "{ atLeast, leaseMs, ", "{ atLeast, leaseMs: 4 * leaseMs, "),
     needs: (plan) => isShardPlan(plan) && plan.shards.atLeast !== undefined,
   },
   // A host that can't open its shards keeps them.
@@ -50,11 +50,11 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     needs: (plan) => has(plan, "break"),
   },
   // A write of `serve` replaces any version.
-  "served-version-ignored": bug("stored state is kept", 3_000_000, "state-store", "text, { ifVersion })", "text, {})"),
+  "served-version-ignored": bug("stored state is kept", 3_000_013, "state-store", "text, { ifVersion })", "text, {})"),
   // A reply does not wait for the write.
   "served-reply-early": bug(
     "stored state is kept",
-    3_000_000,
+    3_000_010,
     "stored-key",
     "loaded.text = outcome.text;",
     "loaded.text = outcome.text; call.reply.resolve(Promise.try(outcome.reveal));",
@@ -62,7 +62,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   // A read is answered from memory.
   "served-read-unchecked": bug(
     "no stale read",
-    3_000_000,
+    3_000_013,
     "stored-key",
     "isChanged || batch.at(-1)![0].number > loaded.checkedCalls",
     "isChanged",
@@ -70,7 +70,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
   // A call that the store has not confirmed counts as one that has not started.
   "served-call-resent": bug(
     "at most once",
-    3_000_000,
+    3_000_013,
     "stored-key",
     "...loaded.finished.splice(0)]) reply.reject(error);",
     '...loaded.finished.splice(0)]) reply.resolve(refusal(""));',

@@ -58,7 +58,7 @@ export class ServedHistory {
     if (++call.runs > 1 && !call.retry) this.violate("at most once", `call ${id} runs again at ${host}`);
   }
 
-  /** A function of `whenStored` runs. */
+  /** A function of `whenStored` runs, or an operator's write is confirmed. */
   announced(id: number, list: readonly number[]): void {
     const call = this.#calls[id]!;
     call.isAnnounced = true;

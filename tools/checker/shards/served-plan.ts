@@ -8,11 +8,12 @@ export interface ServedOperation {
    * - `restart`: one host drains, and starts again after `forMs`.
    * - `surge`: a further host starts on the same machine, and the old one drains after `forMs`.
    * - `recount`: all hosts restart in turn with another `count`.
-   * - `crash`: like `restart`, with a kill. `crash-loop` kills each of three successors after up to `forMs`.
+   * - `crash`, `close`: like `restart`, with a kill or without a drain. `crash-loop` kills each of three successors after up to `forMs`.
    * - `drain-all`, `crash-all`: all hosts stop at once, and start again after `forMs`.
    * - `stall`: one host is frozen for `forMs`, within its `maxPauseMs` or beyond it.
    * - `split`: one machine is cut off for `forMs`. In a `suspend`, it is also frozen, and resumes before its links.
    * - `clock`: the clock of one machine jumps by up to an hour, in either direction.
+   * - `edit`: for `forMs`, an operator updates the states directly in their store, as a second host of a shard would.
    * - `replace`: a machine is killed for good, and one with an empty disk takes its place.
    */
   readonly do: (typeof graceful | typeof faults | typeof machineFaults)[number];
@@ -36,7 +37,7 @@ export interface ServedPlan extends Plan {
 }
 
 const graceful = ["restart", "surge", "recount"] as const;
-const faults = ["crash", "crash-loop", "drain-all", "crash-all", "stall", "stall", "clock"] as const;
+const faults = ["crash", "close", "crash-loop", "drain-all", "crash-all", "stall", "stall", "clock", "edit"] as const;
 const machineFaults = ["split", "split", "suspend", "replace"] as const;
 
 /** Whether a plan belongs to this part of the workload. */

@@ -8,6 +8,7 @@ import {
   type TestNetwork,
   type TestPeerOptions,
 } from "../../../src/index.js";
+import { openKeys } from "../../../src/keys/index.js";
 import { openShards, type Shards, type StatefulCall } from "../../../src/shards/index.js";
 import { Runtime } from "../../../src/shards/runtime.js";
 import { type StartPeer, startKey, VirtualPeer } from "../../../src/sim/virtual-peer.js";
@@ -17,12 +18,14 @@ import { type ServedCall, ServedHistory } from "./served-history.js";
 import { isFault, type ServedOperation, type ServedPlan } from "./served-plan.js";
 
 const keys = ["room-0", "room-1", "room-2", "room-3"];
-const callIntervalMs = 500;
+const callIntervalMs = 700;
 /** After a split, links recover at their next retransmission, which can take a minute. */
 const calmMaxMs = 180_000;
 const clockErrorMaxMs = 3_600_000;
 /** What a call may reject with once there has been a fault. */
 const statedErrors = ["gone", "timeout", "no-responder", "closed"];
+
+type Stop = "drain" | "close" | "crash";
 
 interface Machine {
   readonly dataDir: string;
@@ -154,7 +157,7 @@ class Run {
   }
 
   /** @returns whether it was answered */
-  async #call({ name, shards }: Process, what: Omit<ServedCall, "id">): Promise<boolean> {
+  async #call({ name, peer, shards }: Process, what: Omit<ServedCall, "id">): Promise<boolean> {
     const { history } = this;
     const call = history.begin(name, what);
     try {
@@ -164,20 +167,39 @@ class Run {
       if (detail?.code === "thrown") history.answered(call.id, detail.data as number[]);
       else {
         history.record({ event: "rejected", id: call.id, code, message });
-        if (!this.#hasFaults || !statedErrors.includes(code))
-          history.violate("result or stated error", `call ${call.id} rejects with ${code}: ${message}`);
+        // A draining caller does not wait for hosts that are still starting.
+        const isHosted = this.#hosts.some((host) => new Runtime(host.peer).countsOf("rooms").open > 0);
+        const isStated = this.#hasFaults
+          ? statedErrors.includes(code)
+          : code === "no-responder" && peer.isDraining && !isHosted;
+        if (!isStated) history.violate("result or stated error", `call ${call.id} rejects with ${code}: ${message}`);
         return false;
       }
     }
     return true;
   }
 
-  async #stop(how: "drain" | "crash", ...hosts: Process[]): Promise<void> {
+  async #edit({ peer }: Process, endAt: number): Promise<void> {
+    const { history } = this;
+    await using store = await openKeys<number[]>(peer, "shards/rooms");
+    for (; this.#network.now < endAt; await new Runtime(peer).sleep(100)) {
+      const { id, key } = history.begin("operator", { key: this.#dice.pick(keys), kind: "append", retry: false });
+      try {
+        const { value = [], version: ifVersion } = await store.get(key);
+        if (await store.set(key, [...value, id], { ifVersion })) history.announced(id, [...value, id]);
+      } catch (error) {
+        if ((error as HearsayError).code !== "timeout") throw error;
+      }
+    }
+  }
+
+  async #stop(how: Stop, ...hosts: Process[]): Promise<void> {
     const network = this.#network;
     const stops = hosts.map(async (host) => {
       this.#hosts.splice(this.#hosts.indexOf(host), 1);
       this.history.record({ event: how, host: host.name });
       if (how === "crash") return network.crash(host.peer);
+      if (how === "close") return host.peer.close();
       await host.peer.drain({ timeoutMs: 20_000 }).catch(({ message }: Error) => {
         if (!this.#hasFaults) this.history.violate("graceful shutdown", `${host.name}: ${message}`);
       });
@@ -185,7 +207,7 @@ class Run {
     await network.until(Promise.all(stops));
   }
 
-  async #restart(how: "drain" | "crash", hosts: readonly Process[], downMs: number): Promise<Process[]> {
+  async #restart(how: Stop, hosts: readonly Process[], downMs: number): Promise<Process[]> {
     await this.#stop(how, ...hosts);
     await this.#network.advance(downMs);
     return hosts.map((host) => this.#start(host));
@@ -195,7 +217,8 @@ class Run {
     const network = this.#network;
     const all = [...this.#hosts];
     const host = all[index % all.length]!;
-    if (what === "restart" || what === "crash") await this.#restart(what === "crash" ? what : "drain", [host], forMs);
+    if (what === "restart") await this.#restart("drain", [host], forMs);
+    else if (what === "crash" || what === "close") await this.#restart(what, [host], forMs);
     else if (what === "drain-all" || what === "crash-all")
       await this.#restart(what === "crash-all" ? "crash" : "drain", all, forMs);
     else if (what === "surge") {
@@ -212,6 +235,7 @@ class Run {
       }
     } else if (what === "clock")
       host.machine.clockAheadMs = this.#dice.between(0, 2 * clockErrorMaxMs) - clockErrorMaxMs;
+    else if (what === "edit") await network.until(this.#edit(host, network.now + forMs), { limitMs: calmMaxMs });
     else if (what === "replace") {
       await this.#stop("crash", host);
       await network.advance(forMs);
