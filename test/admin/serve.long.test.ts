@@ -6,8 +6,10 @@ import { registerMetrics, serveAdmin } from "../../src/admin/index.js";
 import { countersSchema } from "../../src/http/schemas.js";
 import { SeatReadiness } from "../../src/http/seat-readiness.js";
 import { addMetrics, type CustomMetric, createPeer, createTestNetwork, ListenError } from "../../src/index.js";
+import { openKeys } from "../../src/keys/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
+import { openOnDisk, queueOfStore } from "../../src/queue/internal.js";
 import { openShards } from "../../src/shards/index.js";
 import { TestAuthority } from "../net/security/test-authority.js";
 import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
@@ -156,8 +158,10 @@ describe("the registry of an application", () => {
   test("gets every metric that the shipped alerts use", async () => {
     const tls = new TestAuthority(tempFolder(), "ours").issue("peer");
     const [peer] = await linkedPeers(2, { tls });
-    // Metrics of queues, jobs and shards have labels, and so exist only once these are used.
+    // Metrics of queues, stores, jobs and shards have labels, and so exist only once these are used.
     await (await openQueue(peer!, "mail", { store: true, copies: 1 })).counts();
+    await openOnDisk(peer!, queueOfStore("app"), { store: true, copies: 1 }, "keys");
+    await (await openKeys(peer!, "app")).get("motd");
     peer!.work("resize", () => {});
     await peer!.dispatch("resize", "");
     openShards(peer!, "rooms", { count: 1 }).host(() => {});

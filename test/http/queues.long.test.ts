@@ -3,11 +3,12 @@ import { Registry } from "prom-client";
 import { expect, test } from "vitest";
 import { registerMetrics } from "../../src/admin/index.js";
 import { QueueHistory } from "../../src/http/queue-history.js";
+import { jobAnswerOf } from "../../src/http/queue-jobs.js";
 import { queueRoutes } from "../../src/http/queue-routes.js";
 import { statusAnswerOf } from "../../src/http/queues.js";
 import { failedJobsSchema, jobDetailsSchema, queueHistorySchema, queuesSchema } from "../../src/http/schemas.js";
 import type { Peer } from "../../src/index.js";
-import { listQueues, localQueues, openQueue, type QueueOptions } from "../../src/queue/index.js";
+import { type JobInfo, listQueues, localQueues, openQueue, type QueueOptions } from "../../src/queue/index.js";
 import { linkedPeers } from "../support/api/loopback.js";
 import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
 import { json, peerScene } from "./endpoints.js";
@@ -261,6 +262,13 @@ test.each([{ key: "k" }, { dedupeKey: "k" }, { key: "k", name: "send" }])(
     expect((await queue.get(added[0].id))!.text()).toBe(`${answers.indexOf(added[0]) + 1}`);
   },
 );
+
+test("an error that BullMQ has stored in full is marked as cut in a list, and whole in the job's details", () => {
+  const job = { error: "e".repeat(3_000), payload: new Uint8Array() } as JobInfo;
+  const peerRefOf = () => ({ id: null, name: null, address: "" });
+  expect(jobAnswerOf(job, peerRefOf).error).toBe(`${"e".repeat(1_024)}…`);
+  expect(jobAnswerOf(job, peerRefOf, (whole) => whole).error).toBe(job.error);
+});
 
 test("jobs can be listed in reverse, and a key that equals another job's ID causes no mix-up", async () => {
   const { queue, read } = await queueScene();

@@ -90,7 +90,7 @@ describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => 
     await said(page, "later");
   });
 
-  test("a job's result and log, and a value of a map, are read whole", async () => {
+  test("a job's result and log and a map's value are read whole, and an error that was stored cut says so", async () => {
     const { peer, mail, url } = await application();
     const large = `${"word ".repeat(600)}end`;
     await addCompletedJob(mail, "ann", large, ["first line", ...Array(100).fill("line"), large]);
@@ -101,6 +101,11 @@ describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => 
     await said(page, "first line");
     expect(await page.getByLabel("Log").innerText()).toContain(large);
     await expectAccessible(page, ".queues");
+
+    const [failed] = await addFailedJobs(mail, ["bob"], large);
+    await page.evaluate(`location.hash = '#/queues?queue=mail&job=${failed}'`);
+    await said(page, "The queue stores only 1,000 characters of an error.");
+    expect(await page.getByLabel("Last error").innerText()).toContain(`${large.slice(0, 997)}...`);
 
     peer.latest("config").set("motd", large);
     await page.evaluate("location.hash = '#/maps'");

@@ -15,6 +15,8 @@ import { type QueueProps, queues } from "./queue-state.js";
 import { Troubles } from "./queue-troubles.js";
 import { useAnswer } from "./use-answer.js";
 
+/** As in src/queue/model/records.ts. */
+const storedErrorMax = 1_000;
 const restMs = 2_500;
 /** A whole log can have megabytes. */
 const wholeLogRestMs = 30_000;
@@ -100,6 +102,12 @@ function Facts({ job }: { readonly job: JobDetailsAnswer }) {
         <section class="job-part" aria-label="Last error">
           <h3>Last error</h3>
           <p class="bad">{printableText(job.error)}</p>
+          {job.error.length === storedErrorMax && job.error.endsWith("...") ? (
+            <p class="why">
+              The queue stores only {counted(storedErrorMax, "character")} of an error. The worker’s attempt-failed
+              event had all of it.
+            </p>
+          ) : null}
           {job.stack ? <pre>{printableText(job.stack)}</pre> : null}
         </section>
       )}
