@@ -176,6 +176,22 @@ describe("copies that have diverged", () => {
     },
   );
 
+  test("the recovered copy also wins if it is that of a leader that was cut off, and has kept its term", async () => {
+    const { network, peers, open, until, leader, contentOf } = await deployment(threeMachines);
+    await until((await open(peers[0]!)).set("shared", 1));
+    const cut = leader();
+    const others = peers.filter((peer) => peer !== cut);
+    const [ours, theirs] = [await open(cut), await open(others[0]!)];
+    network.partition([cut], others);
+    await until(theirs.set("theirs", 2));
+    await network.advance(120_000);
+    await until(recoverQueue((await until(openStore(cut, "app"))).queue, { copies: 1 }));
+    await until(ours.set("ours", 3));
+    network.heal();
+    await network.advance(120_000);
+    expect(await contentOf(theirs)).toEqual({ shared: 1, ours: 3 });
+  });
+
   test("of two stores that were founded apart, the older one wins whole", async () => {
     const { network, peers, open, until, start, disk, contentOf } = await deployment(threeMachines);
     const old = await open(peers[0]!);

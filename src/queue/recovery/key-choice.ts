@@ -22,15 +22,16 @@ export function areOfTwoOrigins({ origin: one }: KeyHead, { origin: other }: Key
 /**
  * Whether the other copy replaces the own one.
  *
- * @param listTerm - the term of the voter list in force. The copy that has this term is the one that the operator has
- *   recovered, or that of an elected leader
+ * @param listTerm - the term of the voter list in force. The copy that has most of this term is the one that the
+ *   operator has recovered, or that of an elected leader. Both may have a part of it, because a leader that is cut off
+ *   keeps its term in a recovery
  */
 export function isReplacedBy(own: KeyCopy, other: KeyCopy, listTerm: number): boolean {
   if (own.head.version === 0 || other.head.version === 0) return other.head.version > 0;
   if (areOfTwoOrigins(own.head, other.head)) return other.head.origin!.since < own.head.origin!.since;
-  const hasList = ({ history }: KeyCopy): number => Number(history.some(({ term }) => term === listTerm));
+  const reachOf = ({ history }: KeyCopy): number => history.find(({ term }) => term === listTerm)?.position ?? -1;
   const lead =
-    hasList(other) - hasList(own) ||
+    reachOf(other) - reachOf(own) ||
     compareHistories(other.history, own.history) ||
     other.head.version - own.head.version;
   return lead > 0;
