@@ -78,6 +78,7 @@ check_sources_and_fixed_seeds() {
     step swarm node lib/cli/main.js sim --swarm 30 --random-seed 1
     step "runs repeat" runs_repeat
     step "machine checker" npm run -s check -- --workload machines --runs 20 --random-seed 1
+    step "store checker" npm run -s check -- --workload keys locks --runs 6 --random-seed 1
     step stories npm run -s check -- --workload stories --runs 30 --random-seed 1
     step "sample of programs" npm run -s check -- --workload programs --sample
   } &

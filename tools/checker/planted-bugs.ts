@@ -7,6 +7,7 @@ import { hasSharedAddress } from "./common/shared-addresses.js";
 import { directoryBugs } from "./directory-bugs.js";
 import type { Edit } from "./edits.js";
 import { incidentBugs } from "./incident-bugs.js";
+import { keyBugs } from "./key-bugs.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";
 import { shardBugs } from "./shard-bugs.js";
 import { voterRuleBugs } from "./voter-rule-bugs.js";
@@ -42,6 +43,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...bullmqBugs,
   ...directoryBugs,
   ...incidentBugs,
+  ...keyBugs,
   ...queueRuleBugs,
   ...voterRuleBugs,
   ...zoneBugs,

@@ -1,6 +1,7 @@
 /** What the checks of a store know about the faults of a run. */
 import type { CallRecord, History, LineOf } from "../common/history.js";
 import { outagesOf, overlaps, type Span } from "../directories/conditions.js";
+import { isMachinePlan } from "../machines/plan.js";
 import type { KeyCall } from "./plan.js";
 
 /** A finished run. */
@@ -8,7 +9,7 @@ export interface StoreRun {
   readonly history: History;
   /**
    * The times in which the store may have had two copies, or whose writes a recovery may have lost. They are the only
-   * excuse from the safety checks, and `machines/excuses.ts` lists their causes.
+   * excuse from the safety checks. `machines/excuses.ts` lists their causes, and the other is a deleted directory.
    */
   readonly splits: readonly Span[];
 }
@@ -26,9 +27,21 @@ export function resultOf({ splits }: StoreRun, { called, settled }: CallRecord):
   return settled?.code === "resolved" && !overlaps(splits, [called.at, settled.at]) ? settled : undefined;
 }
 
-/** When a clock first became wrong, or all clocks skipped some time. The store's clock keeps such a step. */
+/** When a clock first became wrong, or all clocks skipped some time. */
 export function firstClockFaultMs({ outages }: History): number {
   return outages.find(({ outage }) => "byMs" in outage)?.at ?? Number.POSITIVE_INFINITY;
+}
+
+/**
+ * When the store's clock may first have become wrong, which it then stays. An operator's plans give a wrong clock to only
+ * one machine, so two others outvote it if there are three.
+ */
+export function firstWrongTimeMs(history: History): number {
+  const { plan, outages } = history;
+  const isOutvoted =
+    isMachinePlan(plan) && (plan.machines >= 3 || plan.operations.every((one) => one.do !== "clock-jump"));
+  if (!isOutvoted) return firstClockFaultMs(history);
+  return outages.find(({ outage }) => outage.do === "skip")?.at ?? Number.POSITIVE_INFINITY;
 }
 
 /** Each outage with its recovery, and each moment at which a process, a holder or a leader has changed. */
@@ -38,7 +51,7 @@ export function disturbancesOf(history: History): Span[] {
     (line.event === "disk" && line.did === "pass") ||
     (line.event === "note" && line.peer > 0);
   return [
-    ...outagesOf(history, "partition", "cut", "full-disk", "freeze"),
+    ...outagesOf(history, "partition", "cut", "full-disk", "freeze", "delete"),
     ...history.outages.flatMap(({ at, outage }): Span[] => [at, at + outage.forMs].map((atMs) => [atMs, atMs])),
     ...history.lines.filter(isChange).map(({ at }): Span => [at, at]),
   ];

@@ -1,8 +1,8 @@
 /**
  * Draws the plans of the workloads `keys` and `locks`. A third are plans of `directories`, where several processes share
- * each of one or three directories. The others are plans of `machines`, with one to seven directories and an operator.
- * Both get the calls of a store, and further faults. They have no second service, no full store and no deletion of the
- * store or of a directory in use.
+ * each of one or three directories. The others are plans of `machines`, with one to five directories and an operator.
+ * Both get the calls of a store, and further faults. They have no second service, no dedicated replicas, no full store
+ * and no deletion of the store.
  */
 import { Dice } from "../common/dice.js";
 import type { Step } from "../common/plan.js";
@@ -23,7 +23,19 @@ export function drawStorePlan(store: StoreWorkload, randomSeed: number): StorePl
   const dice = new Dice(randomSeed * 613 + store.length);
   if (randomSeed % 3 === 0) return { ...drawDirectories(dice, loadOf(store, dice)), randomSeed, store };
   const plan = drawMachines(dice);
-  return { ...plan, randomSeed, store, clients: plan.machines > 1 ? dice.pick([0, 0, 1, 2]) : 0 };
+  return { ...plan, randomSeed, store, clients: plan.machines > 1 ? dice.pick([0, 0, 0, 1, 1, 2]) : 0 };
+}
+
+function drawUntil<Drawn>(dice: Dice, draw: (randomSeed: number) => Drawn, suits: (plan: Drawn) => boolean): Drawn {
+  for (;;) {
+    const plan = draw(dice.between(1, ordinarySeeds - 1));
+    if (suits(plan)) return plan;
+  }
+}
+
+/** More than five machines, as with dedicated replicas beside the application, would cost too much CPU. */
+function suitsAStore({ machines, operations }: MachinePlan): boolean {
+  return machines <= 5 && operations.every((one) => one.do !== "dedicate" && !("to" in one && one.to > 5));
 }
 
 /** Steps that are noticed within a lease, that outlast the keys with `ttlMs`, and that are hours off. */
@@ -33,12 +45,10 @@ function drawClockStepMs(dice: Dice): number {
 
 /** Only an operator's plans grow, because those know when the new directories have a store of their own. */
 function drawDirectories(dice: Dice, load: Load): DirectoryPlan {
-  let plan: DirectoryPlan;
-  do plan = drawDirectoryPlan(dice.between(1, ordinarySeeds));
-  while (plan.growth !== undefined);
+  const plan = drawUntil(dice, drawDirectoryPlan, ({ growth }) => growth === undefined);
   const endMs = plan.steps.at(-1)!.atMs;
   const services = [...plan.slots.keys()].filter((slot) => plan.slots[slot]!.script === undefined);
-  const steps: Step[] = plan.steps.filter((step) => step.do !== "delete");
+  const steps: Step[] = [...plan.steps];
   for (let atMs = 0; atMs < endMs; atMs += dice.between(1, 2 * load.gapMaxMs))
     steps.push({ atMs, slot: dice.pick(services), do: "calls", stages: [[]] });
   if (dice.oneIn(4)) {
@@ -65,13 +75,11 @@ function drawDirectories(dice: Dice, load: Load): DirectoryPlan {
 
 /** Half of these plans are about the operations of `machines`, and the others about what is special in a store. */
 function drawMachines(dice: Dice): MachinePlan {
-  const { neighbors: _neighbors, ...plan } = drawMachinePlan(dice.between(1, ordinarySeeds - 1));
-  // Only a queue can ask for the seats of dedicated replicas.
-  const operations = plan.operations.filter((operation) => operation.do !== "dedicate").slice(0, 2);
-  if (dice.oneIn(2)) return { ...plan, operations };
+  const { neighbors: _neighbors, ...plan } = drawUntil(dice, drawMachinePlan, suitsAStore);
+  if (dice.oneIn(2)) return { ...plan, operations: plan.operations.slice(0, plan.machines > 3 ? 1 : 2) };
   const machines = dice.pick([1, 2, 3, 3, 3, 3, 3, 5]);
   const first = drawOperation(dice, machines);
-  return { ...plan, machines, operations: dice.oneIn(3) ? [first, drawRoutine(dice)] : [first] };
+  return { ...plan, machines, operations: machines <= 3 && dice.oneIn(3) ? [first, drawRoutine(dice)] : [first] };
 }
 
 function drawOperation(dice: Dice, machines: number): Operation {

@@ -3,7 +3,7 @@ import { type Violation, violation } from "../common/checks/violation.js";
 import type { LineOf } from "../common/history.js";
 import type { Operation } from "../queues/model/linearize.js";
 import { type Subject, subjectOf } from "../queues/model/subject.js";
-import { callsOf, firstClockFaultMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.js";
+import { callsOf, firstWrongTimeMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.js";
 import { pairOf } from "./load.js";
 import type { KeyCall } from "./plan.js";
 import { Versions } from "./versions.js";
@@ -85,7 +85,7 @@ function writing(run: StoreRun, versions: Versions, call: KeyCallRecord): Operat
 }
 
 function expiryOf(run: StoreRun, call: KeyCallRecord, ttlMs: number): Entry["expiry"] {
-  const faultMs = firstClockFaultMs(run.history);
+  const faultMs = firstWrongTimeMs(run.history);
   const earliestMs = call.called.at + ttlMs - earlyMs;
   const latestMs = (resultOf(run, call)?.at ?? Number.POSITIVE_INFINITY) + ttlMs + lateMs;
   return [Math.min(earliestMs, faultMs), latestMs < faultMs ? latestMs : Number.POSITIVE_INFINITY];

@@ -6,6 +6,7 @@ import type { History } from "../common/history.js";
 import type { CheckReport } from "../common/run.js";
 import { runCluster } from "../common/virtual-cluster.js";
 import { DirectoryCluster } from "../directories/cluster.js";
+import { splitsOf } from "../directories/conditions.js";
 import { callsResume, oneProcessHoldsAFile, writesAreRead } from "../directories/holder-checks.js";
 import { drainsSucceed } from "../directories/job-checks.js";
 import type { DirectoryPlan, DirectorySlot } from "../directories/plan.js";
@@ -68,7 +69,7 @@ async function inDirectories(plan: StorePlan & DirectoryPlan): Promise<Omit<Stor
     ],
     tally: () => ({}),
   });
-  return { violations, history, splits: [] };
+  return { violations, history, splits: splitsOf(history) };
 }
 
 async function onMachines(plan: StorePlan & MachinePlan): Promise<Omit<StoreReport, "coverage">> {

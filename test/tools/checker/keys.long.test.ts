@@ -1,0 +1,77 @@
+/** The checker's workloads for stores. */
+import { expect, test } from "vitest";
+import { History } from "../../../tools/checker/common/history.js";
+import type { Entry, Result } from "../../../tools/checker/common/lines.js";
+import { violationsOf } from "../../../tools/checker/keys/checks.js";
+import { drawStorePlan } from "../../../tools/checker/keys/draw-plan.js";
+import type { KeyCall } from "../../../tools/checker/keys/plan.js";
+import { simulateStore } from "../../../tools/checker/keys/simulate.js";
+import { isMachinePlan } from "../../../tools/checker/machines/plan.js";
+
+test("the plans have every layout, and the faults that a store must survive", () => {
+  const plans = Array.from({ length: 200 }, (_none, index) => drawStorePlan("keys", index + 1));
+  const features = plans.flatMap((plan) =>
+    isMachinePlan(plan)
+      ? [`${plan.machines} machines`, `${plan.clients} clients`, ...plan.operations.map((one) => one.do)]
+      : [`${plan.directories.length} shared`, ...plan.steps.map((step) => step.do)],
+  );
+  const layouts = ["1 shared", "3 shared", "1 machines", "2 machines", "3 machines", "5 machines", "2 clients"];
+  const changes = ["grow", "restart", "rolling", "blue-green", "reboot", "lose-majority", "diverge", "interrupt"];
+  const faults = ["crash", "crash-loop", "failover", "freeze", "partition", "full-disk", "clock", "clock-jump"];
+  expect([...new Set(features)]).toEqual(expect.arrayContaining([...layouts, ...changes, ...faults]));
+});
+
+test("a plan keeps all guarantees, and runs deterministically", async () => {
+  const [first, second] = [
+    await simulateStore(drawStorePlan("locks", 3)),
+    await simulateStore(drawStorePlan("locks", 3)),
+  ];
+  expect(first.violations).toEqual([]);
+  expect(first.coverage.checked).toBeGreaterThan(0);
+  expect(second.history.lines).toEqual(first.history.lines);
+});
+
+/** The guarantees that these calls violate. They follow each other a second apart, and time out without a result. */
+function verdictOn(...calls: readonly (readonly [KeyCall, Result?])[]): string[] {
+  const history = new History({ randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 0, slots: [], steps: [] });
+  const add = (at: number, entry: Entry): void => history.add({ at, peer: 1, ...entry });
+  add(0, { event: "spawned", slot: 0, release: undefined });
+  for (const [index, [plan, result]] of calls.entries()) {
+    add(1_000 * index, { event: "called", call: `${index}`, plan });
+    add(1_000 * index + 5, { event: "settled", call: `${index}`, code: result ? "resolved" : "timeout", ...result });
+  }
+  return Array.from(violationsOf({ history, splits: [] }), ({ promise }) => promise);
+}
+
+const key = "single-0";
+const set = (value: number, more?: Partial<KeyCall>): KeyCall => ({ kind: "set", key, value, ...more });
+const increment: KeyCall = { kind: "increment", key, value: 2 };
+const finds = (value: number, version: number, ttlMs?: number) =>
+  [{ kind: "get", key }, { found: [{ key, value, version, ttlMs }] }] as const;
+const absent = [{ kind: "get", key }, { found: [] }] as const;
+const wrong = ["like a single server"];
+
+test("a write that has timed out may take effect later, but only once", () => {
+  expect(verdictOn([increment], absent, finds(2, 7))).toEqual([]);
+  expect(verdictOn([increment], finds(4, 7))).toEqual(wrong);
+  expect(verdictOn([set(1)], finds(1, 7), finds(1, 8))).toEqual(wrong);
+});
+
+test("a conditional write succeeds exactly if the key has that version", () => {
+  const first = [set(1), { version: 7 }] as const;
+  expect(verdictOn(first, [set(2, { ifVersion: 7 }), { version: 8 }], [set(4, { ifVersion: 7 }), {}])).toEqual([]);
+  expect(verdictOn(first, [set(2, { ifVersion: 7 }), {}])).toEqual(wrong);
+  expect(verdictOn(first, [set(2, { ifVersion: 0 }), { version: 8 }])).toEqual(wrong);
+});
+
+test("a key expires neither early nor long after its time, and never returns", () => {
+  const lasting = (ttlMs: number) => [set(1, { ttlMs }), { version: 7 }] as const;
+  expect(verdictOn(lasting(1_500), finds(1, 7, 500), absent)).toEqual([]);
+  expect(verdictOn(lasting(1_500), absent)).toEqual(wrong);
+  expect(verdictOn(lasting(500), finds(1, 7, 1), finds(1, 7, 1))).toEqual(wrong);
+  expect(verdictOn(lasting(1_000), absent, finds(1, 7, 1))).toEqual(wrong);
+});
+
+test("versions rise across keys", () => {
+  expect(verdictOn([set(1), { version: 7 }], [set(1, { key: "single-1" }), { version: 7 }])).toEqual(["versions rise"]);
+});
