@@ -103,6 +103,29 @@ test("doctor and export report a damaged store, and the .gitignore of release 1.
   expect(ignored).toEqual(expect.arrayContaining(["/secret", "/mine", "/*.keys", "/*.keys.superseded*"]));
 });
 
+test("a store whose file can't be opened is listed with the cause", async () => {
+  const { run, path } = commands();
+  await run(0, "keys set app key 1");
+  copyFileSync(path("data/app.keys"), path("data/other.keys"));
+  expect((await run(8, "keys list --json")).events()).toMatchObject([
+    { name: "app", keys: 1 },
+    { name: "other", error: expect.stringContaining('it holds the store "app"') },
+  ]);
+});
+
+test("drop refuses while a lock is held, and outwaits the lock of a process that has ended", async () => {
+  const { run, path } = commands();
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" }, dataDir: path("data") });
+  await (await openKeys(peer, "app")).lock("job");
+  expect((await run(1, "keys drop app --yes")).stderr()).toContain("stop the holders of its locks");
+  mkdirSync(path("crashed"), { mode: 0o700 });
+  copyFileSync(path("data/app.keys"), path("crashed/app.keys"));
+  expect((await run(0, "keys list --json", { dataDir: "crashed" })).events()).toMatchObject([{ locks: 1 }]);
+  expect((await run(0, "keys drop app --yes --json", { dataDir: "crashed" })).events()).toMatchObject([
+    { isGone: true },
+  ]);
+});
+
 test("one stopped directory of three is exported only on request, and queue recover continues its stores", async () => {
   const { run, path } = commands();
   const settings = { listen: { host: "127.0.0.1" }, insecure: true };

@@ -86,6 +86,10 @@ Examples:
   hearsay keys list app user/ --json | jq .value`;
 
 const subcommandHelp: Readonly<Record<string, string>> = {
+  drop: `
+A script must pass --yes. If the application is stopped, the command waits for
+the locks of killed processes to expire. For a long ttlMs, raise --timeout.`,
+
   export: `
 The store keeps running. Locks are left out. If its leader changes meanwhile,
 the command fails: repeat it.

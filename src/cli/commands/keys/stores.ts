@@ -1,8 +1,10 @@
 /** The commands of `hearsay keys` for whole stores: their list, `status` and `drop`. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Peer } from "../../../api/peer.js";
 import { deleteStore } from "../../../keys/index.js";
 import { type StoreClient, storeStatusOf } from "../../../keys/internal.js";
 import { counted } from "../../../observe/format.js";
+import type { Queue, QueueStatus } from "../../../queue/index.js";
 import { checkDeletable, titleOf } from "../../../queue/internal.js";
 import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -11,6 +13,10 @@ import { StandardInput } from "../../terminal/standard-input.js";
 import { confirmDeletion } from "../queue/confirm.js";
 import { type ListLayout, printList, printReplicas, warnOfVoters } from "../queue/status-print.js";
 import { withObserverStore } from "./observer-store.js";
+
+/** A leader looks for expired locks at this interval, so the wait for them is this much longer than the timeout. */
+const sweepMs = 10_000;
+const pollMs = 250;
 
 const columns: ListLayout["columns"] = {
   state: ({ missingCopies }) => (missingCopies > 0 ? "unavailable" : "active"),
@@ -46,7 +52,9 @@ export function runDrop(name: string, options: ObserverOptions & { readonly yes?
   const { timeout: waitMs } = options;
   const input = new StandardInput();
   const work = async ({ queue }: StoreClient, output: Output, peer: Peer): Promise<number> => {
-    const status = await withProgress(output, "waiting for the store", queue.status({ waitMs }));
+    let status = await withProgress(output, "waiting for the store", queue.status({ waitMs }));
+    if (status.locks! > 0 && status.leader === peer.id)
+      status = await withProgress(output, "waiting for its locks to expire", statusAfterLeases(queue, waitMs));
     checkDeletable(status);
     const what = `${titleOf(queue.name)} with ${counted(status.keys!, "key")}`;
     if (!options.yes) await confirmDeletion(input, what);
@@ -57,4 +65,17 @@ export function runDrop(name: string, options: ObserverOptions & { readonly yes?
     return exitFine;
   };
   return withObserverStore(name, options, work, "deletion").finally(() => input.close());
+}
+
+/**
+ * While the application is stopped, the command leads the store itself, and a new leader gives each lock a whole lease.
+ * So the lock of a killed process would outlast every run of the command, unless one waits for it.
+ */
+async function statusAfterLeases(queue: Queue, waitMs: number): Promise<QueueStatus> {
+  const limit = AbortSignal.timeout(waitMs + sweepMs);
+  for (;;) {
+    const status = await queue.status({ waitMs });
+    if (status.locks === 0 || limit.aborted) return status;
+    await sleep(pollMs);
+  }
 }

@@ -3,7 +3,7 @@ import type { Peer } from "../../../api/peer.js";
 import { printable } from "../../../observe/format.js";
 import type { QueueStatus, ReplicaStatus, VoterStatus, VotingStatus } from "../../../queue/index.js";
 import { damageOf, isStore, listQueuesAndStoresWithin, storeOfQueue, titleOf } from "../../../queue/internal.js";
-import { surveyQueue } from "../../../queue-admin/survey.js";
+import { surveyQueue, unopenedQueues } from "../../../queue-admin/survey.js";
 import { lostMajorityText, missingVoterOf, servicesText, toleranceText } from "../../../queue-admin/voters.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
@@ -28,7 +28,12 @@ export function printList(options: ObserverOptions, { kind, columns, fieldsOf }:
   return withQueueObserver(options, use, async (peer, output) => {
     const listing = listQueuesAndStoresWithin(peer, { waitMs });
     const survey = listing.then((all) => Promise.all(all.filter(isShown).map((one) => surveyQueue(peer, one, waitMs))));
-    const queues = await withProgress(output, `waiting for the ${kind}s`, survey);
+    const listed = await withProgress(output, `waiting for the ${kind}s`, survey);
+    // A file that can't be opened has no replica. Only this list names all stores, so a backup script must not miss it.
+    const unopened = [...(kind === "store" ? unopenedQueues(peer) : [])]
+      .map(([name, { text }]) => ({ name, status: null, error: `it ${text}` }))
+      .filter((one) => isShown(one) && !listed.some(({ name }) => name === one.name));
+    const queues = [...listed, ...unopened];
     const rows = queues.map(({ name, status }) => [
       ...Object.values(columns).map((read) => (status === null ? "?" : String(read(status)))),
       printable(storeOfQueue(name) ?? name),
