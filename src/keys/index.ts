@@ -38,7 +38,7 @@ export type {
  * ```ts
  * const peer = await createPeer({ dataDir: "/var/lib/shop" });
  * const keys = await openKeys<number>(peer, "limits");
- * const used = await keys.increment(user, { ttlMs: 60_000 });
+ * const used = await keys.increment("calls/ann", { ttlMs: 60_000 });
  * ```
  *
  * The data directories of the network keep the store, as they keep queues. A peer without a directory uses theirs.

@@ -32,7 +32,7 @@ const opened = new WeakMap<object, Map<string, { readonly shards: Shards; readon
  * stored state.
  *
  * ```ts
- * const peer = await createPeer({ dataDir: "data" });
+ * const peer = await createPeer({ dataDir: "/var/lib/shop" });
  * const rooms = openShards(peer, "rooms", { count: 64 });
  * rooms.serve<number>((call) => {
  *   call.state = (call.state ?? 0) + 1;

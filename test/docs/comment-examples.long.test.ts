@@ -14,6 +14,7 @@ import * as nodeCron from "../../src/adapters/node-cron.js";
 import * as socketIo from "../../src/adapters/socket.io.js";
 import * as admin from "../../src/admin/index.js";
 import * as hearsay from "../../src/index.js";
+import * as keys from "../../src/keys/index.js";
 import * as otel from "../../src/otel/index.js";
 import * as queue from "../../src/queue/index.js";
 import * as redis from "../../src/redis/index.js";
@@ -46,7 +47,7 @@ const examples = readdirSync("src", { recursive: true, encoding: "utf8" })
 async function surroundingsOf(code: string, printed: string[]) {
   const [peer, other] = await linkedPeers(2);
   other!.answer("price", () => "3");
-  const ours = { ...sim, ...hearsay, ...queue, ...shards, ...admin, ...redis, ...otel };
+  const ours = { ...sim, ...hearsay, ...queue, ...keys, ...shards, ...admin, ...redis, ...otel };
   const adapters = { ...crossws, ...graphql, ...nodeCron, ...socketIo };
   const libraries = { cron, loadavg, nodeAdapter, register: new Registry(), Server };
   return {
