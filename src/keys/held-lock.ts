@@ -20,9 +20,20 @@ export interface Claim {
   readonly ttlMs: number;
 }
 
-/** Frees a lock, or gives up the place in its line. Never rejects. */
-export async function withdraw(client: StoreClient, { name, claim }: Claim): Promise<void> {
-  await client.send("releaseLock", { name, claim }, { waitMs: releaseMaxMs }).catch(() => {});
+/**
+ * Frees a lock, or gives up the place in its line. Never rejects. It goes straight to its lane, because a drain fails if
+ * a call is unanswered at its timeout.
+ */
+export async function withdraw({ endpoint }: StoreClient, { name, claim }: Claim): Promise<void> {
+  const { schedule } = endpoint.group;
+  if (schedule.isEnded) return;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const end = (): void => schedule.resuming(resolve)();
+  const giveUp = endpoint.client.lanes.change.push("releaseLock", { name, claim }, [], { onResult: end, onEnd: end });
+  const cancel = schedule.after(releaseMaxMs, end);
+  await promise;
+  cancel();
+  giveUp();
 }
 
 /**
@@ -36,14 +47,17 @@ export class HeldLock implements Lock {
   readonly #schedule: Schedule;
   readonly #claim: Claim;
   readonly #controller = new AbortController();
-  readonly #onEnd: () => void;
+  readonly #onEnd: () => Promise<void>;
   #renewedAt = 0;
   /** They end the timers and the open renewal. */
   #cancels: (() => void)[] = [];
   #ending: Promise<void> | undefined;
 
-  /** @param sentAt - when the request that got the lock was sent, by `schedule.now` */
-  constructor(client: StoreClient, claim: Claim, token: number, sentAt: number, onEnd: () => void) {
+  /**
+   * @param sentAt - when the request that got the lock was sent, by `schedule.now`
+   * @param onEnd - frees the lock
+   */
+  constructor(client: StoreClient, claim: Claim, token: number, sentAt: number, onEnd: () => Promise<void>) {
     this.name = claim.name;
     this.token = token;
     this.#client = client;
@@ -72,9 +86,8 @@ export class HeldLock implements Lock {
     if (this.#ending !== undefined) return this.#ending;
     for (const cancel of this.#cancels) cancel();
     // The command leaves in a microtask, so the signal's listeners run first.
-    this.#ending = withdraw(this.#client, this.#claim);
+    this.#ending = this.#onEnd();
     this.#controller.abort(reason);
-    this.#onEnd();
     return this.#ending;
   }
 

@@ -45,6 +45,8 @@ export class Locks implements LockUser {
   readonly #client: StoreClient;
   readonly #lines = new Map<string, Set<Attempt>>();
   readonly #held = new Set<HeldLock>();
+  /** The releases that the store has not answered yet. */
+  readonly #withdrawals = new Set<Promise<void>>();
   readonly #stopWatching: () => void;
   #isEnded = false;
 
@@ -82,10 +84,13 @@ export class Locks implements LockUser {
   async releaseAll(): Promise<void> {
     const { endpoint, queue } = this.#client;
     this.#isEnded = true;
-    endpoint.lockUsers.delete(this);
     this.#stopWatching?.();
     for (const line of this.#lines.values()) for (const attempt of line) attempt.wake?.();
-    await Promise.all(Array.from(this.#held, (lock) => lock.end(queueClosedError(queue.name))));
+    for (const lock of this.#held) void lock.end(queueClosedError(queue.name));
+    // A request that is on its way may be granted, and its caller would withdraw only after the store has been closed.
+    for (const line of this.#lines.values()) void this.#withdraw(firstOf(line)!);
+    await Promise.all(this.#withdrawals);
+    endpoint.lockUsers.delete(this);
   }
 
   #attemptOf(name: string, options: LockOptions): Attempt {
@@ -123,17 +128,25 @@ export class Locks implements LockUser {
         else if (schedule.now - sentAt < ttlMs / 2) return this.#hold(attempt, token, sentAt);
       }
     } catch (error) {
-      if (mayHold) void withdraw(client, attempt);
+      if (mayHold) void this.#withdraw(attempt);
       throw error;
     }
   }
 
   #hold({ name, claim, ttlMs }: Claim, token: number, sentAt: number): HeldLock {
-    const lock: HeldLock = new HeldLock(this.#client, { name, claim, ttlMs }, token, sentAt, () =>
-      this.#held.delete(lock),
-    );
+    const held = { name, claim, ttlMs };
+    const lock: HeldLock = new HeldLock(this.#client, held, token, sentAt, () => {
+      this.#held.delete(lock);
+      return this.#withdraw(held);
+    });
     this.#held.add(lock);
     return lock;
+  }
+
+  #withdraw(claim: Claim): Promise<void> {
+    const withdrawal = withdraw(this.#client, claim).finally(() => this.#withdrawals.delete(withdrawal));
+    this.#withdrawals.add(withdrawal);
+    return withdrawal;
   }
 
   /** Waits until the attempt is woken, or for this long. @throws HearsayError as a rejection if the attempt is over */

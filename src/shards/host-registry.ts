@@ -12,6 +12,9 @@ import { type KeptLockSources, lockTtlMs } from "../api/membership/kept-lock.js"
 import type { Contacts } from "./contacts.js";
 import type { Runtime } from "./runtime.js";
 
+/** A drain waits while its host removes its entry. If that takes longer, the next survey of another host does it. */
+const removalMaxMs = 1_000;
+
 /** One host's entry, and its view of all others. A host's lock has the name of its entry. */
 export class HostRegistry {
   /** The lock of this host, with the steps that keep its entry. */
@@ -35,7 +38,8 @@ export class HostRegistry {
         version = await store.set(name, "", { waitMs, ifVersion: isResumed ? version : undefined });
         return version !== undefined;
       },
-      releasing: async (store) => version !== undefined && store.delete(name, { waitMs, ifVersion: version }),
+      releasing: async (store) =>
+        version !== undefined && store.delete(name, { waitMs: removalMaxMs, ifVersion: version }),
     };
   }
 

@@ -134,3 +134,42 @@ test("closing a handle releases its locks, and ends its waits", async () => {
   await expect(keys.get("x")).rejects.toMatchObject({ code: "closed" });
   await until((await open(peers[1]!)).lock("report", { waitMs: 0 }));
 });
+
+test("a lock that is granted while its handle closes is free at once", async () => {
+  const { start, peers, open, until } = await deployment(threeMachines);
+  const keys = await open(start(undefined));
+  await until(keys.get("x"));
+  const taking = keys.lock("report").catch((error) => error.code);
+  await until(keys.close());
+  expect(await taking).toBe("closed");
+  await until((await open(peers[1]!)).lock("report", { waitMs: 0 }));
+});
+
+test.each(layouts)("on %s, a holder can close its peer while no time passes", async (_name, layout) => {
+  const { peers, open, until } = await deployment(layout);
+  for (const peer of peers.slice(0, 2)) {
+    const lock = await until((await open(peer)).lock(peer.id));
+    await peer.close();
+    expect(lock.signal.aborted).toBe(true);
+  }
+});
+
+test("the only process of a directory frees its locks when it closes, while no time passes", async () => {
+  const { peers, start, open, until } = await deployment({ dataDir: "a", peers: 1 });
+  await until((await open(peers[0]!)).lock("report"));
+  await peers[0]!.close();
+  await until((await open(start("a"))).lock("report", { waitMs: 0 }));
+});
+
+test("without a majority, a release neither delays nor fails a drain", async () => {
+  const { network, peers, open, until } = await deployment(threeMachines);
+  const keys = await open(peers[0]!);
+  const lock = await until(keys.lock("released"));
+  await until(keys.lock("held"));
+  for (const peer of peers.slice(1)) network.crash(peer);
+  await network.advance(2_000);
+  peers[0]!.onDrain(() => void lock.release());
+  const startedAt = network.now;
+  await until(peers[0]!.drain({ timeoutMs: 1_500 }));
+  expect(network.now - startedAt).toBeLessThan(1_000);
+});

@@ -327,8 +327,18 @@ export class Endpoint implements GroupListener {
     this.#workCall = undefined;
     this.worker.claims.stop();
     if (this.worker.hasOpenWork) await this.worker.leave({ isGraceful: this.group.hooks.hasDrainBegun });
-    if (this.lockUsers.size > 0) await Promise.all(Array.from(this.lockUsers, (user) => user.releaseAll()));
+    if (this.lockUsers.size > 0) await this.#releaseLocks();
     await this.#end();
+  }
+
+  /** Locks expire anyway, so a closing peer does not wait for a store that can't take a write. */
+  async #releaseLocks(): Promise<void> {
+    const { group } = this;
+    let isOver = false;
+    const releasing = Promise.all(Array.from(this.lockUsers, (user) => user.releaseAll())).then(() => (isOver = true));
+    // In a test network whose time nobody advances, only the sole replica gets an answer.
+    if (group.hasEnoughReplicas && group.replicas.length === 1 && group.leader?.name === group.self) await releasing;
+    else await group.schedule.runner.settle(() => isOver || !group.hasEnoughReplicas, Number.POSITIVE_INFINITY);
   }
 
   async #end(): Promise<void> {
