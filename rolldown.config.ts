@@ -8,6 +8,7 @@ import { asciiOnly } from "./tools/build/ascii-only.js";
 import { declarations } from "./tools/build/declarations.js";
 import { embedDashboard } from "./tools/build/embed-dashboard.js";
 import { isPackage, licenses, privateZod, withoutUnusedParts } from "./tools/build/packages.js";
+import { requireStorage } from "./tools/build/require-storage.js";
 import { skipQueueEntry } from "./tools/build/skip-queue-entry.js";
 
 /** The paths of a module and of its transitive static imports, except type-only ones. */
@@ -145,6 +146,7 @@ export default [
     input: entries,
     plugins: [
       embedDashboard(),
+      requireStorage(),
       skipQueueEntry(),
       withoutUnusedParts(),
       privateZod(),

@@ -42,6 +42,11 @@ const programs = {
       await (await createTestNetwork({ peers: 3 })).close();
       expect(scenario({ peers: 3 }).peers).toBe(3);
     });
+    test("elects on three data directories, without requiring the code of their store", async () => {
+      const network = await createTestNetwork({ dataDir: ["a", "b", "c"] });
+      await network.until(new Promise((runs) => network.peers[0].elect("cleanup", runs)));
+      await network.close();
+    }, 120_000);
     test("loads the entry points that bundle libraries", () => {
       expect(require("hearsay/admin").serveAdmin).toBeInstanceOf(Function);
       expect(require("hearsay/queue").openQueue).toBeInstanceOf(Function);
