@@ -150,7 +150,7 @@ export class Exclusion {
     if (schedule.now < this.#warnAt) return;
     this.#warnAt = schedule.now + warnAgainMs;
     warn(
-      `this process runs no elected task, shard or cron job until it can use the store "${leaderStoreName}", which needs a majority of the data directories: ${(error as Error).message}. If the others will never come, run hearsay queue recover`,
+      `this process runs no elected task, shard or cron job until it can use the store "${leaderStoreName}", which needs a majority of the data directories: ${(error as Error).message}. If the others will never come, run hearsay queue recover, with --copies 1 if only one directory stays`,
     );
   }
 

@@ -160,7 +160,7 @@ describe("on three directories", () => {
     const { leader, others } = await elected(network);
     for (const peer of others) network.crash(peer);
     await network.advance(2_000);
-    await network.until(leader.drain({ timeoutMs: 10_000 }));
+    await network.until(leader.drain({ timeoutMs: 1_500 }));
   });
 
   test("processes without a directory use the lock too", async () => {
