@@ -21,12 +21,12 @@ function having(fits: (operation: Operation) => boolean): (plan: Plan) => boolea
 /** The bugs, by their names for `--plant`. `planted-bugs.ts` explains the fields. */
 export const keyBugs = {
   // A leader answers a read without knowing that it still leads, or that the writes that it shows are confirmed.
-  "unconfirmed-key-read": bug("keys", "like a single server", 1, {
+  "unconfirmed-key-read": bug("keys", "like a single server", 8, {
     file: "src/queue/leader/commands/command-requests.ts",
     from: "return mayAnswer() ? answer :",
     to: "return this.#isStore || mayAnswer() ? answer :",
   }),
-  "increment-resent-twice": bug("keys", "like a single server", 1, {
+  "increment-resent-twice": bug("keys", "like a single server", 5, {
     file: "src/queue/leader/commands/executor.ts",
     from: '  "takeLock",\n',
     to: '  "takeLock",\n  "incrementKey",\n',
@@ -38,7 +38,7 @@ export const keyBugs = {
   }),
   // A replica gets only the changes, although the oldest deletions among them have been forgotten.
   "forgotten-deletions": {
-    ...bug("keys", "copies are equal", 1, {
+    ...bug("keys", "copies are equal", 61, {
       file: table,
       from: "this.#deletionsAfter = this.#deletions.shift()!.version;",
       to: "this.#deletions.shift();",
@@ -61,7 +61,7 @@ export const keyBugs = {
     ...bug(
       "keys",
       "versions rise",
-      1,
+      8,
       { file: "src/queue/leader/keys/key-writer.ts", from: "now * versionsPerMs", to: "0" },
       { file: merge, from: "version: this.#head.highest", to: "version: 0" },
       { file: table, from: "this.#floor = this.head.highest;", to: "" },
@@ -69,7 +69,7 @@ export const keyBugs = {
     needs: having((one) => one.do === "diverge" && one.by === "recovery"),
   },
   "newer-store-wins": {
-    ...bug("keys", "keys are never merged", 1, {
+    ...bug("keys", "keys are never merged", 28, {
       file: "src/queue/recovery/key-choice.ts",
       from: "other.head.origin!.since < own.head.origin!.since",
       to: "other.head.origin!.since > own.head.origin!.since",
@@ -91,12 +91,12 @@ export const keyBugs = {
     to: "?.token !== version) return 0;",
   }),
   // A holder that thaws trusts its lock until its timer has run.
-  "thawed-holder": bug("locks", "one holder at a time", 1, {
+  "thawed-holder": bug("locks", "one holder at a time", 9, {
     file: "src/keys/held-lock.ts",
     from: "&& this.#leftMs <= 0) this.#lapse();",
     to: "&& false) this.#lapse();",
   }),
-  "lease-too-long": bug("locks", "a lock becomes free", 1, {
+  "lease-too-long": bug("locks", "a lock becomes free", 6, {
     file: locks,
     from: "renewedAt + lockIn(record).ttlMs",
     to: "renewedAt + 3 * lockIn(record).ttlMs",
