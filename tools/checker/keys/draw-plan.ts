@@ -53,7 +53,9 @@ function drawDirectories(dice: Dice, load: Load): DirectoryPlan {
     steps.push({ atMs, slot: dice.pick(services), do: "calls", stages: [[]] });
   if (dice.oneIn(4)) {
     const [slot, gapMs, fromMs] = [dice.pick(services), dice.pick([100, 700, 2_500]), dice.between(0, endMs)];
-    dice.repeat(3, 6, (index) => steps.push({ atMs: fromMs + index * gapMs, slot, do: "crash", downMs: 50 }));
+    const loop = dice.repeat(3, 6, (index): Step => ({ atMs: fromMs + index * gapMs, slot, do: "crash", downMs: 50 }));
+    // Until a deleted directory is written again, a kill of its holder would destroy the only copy.
+    if (!steps.some((step) => step.do === "delete")) steps.push(...loop);
   }
   if (dice.oneIn(4)) {
     const [directory, atMs] = [directoryOf(dice.pick(plan.slots)), dice.between(0, endMs)];
