@@ -112,6 +112,18 @@ export function overstaysOf(history: History, process: ProcessRecord): Span[] {
   );
 }
 
+/**
+ * When a clock has stepped forward. A process can't tell that from a sleep of its machine, so its timeouts end, and it
+ * recovers as after a freeze.
+ */
+export function clockStepsOf({ outages }: History): Span[] {
+  return outages.flatMap(({ at, outage }): Span[] => {
+    if (outage.do !== "clock") return [];
+    const atMs = outage.byMs > 0 ? at : at + outage.forMs;
+    return [[atMs, atMs + checkIntervalMs]];
+  });
+}
+
 /** The outages of these kinds, each with the time that its recovery may take. */
 export function outagesOf(
   { outages }: History,

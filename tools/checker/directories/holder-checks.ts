@@ -7,6 +7,7 @@ import {
   changesOf,
   checkIntervalMs,
   diskLinesOf,
+  clockStepsOf,
   disruptionsOf,
   freezesOf,
   longestCalmMs,
@@ -83,8 +84,8 @@ export function* writesAreRead(history: History): Iterable<Violation> {
 }
 
 /**
- * Two processes have one file open only if the first has outlasted its `maxPauseMs`, or the directory was deleted. The
- * first then closes the file at its next check.
+ * Two processes have one file open only if the first has outlasted its `maxPauseMs`, perhaps by a step of the clock, or
+ * the directory was deleted. The first then closes the file at its next check.
  */
 export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
   const deletions = outagesOf(history, "delete");
@@ -92,7 +93,9 @@ export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
     for (const { process, opened, closed = history.last, rival } of usesOf(history, directory)) {
       if (rival === undefined || !isBefore(rival.opened, closed)) continue;
       const { at } = rival.opened;
-      const hasCause = overlaps([...overstaysOf(history, process), ...deletions], [at - promptMs(history), at]);
+      const steps = clockStepsOf(history).filter((step) => overlaps(freezesOf(history, process), step));
+      const causes = [...overstaysOf(history, process), ...steps, ...deletions];
+      const hasCause = overlaps(causes, [at - promptMs(history), at]);
       const sharedMs = longestCalmMs([...freezesOf(history, process), ...deletions], [at, closed.at]);
       if (hasCause && sharedMs <= checkIntervalMs + promptMs(history)) continue;
       const message = `peers ${process.number} and ${rival.process.number} both hold the file of ${opened.queue}`;
@@ -155,6 +158,7 @@ export function* callsResume(history: History): Iterable<Violation> {
   const disturbances = [
     ...disruptionsOf(history),
     ...changesOf(history),
+    ...clockStepsOf(history),
     ...stalls.flatMap(([fromMs, toMs]): Span[] => [
       [fromMs, hasCopies ? Math.min(toMs, fromMs + stalledLeaderMs) : toMs],
       [toMs, toMs + checkIntervalMs],
