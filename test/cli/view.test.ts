@@ -94,7 +94,7 @@ test("strings are cut and padded by their width in columns", () => {
 
 test("deliveries are counted as expected, delivered or duplicate, and none is expected at a killed peer", () => {
   const deliveries = new Deliveries();
-  const message = { id: "m", origin: "p1", topic: "t", body: "hello", publishedAt: 1 };
+  const message = { id: "m", origin: "p1", topic: "t", body: "hello", payload: Buffer.from("hello"), publishedAt: 1 };
   const hop = (peer: string) => ({ peer, from: "p1", round: 1, at: 2 });
   deliveries.published(message, ["p2", "p3", "p4"]);
   expect(deliveries.delivered("m", hop("p2"))).toBe("counted");

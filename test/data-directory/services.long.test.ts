@@ -148,7 +148,7 @@ test("a replica without a directory announces its peer's service, and no age", a
 
 test("an invalid age or name in an announcement is left out", () => {
   const traitsOf = (replica: object) =>
-    memberOf({ peer: {}, json: () => ({ name: "x", replica: { rank: 1, ...replica } }) } as never)!.replica!;
+    memberOf({ map: "", peer: {}, json: () => ({ name: "x", replica: { rank: 1, ...replica } }) } as never)!.replica!;
   expect(traitsOf({ kind: "directory", createdAt: "old", services: "shop" })).toEqual({ rank: 1, kind: "directory" });
   expect(traitsOf({ kind: "file", createdAt: 1, services: [1, "", "a"] })).toEqual({
     rank: 1,
