@@ -55,7 +55,7 @@ export function stackOf(error: unknown): string | undefined {
     const isLong = typeof message === "string" && message.length > headCharactersMax;
     const frames = isLong ? stack.replace(message, () => `${message.slice(0, headCharactersMax)}…`) : stack;
     const tail = cause === undefined ? "" : `\nCaused by: ${messageOf(cause).slice(0, headCharactersMax)}`;
-    return frames.slice(0, stackCharactersMax - tail.length) + tail;
+    return truncate(frames, stackCharactersMax - tail.length) + tail;
   } catch {
     // A getter has thrown. The attempt must still end.
     return undefined;
