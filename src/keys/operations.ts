@@ -28,7 +28,7 @@ function storesAmong(queues: readonly QueueListing[]): StoreListing[] {
 
 /**
  * The stores of the network that have a running replica, sorted by name. It sends nothing. The list includes those of
- * shards, `shards/<name>`, and that of elections, `hearsay/leaders`.
+ * shards, `shards/<name>`, and those of elections, `hearsay/leaders` and `hearsay/leaders/<service>`.
  *
  * @throws HearsayError as a rejection: `bad-option`, `aborted`, `closed`
  */

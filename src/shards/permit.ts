@@ -8,7 +8,7 @@ import type { LeaseState } from "../api/membership/lease.js";
 import { type Pong, Quorum } from "../api/membership/quorum.js";
 import type { Contacts } from "./contacts.js";
 import { HostRegistry } from "./host-registry.js";
-import type { Memory } from "./protocol.js";
+import { type Memory, processOf } from "./protocol.js";
 import type { Runtime } from "./runtime.js";
 
 export type { LeaseState };
@@ -101,6 +101,7 @@ export class HostPermit {
   /** Call it when the host knows its contacts, and when it gains one. */
   renew(): void {
     if (this.#permit instanceof Quorum) this.#permit.renew();
+    else this.#runtime.exclusion.invalidate();
   }
 
   stop(): void {
@@ -114,6 +115,7 @@ export class HostPermit {
   #takeLock(isActing: boolean): void {
     const { schedule, exclusion } = this.#runtime;
     this.#stopWatching();
+    this.#stopWatching = exclusion.watchCompetitors((peer) => this.#contacts.all.has(processOf(peer)));
     this.#registry = new HostRegistry(this.#runtime, this.#settings.name, this.#contacts);
     this.#permit = new KeptLock(schedule, exclusion, { ...this.#registry.ownLock, changed: this.#changed }, isActing);
   }

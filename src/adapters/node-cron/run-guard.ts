@@ -5,7 +5,7 @@
  */
 import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
 import { checkedCount } from "../../api/options/limits.js";
-import type { Peer, PeerId } from "../../index.js";
+import type { Peer, PeerId, Presence } from "../../index.js";
 
 /** Longest wait for the store or for consent. A process that is cut off for longer skips the run. */
 const waitMs = 60_000;
@@ -40,6 +40,13 @@ export class RunGuard {
     if (atLeast !== undefined) checkedCount("atLeast", atLeast);
     else this.#exclusion = (peer as { [extensionKey]?: ExtensionHooks })[extensionKey]?.exclusion;
     this.#exclusion?.require("a task of node-cron", "HearsayRunCoordinator");
+  }
+
+  /** A coordinator is not told its tasks in advance, so it competes with every other one. Ends with the peer. */
+  async follow(deciders: Presence): Promise<void> {
+    if (this.#exclusion === undefined) return;
+    this.#exclusion.watchCompetitors(({ id }) => this.#sources.deciders().includes(id));
+    for await (const _change of deciders.changes()) this.#exclusion.invalidate();
   }
 
   /**

@@ -191,6 +191,11 @@ export class Election {
       this.#claim("first");
   }
 
+  /** Whether another process is a candidate too, and this one needs a lock against it. */
+  competesWith({ id, epoch }: NativePeerState): boolean {
+    return this.#needsLock && (this.#sources.table.of(id, epoch)?.match("works", this.#candidacyTopic) ?? 0) > 0;
+  }
+
   /** Aborts the task, after the core has stopped. */
   end(): void {
     if (this.#state.phase === "running") this.#state.run.controller.abort(closedError());

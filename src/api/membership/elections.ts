@@ -74,6 +74,7 @@ export class Elections {
     };
     this.#candidates = candidates;
     exclusion.onChange(() => this.invalidate());
+    exclusion.watchCompetitors((peer) => this.#all.values().some((election) => election.competesWith(peer)));
     sources.drainHooks.addTasks({ tasks: () => unfinished });
     // An abort listener may call `close` again, before the first call has stored its promise. So it runs later.
     schedule.whenEnded(() => {
@@ -110,6 +111,7 @@ export class Elections {
     }
     if (atLeast === undefined) this.#sources.exclusion.require(`the task ${JSON.stringify(name)}`, "elect");
     this.#all.set(name, election);
+    this.#sources.exclusion.invalidate();
     return election.enter({ task, atLeast, onError });
   }
 

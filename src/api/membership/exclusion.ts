@@ -10,6 +10,9 @@
  * | On several, with data directories | The process that gossip has picked also needs the consent of a store |
  * | On several, without any | The call is refused |
  *
+ * A named service must not depend on the disks of another, so it has a store of its own. But locks of two stores don't
+ * exclude each other. So processes that compete for the same work with different stores all move to the common one.
+ *
  * Specification: docs/internals/protocol/topics.md, "Locks".
  */
 import type { Topics } from "../../core/topics/topics.js";
@@ -18,11 +21,14 @@ import { HearsayError } from "../errors.js";
 import { loadStorage } from "../load-storage.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import type { Candidates } from "./candidates.js";
+import { commonStore, type StoreChoice, storeOfService } from "./leader-stores.js";
+import type { NativePeerState } from "./peer-filter.js";
 
-/** One store serves all services of a network. With one for each, two services that elect one name would both run it. */
-export const leaderStoreName = "hearsay/leaders";
-/** The mark of a process that uses the store. */
+/** The mark of a process that uses a store. Its value says which. */
 const storeMark = "\u0001hearsay/locks";
+/** The key in a service's store that sends its processes to the common one, and how long they try to write it. */
+const movedKey = "moved";
+const moveWaitMs = 60_000;
 /** The store counts as unreachable if a call takes this long. A change of its leader takes less. */
 export const storeWaitMs = 5_000;
 /** The pause after a call of the store that has failed. */
@@ -40,7 +46,12 @@ export interface Surroundings {
   /** Whether the network has a data directory. Default: whether the member list shows one. */
   readonly knowsDirectories?: (() => boolean) | undefined;
   readonly dataDirectory?: DataDirectory | undefined;
+  /** The option `service`. Default: none. */
+  readonly service?: string | undefined;
 }
+
+/** Whether another process competes for some work of this one. */
+export type CompetitorTest = (peer: NativePeerState) => boolean;
 
 /** What {@link Exclusion} needs from its peer. */
 export interface ExclusionSources {
@@ -60,6 +71,9 @@ export class Exclusion {
   readonly #leaving = new AbortController();
   /** It never goes back from `store`, because other machines that have vanished may only be cut off. */
   #rule: "unused" | "gossip" | "store" = "unused";
+  readonly #competitorTests = new Set<CompetitorTest>();
+  #choice: StoreChoice = commonStore;
+  #replacement = new AbortController();
   #store: Promise<LeaderStore> | undefined;
   #isReachable = false;
   #hasBeenReachable = false;
@@ -89,6 +103,18 @@ export class Exclusion {
   /** Aborts when the peer begins to drain or close. That waits for calls of the store, so those for new work end then. */
   get leaving(): AbortSignal {
     return this.#leaving.signal;
+  }
+
+  /** Aborts when the store that {@link store} now opens is replaced by the common one. */
+  get replaced(): AbortSignal {
+    return this.#replacement.signal;
+  }
+
+  /** Says who competes for some work. Call {@link invalidate} when that changes. @returns a function that ends it */
+  watchCompetitors(competes: CompetitorTest): () => void {
+    this.#competitorTests.add(competes);
+    this.invalidate();
+    return () => void this.#competitorTests.delete(competes);
   }
 
   /**
@@ -121,15 +147,16 @@ export class Exclusion {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** The topic table has changed. Safe to call during a core input. */
+  /** The topic table, or the competitors for some work, have changed. Safe to call during a core input. */
   invalidate(): void {
     if (this.#rule !== "unused") this.#reviewSoon();
   }
 
   /** Opens the store once. After a rejection, the next call tries again. */
   store(): Promise<LeaderStore> {
+    const { replaced } = this;
     this.#store ??= this.#open().catch((error) => {
-      this.#store = undefined;
+      if (!replaced.aborted) this.#store = undefined;
       throw error;
     });
     return this.#store;
@@ -150,7 +177,7 @@ export class Exclusion {
     if (schedule.now < this.#warnAt) return;
     this.#warnAt = schedule.now + warnAgainMs;
     warn(
-      `this process runs no elected task, shard or cron job until it can use the store "${leaderStoreName}", which needs a majority of the data directories: ${(error as Error).message}. If the others will never come, run hearsay queue recover, with --copies 1 if only one directory stays`,
+      `this process runs no elected task, shard or cron job until it can use the store "${this.#choice.name}", which needs a majority of the data directories: ${(error as Error).message}. If the others will never come, run hearsay queue recover, with --copies 1 if only one directory stays`,
     );
   }
 
@@ -167,23 +194,58 @@ export class Exclusion {
   #review(): void {
     const { peer, surroundings, schedule, table, candidates } = this.#sources;
     if (table.own.isWithdrawn) this.#leaving.abort();
-    if (this.#rule !== "gossip" || schedule.isEnded) return;
+    if (schedule.isEnded) return;
+    if (this.#rule === "store") this.#reviewChoice();
+    if (this.#rule !== "gossip") return;
     const isAlone =
       surroundings.isOnOneMachine &&
       !queueStorage.isOneOfSeveral?.(peer) &&
       !candidates.all.some(({ id, epoch }) => table.of(id, epoch)?.match("works", storeMark));
     if (isAlone) return;
     this.#rule = "store";
-    table.own.setMark(storeMark, 1);
-    schedule.runner.call((_core, now) => table.announce(now));
-    this.probe();
+    this.#use(storeOfService(surroundings.service ?? surroundings.dataDirectory?.profile.services[0]));
     for (const listener of this.#listeners) listener();
   }
 
+  #reviewChoice(): void {
+    const { table, candidates } = this.#sources;
+    if (this.#choice === commonStore) return;
+    const strangers = candidates.all.filter(({ id, epoch, isSelf }) => {
+      const mark = isSelf ? 0 : (table.of(id, epoch)?.match("works", storeMark) ?? 0);
+      return mark !== 0 && mark !== this.#choice.mark;
+    });
+    if (!strangers.some((peer) => this.#competitorTests.values().some((competes) => competes(peer)))) return;
+    // A competitor that has vanished may only be cut off, so the service's later processes must not go back either.
+    this.#store?.then((store) => store.set(movedKey, "", { waitMs: moveWaitMs, signal: this.leaving })).catch(() => {});
+    this.#moveToCommonStore();
+  }
+
+  #moveToCommonStore(): void {
+    const replacement = this.#replacement;
+    this.#replacement = new AbortController();
+    this.#use(commonStore);
+    replacement.abort();
+  }
+
+  #use(choice: StoreChoice): void {
+    const { schedule, table } = this.#sources;
+    this.#choice = choice;
+    this.#store = undefined;
+    table.own.setMark(storeMark, choice.mark);
+    schedule.runner.call((_core, now) => table.announce(now));
+    this.probe();
+  }
+
   async #open(): Promise<LeaderStore> {
+    const choice = this.#choice;
     await loadStorage();
     if (keyStores.open === undefined) throw new HearsayError("bad-option", missingCodeText);
-    return keyStores.open(this.#sources.peer, leaderStoreName);
+    const store = await keyStores.open(this.#sources.peer, choice.name);
+    if (choice === commonStore) return store;
+    const { version } = await store.get(movedKey, { waitMs: storeWaitMs, signal: this.leaving });
+    if (version === 0) return store;
+    if (this.#choice === choice) this.#moveToCommonStore();
+    return this.store();
   }
 
   async #probe(): Promise<void> {
@@ -191,7 +253,9 @@ export class Exclusion {
     const signal = this.leaving;
     while (!schedule.isEnded && !signal.aborted) {
       try {
+        const { replaced } = this;
         await (await this.store()).set("probe", "", { waitMs: storeWaitMs, ttlMs: storeWaitMs, signal });
+        if (replaced.aborted) continue;
         this.#isProbing = false;
         this.#warnAt = undefined;
         return this.#setReachable(true);

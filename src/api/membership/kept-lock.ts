@@ -102,7 +102,8 @@ export class KeptLock implements Permit {
     const [schedule, exclusion] = [this.#schedule, this.#exclusion];
     while (!this.isOver) {
       try {
-        await this.#hold(await exclusion.store());
+        const { replaced } = exclusion;
+        await this.#hold(await exclusion.store(), replaced);
       } catch (error) {
         if (this.isOver) return;
         // Only a probe tells a lock that another process holds from a store that is out of reach.
@@ -112,13 +113,13 @@ export class KeptLock implements Permit {
     }
   }
 
-  /** Takes the lock, and returns when it has been lost or released. */
-  async #hold(store: LeaderStore): Promise<void> {
+  /** Takes the lock, and returns when it has been lost or released, or its store has been replaced. */
+  async #hold(store: LeaderStore, replaced: AbortSignal): Promise<void> {
     const { name, taken, releasing, changed } = this.#sources;
     const { signal } = this.#stopping;
     const lock = await store.lock(name, { ttlMs: lockTtlMs, waitMs: storeWaitMs, signal });
     try {
-      if (this.isOver) return;
+      if (this.isOver || replaced.aborted) return;
       const isKept = (await taken?.(store, this.check() === "lapsed")) ?? true;
       if (this.isOver) return;
       // The lapse may have ended meanwhile, and the owner must hear of that first.
@@ -127,10 +128,14 @@ export class KeptLock implements Permit {
       this.#state = isKept ? { is: "held", lock } : { is: "none" };
       changed(this.#state.is);
       if (!isKept) return;
-      await eitherAborted(signal, lock.signal);
-      this.check();
+      await eitherAborted(signal, lock.signal, replaced);
+      // As when one machine grows, the work may go on while the process takes the lock in the other store.
+      if (this.check() === "held" && replaced.aborted) {
+        this.#lapse(lockTtlMs);
+        changed("lapsed");
+      }
     } finally {
-      if (signal.aborted) await releasing?.(store).catch(() => {});
+      if (signal.aborted || replaced.aborted) await releasing?.(store).catch(() => {});
       // A lost lock may be one that can't be released, and its successor must not wait for that.
       void lock.release();
     }

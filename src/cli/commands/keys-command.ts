@@ -71,7 +71,8 @@ function versionOption(): Option {
 
 const keysHelp = `
 Shards keep their state in the stores shards/<name>, and elections use
-hearsay/leaders. hearsay queue recover, retire and replica cover stores too.
+hearsay/leaders, or hearsay/leaders/<service> in a named service. hearsay queue
+recover, retire and replica cover stores too.
 
 With a data directory, the commands also work while the application is stopped,
 and set and import create a missing store or directory. A change that has timed
