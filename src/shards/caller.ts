@@ -1,10 +1,12 @@
 /** Sends each call to the owner of its shard, and again for as long as it has certainly not started. */
-import { abortError, closedError } from "../api/errors.js";
+import { abortError, closedError, HearsayError } from "../api/errors.js";
 import { timeLimit } from "../api/options/limits.js";
 import { checkNames, choice } from "../api/options/option-names.js";
+import type { Answer } from "../api/outbound/unicast.js";
+import type { DrainTask } from "../api/scheduling/drain-hooks.js";
 import { onAbort } from "../api/scheduling/waiting.js";
+import type { PeerState } from "../core/model/record.js";
 import { backoffMs } from "../core/timing/backoff.js";
-import { type Answer, type DrainTask, HearsayError, type PeerState } from "../index.js";
 import { shardOfKey } from "./assignment.js";
 import { checkKey, publicName, readFailure, refusedHeader, writeCall } from "./protocol.js";
 import type { Roster } from "./roster.js";

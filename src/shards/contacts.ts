@@ -1,5 +1,9 @@
 /** The processes that a host must ask before it takes a shard, and the requests to them. */
-import { type Answer, json, type PeerState, type Question } from "../index.js";
+
+import type { Question } from "../api/calls/inbound-call.js";
+import { json } from "../api/messages/payload.js";
+import type { Answer } from "../api/outbound/unicast.js";
+import type { PeerState } from "../core/model/record.js";
 import { type Control, type Holdings, internalName, type Memory, processOf, refusals } from "./protocol.js";
 import { isLive, type Roster } from "./roster.js";
 import type { Runtime } from "./runtime.js";

@@ -1,9 +1,9 @@
 /** One shard at one host. This is the only code that calls the application. */
 import { setMaxListeners } from "node:events";
+import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { withoutPasswords } from "../api/messages/redaction.js";
 import { errorCharactersMax, textOf } from "../api/messages/thrown.js";
 import { backoffMs } from "../core/timing/backoff.js";
-import { HearsayError, type HearsayErrorCode } from "../index.js";
 import type { HostPermit } from "./permit.js";
 import { givenUp } from "./protocol.js";
 import type { Reporter } from "./reporter.js";

@@ -3,7 +3,8 @@
  *
  * Specification, with the safety argument: docs/internals/protocol/shards.md.
  */
-import { json, type PeerState } from "../index.js";
+import { json } from "../api/messages/payload.js";
+import type { PeerState } from "../core/model/record.js";
 import type { Contacts, Report } from "./contacts.js";
 import { Copy, type CopySources } from "./copy.js";
 import { type HostPermit, type LeaseState, mayHideLease } from "./permit.js";

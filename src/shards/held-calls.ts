@@ -1,5 +1,5 @@
 /** The calls that wait at a host until their shard opens there. */
-import type { Reply } from "../index.js";
+import type { Reply } from "../api/calls/inbound-call.js";
 import type { Result } from "./copy.js";
 import { refusedHeader } from "./protocol.js";
 import type { ShardQuestion } from "./types.js";

@@ -1,5 +1,7 @@
 /** Moves one process towards the assignment: it closes the shards that others own, and claims its own. */
-import { AnswerError, type HearsayError, type HearsayErrorCode, type Question } from "../index.js";
+
+import type { Question } from "../api/calls/inbound-call.js";
+import { AnswerError, type HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { Contacts } from "./contacts.js";
 import type { Copy, Result } from "./copy.js";
 import { Custody } from "./custody.js";

@@ -1,8 +1,9 @@
 /** Calls the handler of `serve`, and records what it has done, without letting any of it take effect. */
 import { Buffer } from "node:buffer";
+import type { Reply } from "../api/calls/inbound-call.js";
+import { HearsayError } from "../api/errors.js";
 import { noteOf } from "../api/messages/message-note.js";
 import { jsonText, PayloadCopies } from "../api/messages/payload.js";
-import { HearsayError, type Reply } from "../index.js";
 import { type Result, reasonOf } from "./copy.js";
 import type { Reporter } from "./reporter.js";
 import type { Runtime } from "./runtime.js";

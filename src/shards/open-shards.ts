@@ -1,9 +1,10 @@
 /** `openShards`: checks the arguments, and connects the caller and the host of one set of shards. */
-import { closedError } from "../api/errors.js";
+import { closedError, HearsayError } from "../api/errors.js";
+import { text } from "../api/messages/payload.js";
 import { checkedCount, timeLimit } from "../api/options/limits.js";
 import { checkNames, type Known } from "../api/options/option-names.js";
+import type { Peer } from "../api/peer.js";
 import { checkTopic } from "../api/topics/topic.js";
-import { HearsayError, type Peer, text } from "../index.js";
 import { checkCanStore } from "../keys/internal.js";
 import { shardOfKey } from "./assignment.js";
 import { Caller } from "./caller.js";

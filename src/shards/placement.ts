@@ -1,5 +1,5 @@
 /** Shows where the shards are, for `Shards.placement` and the dashboard. Safety never depends on it. */
-import type { Peer } from "../index.js";
+import type { Peer } from "../api/peer.js";
 import { countMax, publicName } from "./protocol.js";
 import type { Runtime } from "./runtime.js";
 import type { ShardHost } from "./types.js";

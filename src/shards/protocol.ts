@@ -1,6 +1,8 @@
 /** The names and messages that processes exchange about shards. Specification: docs/internals/protocol/shards.md. */
 import { Buffer } from "node:buffer";
-import { AnswerError, HearsayError, type HearsayErrorCode, type PeerState, type Question } from "../index.js";
+import type { Question } from "../api/calls/inbound-call.js";
+import { AnswerError, HearsayError, type HearsayErrorCode } from "../api/errors.js";
+import type { PeerState } from "../core/model/record.js";
 import type { ShardQuestion } from "./types.js";
 
 /** Limit for `count`. It keeps the list of a host's shards within one value of a presence list. */

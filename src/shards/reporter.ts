@@ -1,6 +1,7 @@
 /** Tells the application and the logger what goes wrong at one host. */
+
+import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { WarningLimit } from "../api/events/warning-limit.js";
-import { HearsayError, type HearsayErrorCode } from "../index.js";
 import { rangesOf } from "./placement.js";
 import type { Runtime } from "./runtime.js";
 

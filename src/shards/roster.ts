@@ -1,5 +1,8 @@
 /** The hosts of one set of shards, and the owner of each shard, as this process sees them. */
-import { json, type PeerState, type Presence, type Present } from "../index.js";
+
+import type { Presence, Present } from "../api/maps/shared-maps.js";
+import { json } from "../api/messages/payload.js";
+import type { PeerState } from "../core/model/record.js";
 import { assign } from "./assignment.js";
 import { countMax, internalName, processOf } from "./protocol.js";
 import type { Runtime } from "./runtime.js";

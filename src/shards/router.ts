@@ -1,5 +1,5 @@
 /** Runs, holds or refuses the calls that reach a host. */
-import type { Question } from "../index.js";
+import type { Question } from "../api/calls/inbound-call.js";
 import { shardOfKey } from "./assignment.js";
 import type { Copy, Result } from "./copy.js";
 import { HeldCalls, refusal } from "./held-calls.js";

@@ -2,9 +2,11 @@
  * What shards need of their peer beyond its public methods: timers that follow virtual time, its stalls, the logger, the
  * metrics, a limit, and the locks of elections. All their own requests go through the public API.
  */
+
+import { HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey, type ShardCounts } from "../api/extension.js";
 import { Lease } from "../api/membership/lease.js";
-import { HearsayError, type Peer } from "../index.js";
+import type { Peer } from "../api/peer.js";
 import { processOf } from "./protocol.js";
 
 export type { ShardCounts };

@@ -1,5 +1,5 @@
 /** The store that has the states of `serve`, and what callers are told when it fails. */
-import { HearsayError } from "../index.js";
+import { HearsayError } from "../api/errors.js";
 import { openStore, type StoreClient } from "../keys/internal.js";
 import { callFailure } from "./protocol.js";
 import type { Reporter } from "./reporter.js";

@@ -3,8 +3,9 @@
  *
  * Specification, with the safety argument: docs/internals/protocol/shards.md, "Stored states".
  */
+
+import { AnswerError } from "../api/errors.js";
 import { Queue } from "../core/collections/queue.js";
-import { AnswerError } from "../index.js";
 import type { Result } from "./copy.js";
 import { refusal } from "./held-calls.js";
 import type { Runtime } from "./runtime.js";
