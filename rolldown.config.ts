@@ -24,7 +24,7 @@ function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> 
 }
 
 /** The modules that the CLI loads to print its help. */
-const beginning = new Set([...reach("src/cli/main.ts"), ...reach("src/cli/run-command.ts")]);
+const beginning = new Set([...reach("src/operate/cli/main.ts"), ...reach("src/operate/cli/run-command.ts")]);
 const library = reach("src/index.ts");
 /** Every entry checks the names of its options, so this small package joins the first chunk, and the adapters too. */
 const isEditDistance = (id: string): boolean => /(?:^|[/\\])fastest-levenshtein(?:$|[/\\])/.test(id);
@@ -36,19 +36,19 @@ const simulator = reach("src/sim/index.ts");
 const entries = {
   index: "src/index.ts",
   "sim/index": "src/sim/index.ts",
-  "admin/index": "src/admin/index.ts",
-  "queue/index": "src/queue/index.ts",
-  "keys/index": "src/keys/index.ts",
-  "bullmq/index": "src/bullmq/index.ts",
-  "bullmq/register/index": "src/bullmq/register/index.ts",
-  "bullmq/test/index": "src/bullmq/test/index.ts",
-  "redis/index": "src/redis/index.ts",
-  "shards/index": "src/shards/index.ts",
+  "admin/index": "src/operate/admin/index.ts",
+  "queue/index": "src/durable/queue/index.ts",
+  "keys/index": "src/durable/keys/index.ts",
+  "bullmq/index": "src/integrations/bullmq/index.ts",
+  "bullmq/register/index": "src/integrations/bullmq/register/index.ts",
+  "bullmq/test/index": "src/integrations/bullmq/test/index.ts",
+  "redis/index": "src/integrations/redis/index.ts",
+  "shards/index": "src/durable/shards/index.ts",
 };
 /** Each adapter is an entry point. The library that it adapts is not bundled, because its users have installed it. */
 const adapters = Object.fromEntries(
   Object.keys(packageJson.exports).flatMap((name) => {
-    const path = `src/adapters/${name.slice(2)}.ts`;
+    const path = `src/integrations/adapters/${name.slice(2)}.ts`;
     return existsSync(path) ? [[`adapters/${name.slice(2)}`, path]] : [];
   }),
 );
@@ -68,7 +68,7 @@ const common = {
 const forAdapters = {
   ...common,
   external: (id: string) => isPackage(id) && !isEditDistance(id),
-  input: { ...adapters, "otel/index": "src/otel/index.ts" },
+  input: { ...adapters, "otel/index": "src/integrations/otel/index.ts" },
 } as const;
 const commonJs = {
   dir: "lib",
@@ -88,7 +88,11 @@ export default [
     // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
     // Every peer would also build the tables of encodings that it never uses.
     treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !isDecoding(id) },
-    input: { ...entries, "cli/main": "src/cli/main.ts", "keys/hearsay-storage": "src/keys/hearsay-storage.ts" },
+    input: {
+      ...entries,
+      "cli/main": "src/operate/cli/main.ts",
+      "durable/keys/hearsay-storage": "src/durable/keys/hearsay-storage.ts",
+    },
     // Lets the bundler add exports to an entry file. A test checks that each entry exports the same names as its
     // source.
     preserveEntrySignatures: "allow-extension",
@@ -132,7 +136,7 @@ export default [
           // this chunk.
           {
             name: "commands",
-            test: (id) => beginning.has(id) && !simulator.has(id) && id !== resolve("src/cli/main.ts"),
+            test: (id) => beginning.has(id) && !simulator.has(id) && id !== resolve("src/operate/cli/main.ts"),
             includeDependenciesRecursively: false,
           },
         ],

@@ -18,7 +18,7 @@
  */
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { seededRandom } from "../src/core/random.js";
+import { seededRandom } from "../src/protocol/core/random.js";
 import { Days, type Deployment } from "./aging/days.js";
 import { type AgingRow, deploymentRows, emptiedRows, usageRows } from "./aging/rows.js";
 import { Site, type Usage } from "./aging/site.js";

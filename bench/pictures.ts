@@ -7,7 +7,7 @@ import { mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
-import { until, Workshop } from "../test/cli/running.js";
+import { until, Workshop } from "../test/operate/cli/running.js";
 import { launchBrowser } from "../test/web/browser.js";
 import { Terminal } from "./terminal.js";
 

@@ -15,8 +15,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Kind } from "../test/net/actors.js";
-import { Machine } from "../test/net/namespaces/machines.js";
+import type { Kind } from "../test/peer/net/actors.js";
+import { Machine } from "../test/peer/net/namespaces/machines.js";
 import { endFile } from "../test/support/cleanup.js";
 import { orderOf } from "./harness/rounds.js";
 import { BenchError } from "./harness/workspace.js";

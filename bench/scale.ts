@@ -27,6 +27,7 @@ import { join, relative, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
+import { sourceIn } from "../tools/build/layers.js";
 import { killWithParent } from "./harness/watchdog.js";
 import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.js";
 import type { FleetPlan } from "./scale/phases.js";
@@ -88,10 +89,8 @@ async function bundle(checkout: string, folder: string): Promise<string[]> {
   if (!existsSync(join(checkout, "src"))) throw new BenchError(`${checkout} is not a checkout: it has no folder src`);
   mkdirSync(folder);
   copyFileSync(join(checkout, "package.json"), join(folder, "package.json"));
-  const resolveId = (name: string, importer = ""): string | undefined => {
-    const isSource = name.startsWith("../../src/") && relative(root, importer).startsWith("bench/");
-    return isSource ? join(checkout, name.slice("../../".length).replace(/\.js$/, ".ts")) : undefined;
-  };
+  const resolveId = (name: string, importer = ""): string | undefined =>
+    relative(root, importer).startsWith("bench/") ? sourceIn(checkout, name) : undefined;
   await build({
     input: join(root, "bench/scale/hearsay.ts"),
     platform: "node",

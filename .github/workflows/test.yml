@@ -47,9 +47,9 @@ jobs:
         run: npm ci
       - run: npm run lint
       - name: Test the protocol, the API and the formats
-        run: npx vitest run --mode long test/api/ test/classic/ test/core/ test/seed/ test/sim/ test/web/ test/wire/
+        run: npx vitest run --mode long test/peer/api/ test/protocol/classic/ test/protocol/core/ test/protocol/seed/ test/sim/ test/web/ test/protocol/wire/
       - name: Test the queues and their files
-        run: npx vitest run --mode long test/queue/ test/data-directory/ test/storage/directory-closing.test.ts
+        run: npx vitest run --mode long test/durable/queue/ test/data-directory/ test/peer/storage/directory-closing.test.ts
       - name: Test data directories on the real disk
         run: npx vitest run --mode system test/data-directory/peers test/data-directory/presence test/data-directory/project
       - name: Peers find each other on real sockets

@@ -1,5 +1,5 @@
 /** What happens to an application from day to day, drawn from a random seed. */
-import { type Random, sample } from "../../src/core/random.js";
+import { type Random, sample } from "../../src/protocol/core/random.js";
 import type { Application } from "../harness/application.js";
 import type { Site } from "./site.js";
 

@@ -1,7 +1,7 @@
 // One process of a fleet. `member.ts` controls it, and it generates its share of the load with a system's client.
 import { Socket } from "node:net";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
-import { seededRandom } from "../../dist/core/random.js";
+import { seededRandom } from "../../dist/protocol/core/random.js";
 import { now } from "../harness/clock.mjs";
 import { burstId, decode, encode } from "./payload.mjs";
 

@@ -1,6 +1,6 @@
 // A process of the harness. It hosts one member of a system, under the control of `group.ts`.
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
-import { seededRandom } from "../../dist/core/random.js";
+import { seededRandom } from "../../dist/protocol/core/random.js";
 import { now } from "./clock.mjs";
 import { Receiver } from "./receiver.mjs";
 import { Sender } from "./sender.mjs";

@@ -2,7 +2,8 @@
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "rolldown";
-import type { ActorBuild } from "../../test/net/actors.js";
+import type { ActorBuild } from "../../test/peer/net/actors.js";
+import { sourceIn } from "../../tools/build/layers.js";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { BenchError } from "../harness/workspace.js";
 
@@ -13,7 +14,6 @@ export interface Build extends ActorBuild {
 }
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const sourcePrefix = "../../src/";
 
 /** Bundles the current checkout into a folder. */
 export function currentBuild(folder: string): Promise<Build> {
@@ -30,11 +30,10 @@ export async function releaseBuild(folder: string): Promise<Build> {
 
 /** The actor crashes its peer, which the package does not offer. So it is bundled with the sources of a checkout. */
 async function bundleActor(checkout: string, dir: string): Promise<Build> {
-  const resolveId = (id: string): string | null =>
-    id.startsWith(sourcePrefix) ? join(checkout, "src", id.slice(sourcePrefix.length).replace(/js$/, "ts")) : null;
+  const resolveId = (id: string): string | undefined => sourceIn(checkout, id);
   await build({
     cwd: root,
-    input: { actor: "test/net/actor.ts", program: "test/net/actor-process.ts" },
+    input: { actor: "test/peer/net/actor.ts", program: "test/peer/net/actor-process.ts" },
     platform: "node",
     resolve: { modules: [join(root, "node_modules")] },
     plugins: [{ name: "sources", resolveId }],

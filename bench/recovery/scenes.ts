@@ -1,10 +1,10 @@
 /** The scenes of the benchmark, with their figures and goals. */
-import { Actors, type Kind } from "../../test/net/actors.js";
-import { playLateJoiner } from "../../test/net/guarantees/late-joiner.js";
-import { longPartitions, type PartitionScene, playPartition } from "../../test/net/guarantees/partition.js";
-import { longStop, playStoppedPeer, toldOf } from "../../test/net/guarantees/stopped-peer.js";
-import { longTalk, playNat } from "../../test/net/nat.js";
-import { playFirstSecret, playRotation } from "../../test/net/security/rollout.js";
+import { Actors, type Kind } from "../../test/peer/net/actors.js";
+import { playLateJoiner } from "../../test/peer/net/guarantees/late-joiner.js";
+import { longPartitions, type PartitionScene, playPartition } from "../../test/peer/net/guarantees/partition.js";
+import { longStop, playStoppedPeer, toldOf } from "../../test/peer/net/guarantees/stopped-peer.js";
+import { longTalk, playNat } from "../../test/peer/net/nat.js";
+import { playFirstSecret, playRotation } from "../../test/peer/net/security/rollout.js";
 import { atLeast, atMost, type Figure, plain } from "../scene-figures.js";
 import { sum } from "../statistics.js";
 import type { Build } from "./builds.js";

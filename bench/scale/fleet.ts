@@ -1,6 +1,6 @@
 /** Many peers in this process, with a secret and default options, and what their applications have seen. */
-import { Wires } from "../../src/net/faults/wires.js";
-import { createSecret } from "../../src/net/security/secret.js";
+import { Wires } from "../../src/peer/net/faults/wires.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
 
 /** A running peer. */

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { createSecret } from "../../src/net/security/secret.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
 import { buildRelease, lastRelease } from "../../tools/build/release.js";
 import { redisCommand } from "../../tools/redis-server.js";
 import { isThirdParty, type System } from "./catalog.js";

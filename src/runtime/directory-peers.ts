@@ -1,19 +1,19 @@
 /** Connects the peers of one data directory to each other, and reports the cause if two of them can't connect. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { processName } from "../api/data-directory.js";
-import { abortError, HearsayError } from "../api/errors.js";
-import type { StorageReport } from "../api/events/storage-event.js";
-import { type Address, isLoopback, splitAddress } from "../core/model/address.js";
-import type { Contact } from "../core/model/identity.js";
-import type { PeerCore } from "../core/peer-core.js";
-import { onSharedNetwork } from "../net/addresses/shared-network.js";
-import { canReadToEnd } from "../net/connections/read-to-end.js";
-import { causeOf, type Refusal } from "../net/connections/refusals.js";
-import { machineId, networkNamespace } from "../net/platform/machine.js";
-import type { Security } from "../net/security/security.js";
-import { DiskDirectory } from "../storage/data-directory/directory.js";
-import type { ProcessEntry } from "../storage/data-directory/entries.js";
-import { directoryError } from "../storage/data-directory/layout.js";
+import { processName } from "../peer/api/data-directory.js";
+import { abortError, HearsayError } from "../peer/api/errors.js";
+import type { StorageReport } from "../peer/api/events/storage-event.js";
+import { onSharedNetwork } from "../peer/net/addresses/shared-network.js";
+import { canReadToEnd } from "../peer/net/connections/read-to-end.js";
+import { causeOf, type Refusal } from "../peer/net/connections/refusals.js";
+import { machineId, networkNamespace } from "../peer/net/platform/machine.js";
+import type { Security } from "../peer/net/security/security.js";
+import { DiskDirectory } from "../peer/storage/data-directory/directory.js";
+import type { ProcessEntry } from "../peer/storage/data-directory/entries.js";
+import { directoryError } from "../peer/storage/data-directory/layout.js";
+import { type Address, isLoopback, splitAddress } from "../protocol/core/model/address.js";
+import type { Contact } from "../protocol/core/model/identity.js";
+import type { PeerCore } from "../protocol/core/peer-core.js";
 import type { OpenDirectory } from "./directory-options.js";
 import { hasContacts } from "./peer-options.js";
 

@@ -4,10 +4,14 @@
  *
  * There is no HEARSAY_PORT: Kubernetes sets this variable to a URL if a service has the name `hearsay`.
  */
-import { HearsayError } from "../api/errors.js";
-import { isStableName } from "../api/membership/stable-name.js";
-import { isZone, zoneRule } from "../api/membership/zones.js";
-import { isServiceName, maxServiceBytes } from "../api/service.js";
+import { HearsayError } from "../peer/api/errors.js";
+import { isStableName } from "../peer/api/membership/stable-name.js";
+import { isZone, zoneRule } from "../peer/api/membership/zones.js";
+import { isServiceName, maxServiceBytes } from "../peer/api/service.js";
+import { warnOnce } from "../peer/net/platform/process-warning.js";
+import { readVariable } from "../peer/net/platform/read-variable.js";
+import { quotedUnlessKey } from "../peer/net/security/key-text.js";
+import { warnOfQuotes } from "../peer/net/security/quotes.js";
 import {
   type Address,
   canonicalIp,
@@ -15,13 +19,9 @@ import {
   joinAddress,
   parseConfiguredAddress,
   parseWireAddress,
-} from "../core/model/address.js";
-import { tagTextMaxBytes } from "../core/model/record.js";
-import { maxPauseLimitMs } from "../core/model/reserved-tags.js";
-import { warnOnce } from "../net/platform/process-warning.js";
-import { readVariable } from "../net/platform/read-variable.js";
-import { quotedUnlessKey } from "../net/security/key-text.js";
-import { warnOfQuotes } from "../net/security/quotes.js";
+} from "../protocol/core/model/address.js";
+import { tagTextMaxBytes } from "../protocol/core/model/record.js";
+import { maxPauseLimitMs } from "../protocol/core/model/reserved-tags.js";
 
 /** The default name of a network. */
 export const defaultNetwork = "hearsay";

@@ -1,14 +1,14 @@
 /** Chooses how a native peer, seed or command proves that it belongs to its network. */
 
-import { isConfined } from "../net/security/exposure.js";
-import { pollPeriodically } from "../net/security/file-polling.js";
-import type { Identity } from "../net/security/keys.js";
-import { securityOf } from "../net/security/options.js";
-import { checkRuntime } from "../net/security/runtime-support.js";
-import { authorityOf } from "../net/security/secret.js";
-import { trustSecrets } from "../net/security/secret-trust.js";
-import { Security } from "../net/security/security.js";
-import { currentUser, userSecret } from "../storage/user-secret.js";
+import { isConfined } from "../peer/net/security/exposure.js";
+import { pollPeriodically } from "../peer/net/security/file-polling.js";
+import type { Identity } from "../peer/net/security/keys.js";
+import { securityOf } from "../peer/net/security/options.js";
+import { checkRuntime } from "../peer/net/security/runtime-support.js";
+import { authorityOf } from "../peer/net/security/secret.js";
+import { trustSecrets } from "../peer/net/security/secret-trust.js";
+import { Security } from "../peer/net/security/security.js";
+import { currentUser, userSecret } from "../peer/storage/user-secret.js";
 
 /** Like {@link securityOf}, but a program without credentials gets the user's secret. Only `insecure` gives none. */
 export const nativeSecurity: typeof securityOf = async (options, identity, ...more) =>

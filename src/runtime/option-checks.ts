@@ -1,7 +1,7 @@
 /** Checks of options that peers and seeds have in common, before anything is open. */
-import { HearsayError } from "../api/errors.js";
-import { checkNames } from "../api/options/option-names.js";
-import { quotedUnlessKey } from "../net/security/key-text.js";
+import { HearsayError } from "../peer/api/errors.js";
+import { checkNames } from "../peer/api/options/option-names.js";
+import { quotedUnlessKey } from "../peer/net/security/key-text.js";
 import { maxNetworkBytes } from "./environment.js";
 
 /** @throws HearsayError `bad-option` for an invalid port. 0 is valid: it means any free port */

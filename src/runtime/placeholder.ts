@@ -14,15 +14,15 @@
 import { once } from "node:events";
 import { mkdirSync, rmdirSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { processName } from "../api/data-directory.js";
-import type { PeerId } from "../core/model/identity.js";
-import { listeningIps } from "../net/addresses/shared-network.js";
-import { isEverywhere, likelyIp, ownAddress } from "../net/addresses/socket-address.js";
-import { createIdentity } from "../net/security/keys.js";
-import { securityOf } from "../net/security/options.js";
-import { isDataDirectory, isOwnFolder } from "../storage/data-directory/layout.js";
-import { Listing } from "../storage/data-directory/listing.js";
-import { ProcessList } from "../storage/data-directory/processes.js";
+import { processName } from "../peer/api/data-directory.js";
+import { listeningIps } from "../peer/net/addresses/shared-network.js";
+import { isEverywhere, likelyIp, ownAddress } from "../peer/net/addresses/socket-address.js";
+import { createIdentity } from "../peer/net/security/keys.js";
+import { securityOf } from "../peer/net/security/options.js";
+import { isDataDirectory, isOwnFolder } from "../peer/storage/data-directory/layout.js";
+import { Listing } from "../peer/storage/data-directory/listing.js";
+import { ProcessList } from "../peer/storage/data-directory/processes.js";
+import type { PeerId } from "../protocol/core/model/identity.js";
 import { type PeerOptions, settingsOf } from "./peer-options.js";
 
 const connectionsMax = 256;

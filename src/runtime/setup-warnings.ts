@@ -1,15 +1,15 @@
 /** Warnings about a setup that starts, but probably does not do what was meant. */
 import { isAbsolute } from "node:path";
-import { HearsayError } from "../api/errors.js";
-import { warnOnce } from "../net/platform/process-warning.js";
-import { mayListVariables, readVariable } from "../net/platform/read-variable.js";
-import { hasCredentials } from "../net/security/options.js";
-import type { SecurityOptions } from "../net/security/security-options.js";
-import { printable } from "../observe/format.js";
-import type { Logger } from "../observe/logger.js";
-import { logWarning } from "../observe/peer-logger.js";
-import { hasOtherGitIgnore } from "../storage/data-directory/git-ignore.js";
-import { realPathOf } from "../storage/real-path.js";
+import { HearsayError } from "../peer/api/errors.js";
+import { warnOnce } from "../peer/net/platform/process-warning.js";
+import { mayListVariables, readVariable } from "../peer/net/platform/read-variable.js";
+import { hasCredentials } from "../peer/net/security/options.js";
+import type { SecurityOptions } from "../peer/net/security/security-options.js";
+import { printable } from "../peer/observe/format.js";
+import type { Logger } from "../peer/observe/logger.js";
+import { logWarning } from "../peer/observe/peer-logger.js";
+import { hasOtherGitIgnore } from "../peer/storage/data-directory/git-ignore.js";
+import { realPathOf } from "../peer/storage/real-path.js";
 import { closestVariable, isMistyped, unknownVariables, variablePrefix } from "./variable-names.js";
 
 /** The options as the application has passed them. They have not been checked yet. */

@@ -5,7 +5,7 @@
  * letting it come too early, and checking then whether it is due. The times of all processes lie side by side in
  * arrays, because reading the process object would often miss the CPU cache.
  */
-import { never } from "../core/timing/timers.js";
+import { never } from "../protocol/core/timing/timers.js";
 import { type Endpoint, SimEvent } from "./link-ends.js";
 import type { EventQueue } from "./queue.js";
 

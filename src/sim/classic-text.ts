@@ -1,5 +1,5 @@
-import type { ClassicMessage } from "../core/classic.js";
-import { encodeClassic } from "../wire/classic.js";
+import type { ClassicMessage } from "../protocol/core/classic.js";
+import { encodeClassic } from "../protocol/wire/classic.js";
 
 /** The text that a simulated classic message would have on the wire, for pages that show it. */
 export function classicTextOf(message: ClassicMessage): string {

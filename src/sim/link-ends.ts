@@ -1,8 +1,8 @@
 /** The kernel's state of each side of a link, and the events in the kernel's queue. */
 
-import type { ByteCounter, Dialect, DownReason, LinkId } from "../core/effects.js";
-import type { Address } from "../core/model/address.js";
-import type { AckTiming } from "../core/timing/ack-delay.js";
+import type { ByteCounter, Dialect, DownReason, LinkId } from "../protocol/core/effects.js";
+import type { Address } from "../protocol/core/model/address.js";
+import type { AckTiming } from "../protocol/core/timing/ack-delay.js";
 import type { Pipe, PipeItem } from "./pipe.js";
 import type { Queued } from "./queue.js";
 

@@ -1,9 +1,9 @@
 /** Computes the size of a message on a link, as the real driver writes it. */
-import type { ClassicMessage } from "../core/classic.js";
-import type { Message } from "../core/model/message.js";
-import { encodeClassic } from "../wire/classic.js";
-import { codecs } from "../wire/native/messages.js";
-import { FrameWriter } from "../wire/native.js";
+import type { ClassicMessage } from "../protocol/core/classic.js";
+import type { Message } from "../protocol/core/model/message.js";
+import { encodeClassic } from "../protocol/wire/classic.js";
+import { codecs } from "../protocol/wire/native/messages.js";
+import { FrameWriter } from "../protocol/wire/native.js";
 import type { AnyMessage } from "./virtual-peer.js";
 
 const writer = new FrameWriter();

@@ -11,9 +11,9 @@
  * network.run(60_000);
  * ```
  */
-import type { Core } from "../core/effects.js";
-import type { Address } from "../core/model/address.js";
-import { type Random, seededRandom } from "../core/random.js";
+import type { Core } from "../protocol/core/effects.js";
+import type { Address } from "../protocol/core/model/address.js";
+import { type Random, seededRandom } from "../protocol/core/random.js";
 import { SimulationError } from "./errors.js";
 import type { SimEvent } from "./link-ends.js";
 import { type LatencyDraw, type LatencyRange, Paths } from "./paths.js";

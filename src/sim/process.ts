@@ -11,9 +11,9 @@ import {
   type LinkId,
   type MeetingEffects,
   progressBytes,
-} from "../core/effects.js";
-import { type Address, splitAddress } from "../core/model/address.js";
-import type { Random } from "../core/random.js";
+} from "../protocol/core/effects.js";
+import { type Address, splitAddress } from "../protocol/core/model/address.js";
+import type { Random } from "../protocol/core/random.js";
 import { SimulationError } from "./errors.js";
 import { type CloseMode, type LinkEnd, SimEvent } from "./link-ends.js";
 import { HostedMeetings } from "./meetings.js";

@@ -7,10 +7,10 @@
  * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 
-import type { Dialect, LinkId } from "../core/effects.js";
-import { type Address, joinAddress } from "../core/model/address.js";
-import type { AckTiming } from "../core/timing/ack-delay.js";
-import { frameHeadBytes } from "../wire/native/byte-writer.js";
+import type { Dialect, LinkId } from "../protocol/core/effects.js";
+import { type Address, joinAddress } from "../protocol/core/model/address.js";
+import type { AckTiming } from "../protocol/core/timing/ack-delay.js";
+import { frameHeadBytes } from "../protocol/wire/native/byte-writer.js";
 import { Alarms } from "./alarms.js";
 import { SimulationError } from "./errors.js";
 import { type CloseMode, type Endpoint, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";

@@ -10,8 +10,8 @@
  * of that is left. Above {@link queueHardMaxBytes}, it breaks.
  */
 
-import { progressBytes } from "../core/effects.js";
-import type { Address } from "../core/model/address.js";
+import { progressBytes } from "../protocol/core/effects.js";
+import type { Address } from "../protocol/core/model/address.js";
 import { type LinkEnd, SimEvent } from "./link-ends.js";
 import { Pipe, type PipeItem } from "./pipe.js";
 import type { EventQueue } from "./queue.js";

@@ -1,19 +1,19 @@
 /** A virtual peer with the public API. */
 
-import { type Contacts, contactsOf } from "../api/contacts.js";
-import type { DataDirectory } from "../api/data-directory.js";
-import { Peer } from "../api/peer.js";
-import { PeerServices } from "../api/peer-services.js";
-import type { PeerRunner } from "../api/runner.js";
-import type { ClassicMessage, MakeClassicSide } from "../core/classic.js";
-import type { PeerConfig } from "../core/config.js";
-import type { Effects } from "../core/effects.js";
-import type { Address } from "../core/model/address.js";
-import type { Message } from "../core/model/message.js";
-import { isObserver, maxPauseMsOf, stableNameOf, zoneOf } from "../core/model/reserved-tags.js";
-import { PeerCore } from "../core/peer-core.js";
-import type { Beginning, PeerEvent, PeerSelf } from "../core/peer-events.js";
-import type { PeerEffects } from "../core/wiring/components.js";
+import { type Contacts, contactsOf } from "../peer/api/contacts.js";
+import type { DataDirectory } from "../peer/api/data-directory.js";
+import { Peer } from "../peer/api/peer.js";
+import { PeerServices } from "../peer/api/peer-services.js";
+import type { PeerRunner } from "../peer/api/runner.js";
+import type { ClassicMessage, MakeClassicSide } from "../protocol/core/classic.js";
+import type { PeerConfig } from "../protocol/core/config.js";
+import type { Effects } from "../protocol/core/effects.js";
+import type { Address } from "../protocol/core/model/address.js";
+import type { Message } from "../protocol/core/model/message.js";
+import { isObserver, maxPauseMsOf, stableNameOf, zoneOf } from "../protocol/core/model/reserved-tags.js";
+import { PeerCore } from "../protocol/core/peer-core.js";
+import type { Beginning, PeerEvent, PeerSelf } from "../protocol/core/peer-events.js";
+import type { PeerEffects } from "../protocol/core/wiring/components.js";
 import type { VirtualNetwork } from "./network.js";
 import type { VirtualProcess } from "./process.js";
 import { chargedSignatures, type Work } from "./processors/work.js";

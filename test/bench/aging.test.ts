@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { trendOf } from "../../bench/aging/growth.js";
 import { deploymentRows, emptiedRows, usageRows } from "../../bench/aging/rows.js";
-import { seededRandom } from "../../src/core/random.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
 
 const series = <Value>(valueAt: (day: number) => Value) => Array.from({ length: 28 }, (_, day) => valueAt(day));
 const missed = (rows: { figure: string; met: boolean | null }[]) =>

@@ -35,7 +35,7 @@ test("every export of src/, web/, the lab and the queue checkers has a doc comme
 
 test("one file of src/ looks for Bun and Deno among the versions of the process", () => {
   const asks = (path: string) => /process\??\.versions(?!\.node\b)/.test(readFileSync(path, "utf8"));
-  expect(sources.filter((path) => path.startsWith("src") && asks(path))).toEqual([join("src/api/js-runtime.ts")]);
+  expect(sources.filter((path) => path.startsWith("src") && asks(path))).toEqual([join("src/peer/api/js-runtime.ts")]);
 });
 
 test.each(["package-lock.json", "tools/site/package-lock.json"])(
@@ -45,7 +45,7 @@ test.each(["package-lock.json", "tools/site/package-lock.json"])(
   },
 );
 
-test("src/queue/internal.ts exports only what other folders of src/ import from it", () => {
+test("src/durable/queue/internal.ts exports only what other folders of src/ import from it", () => {
   const namesIn = (text: string, from: string): string[] =>
     [...text.matchAll(new RegExp(`\\{([^}]*)\\} from "${from}"`, "g"))].flatMap(([, list]) =>
       [...list!.matchAll(/(?:^|,)\s*(?:type )?(\w+)/g)].map(([, name]) => name!),
@@ -53,7 +53,7 @@ test("src/queue/internal.ts exports only what other folders of src/ import from 
   const imported = readdirSync("src", { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".ts"))
     .flatMap((path) => namesIn(readFileSync(`src/${path}`, "utf8"), '[^"]*/queue/internal\\.js'));
-  const exported = namesIn(readFileSync("src/queue/internal.ts", "utf8"), '[^"]*');
+  const exported = namesIn(readFileSync("src/durable/queue/internal.ts", "utf8"), '[^"]*');
   expect(exported).toContain("Transfer");
   expect(exported.filter((name) => !imported.includes(name))).toEqual([]);
 });

@@ -30,14 +30,14 @@ function loadedBy(entry: string): {
   return { files: [...files], sources: [...sources], packages: [...packages] };
 }
 
-const ofEndpoint = (name: string) => /^src\/http\/|^(?:@hono|hono|prom-client|zod)\b/.test(name);
+const ofEndpoint = (name: string) => /^src\/operate\/http\/|^(?:@hono|hono|prom-client|zod)\b/.test(name);
 
 test('import "hearsay" loads no admin endpoint and no scenarios', () => {
   const { sources } = loadedBy("lib/index.js");
-  expect(sources).toContain("src/core/peer-core.ts");
+  expect(sources).toContain("src/protocol/core/peer-core.ts");
   expect(sources.length).toBeGreaterThan(50);
   expect(sources.filter(ofEndpoint)).toEqual([]);
-  expect(sources.filter((path) => /^src\/(?:sim\/scenario|cli|local-network|adapters)\//.test(path))).toEqual([]);
+  expect(sources.filter((path) => /^src\/(?:sim\/scenario|operate|integrations)\//.test(path))).toEqual([]);
 });
 
 test('import "hearsay" loads under 8 KB of other packages, because every peer pays for them at its start', () => {
@@ -64,7 +64,7 @@ test.each([
 
 test('import "hearsay/sim" loads no Node.js module', () => {
   const { sources, packages } = loadedBy("lib/sim/index.js");
-  expect(sources).toContain("src/core/peer-core.ts");
+  expect(sources).toContain("src/protocol/core/peer-core.ts");
   expect(sources).toContain("src/sim/scenario/run.ts");
   expect(packages.filter((name) => name !== "fastest-levenshtein")).toEqual([]);
 });
@@ -75,14 +75,14 @@ test.each([
   ["bullmq/register", ["bullmq", "croner"]],
 ])("hearsay/%s loads no admin endpoint, and BullMQ only if it must register with it", (entry, imported) => {
   const { sources, packages } = loadedBy(`lib/${entry}/index.js`);
-  expect(sources).toContain("src/bullmq/backend.ts");
+  expect(sources).toContain("src/integrations/bullmq/backend.ts");
   expect(sources.filter(ofEndpoint)).toEqual([]);
   expect(packages.filter((name) => !/^node:|^fastest-levenshtein$|^@exodus\/bytes$/.test(name))).toEqual(imported);
 });
 
 test("the command line loads the endpoint only when there is one", () => {
   const { sources, packages } = loadedBy("lib/cli/main.js");
-  expect(sources).toContain("src/cli/program.ts");
+  expect(sources).toContain("src/operate/cli/program.ts");
   expect(packages).toContain("commander");
   expect([...sources, ...packages].filter(ofEndpoint)).toEqual([]);
 });

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
-import type { Machine } from "../net/namespaces/machines.js";
+import type { Machine } from "../peer/net/namespaces/machines.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 

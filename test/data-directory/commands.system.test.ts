@@ -2,12 +2,12 @@ import { randomUUID } from "node:crypto";
 import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
+import { openQueue } from "../../src/durable/queue/index.js";
 import { createPeer, type Peer } from "../../src/index.js";
-import { openQueue } from "../../src/queue/index.js";
-import { networkOfDirectory } from "../../src/storage/data-directory/layout.js";
+import { networkOfDirectory } from "../../src/peer/storage/data-directory/layout.js";
 import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
-import { diagnosisOf } from "../cli/doctor-findings.js";
-import { until, Workshop } from "../cli/running.js";
+import { diagnosisOf } from "../operate/cli/doctor-findings.js";
+import { until, Workshop } from "../operate/cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
 

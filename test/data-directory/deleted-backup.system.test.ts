@@ -5,11 +5,11 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { fileNameOf } from "../../src/durable/queue/file/file-names.js";
+import { deleteQueue, localQueues, openQueue } from "../../src/durable/queue/index.js";
+import { catalogNameOf } from "../../src/durable/queue/model/catalog-entry.js";
 import { createPeer, type Peer } from "../../src/index.js";
-import { fileNameOf } from "../../src/queue/file/file-names.js";
-import { deleteQueue, localQueues, openQueue } from "../../src/queue/index.js";
-import { catalogNameOf } from "../../src/queue/model/catalog-entry.js";
-import { Workshop } from "../cli/running.js";
+import { Workshop } from "../operate/cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
 const queueFilesIn = (folder: string) =>

@@ -2,10 +2,10 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { expect } from "vitest";
+import { openQueue, type Queue } from "../../src/durable/queue/index.js";
 import { createPeer, type Peer } from "../../src/index.js";
-import { createSecret } from "../../src/net/security/secret.js";
-import { openQueue, type Queue } from "../../src/queue/index.js";
-import { Workshop } from "../cli/running.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
+import { Workshop } from "../operate/cli/running.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { Application, type Member, type Role } from "./application.js";
 

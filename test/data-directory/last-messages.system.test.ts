@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
-import { hiddenNameOf, writeEntry } from "../../src/storage/data-directory/entries.js";
-import { ProcessList } from "../../src/storage/data-directory/processes.js";
+import { hiddenNameOf, writeEntry } from "../../src/peer/storage/data-directory/entries.js";
+import { ProcessList } from "../../src/peer/storage/data-directory/processes.js";
 import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 

@@ -4,8 +4,8 @@ import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ProcessList } from "../../src/storage/data-directory/processes.js";
-import { socketNameOf } from "../../src/storage/data-directory/sockets.js";
+import { ProcessList } from "../../src/peer/storage/data-directory/processes.js";
+import { socketNameOf } from "../../src/peer/storage/data-directory/sockets.js";
 import { tempFolder } from "../support/cleanup.js";
 
 test.skipIf(process.platform === "win32").each([

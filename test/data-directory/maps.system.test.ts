@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { Workshop } from "../cli/running.js";
+import { Workshop } from "../operate/cli/running.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 
 const program = fileURLToPath(new URL("./maps-program.mjs", import.meta.url));

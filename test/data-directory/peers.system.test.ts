@@ -16,14 +16,14 @@ import {
 import { join } from "node:path";
 import { Queue } from "bullmq";
 import { describe, expect, test } from "vitest";
-import { createBackendFactory } from "../../src/bullmq/index.js";
+import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/durable/queue/file/file-names.js";
+import { listQueues, localQueues, openQueue } from "../../src/durable/queue/index.js";
 import { createPeer, type PeerOptions } from "../../src/index.js";
-import { createSecret } from "../../src/net/security/secret.js";
-import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/queue/file/file-names.js";
-import { listQueues, localQueues, openQueue } from "../../src/queue/index.js";
-import { passLock, readLock } from "../../src/storage/data-directory/lock.js";
-import { Machine } from "../net/namespaces/machines.js";
-import { listed } from "../queue/support/world.js";
+import { createBackendFactory } from "../../src/integrations/bullmq/index.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
+import { passLock, readLock } from "../../src/peer/storage/data-directory/lock.js";
+import { listed } from "../durable/queue/support/world.js";
+import { Machine } from "../peer/net/namespaces/machines.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 
@@ -100,7 +100,7 @@ describe("a data directory", () => {
   test("of format 1 opens with all its data", async () => {
     const dataDir = tempFolder();
     writeFileSync(join(dataDir, "hearsay.json"), '{"format":1,"network":"test"}\n');
-    cpSync(new URL("../queue/file/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
+    cpSync(new URL("../durable/queue/file/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
     mkdirSync(join(dataDir, "holder"));
     writeFileSync(join(dataDir, "holder", `0123456789abcdef.${"a".repeat(32)}-myd1q2xs`), "");
     const { peer, messages } = await start(dataDir, { network: "test" });

@@ -5,8 +5,8 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
+import { openQueue } from "../../src/durable/queue/index.js";
 import { createPeer } from "../../src/index.js";
-import { openQueue } from "../../src/queue/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 

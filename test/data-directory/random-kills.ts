@@ -3,8 +3,8 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { seededRandom } from "../../src/core/random.js";
-import { Machine, switchIp } from "../net/namespaces/machines.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
+import { Machine, switchIp } from "../peer/net/namespaces/machines.js";
 import { until } from "../support/patience.js";
 import { Application, type Member } from "./application.js";
 

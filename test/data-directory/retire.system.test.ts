@@ -1,9 +1,9 @@
 /** `hearsay queue retire`, in real processes under load. */
 import { expect, test } from "vitest";
+import { reinstateDirectory, retireDirectory } from "../../src/durable/queue/index.js";
 import { createPeer } from "../../src/index.js";
-import { reinstateDirectory, retireDirectory } from "../../src/queue/index.js";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { Workshop } from "../cli/running.js";
+import { Workshop } from "../operate/cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { Fleet } from "./fleet.js";
 

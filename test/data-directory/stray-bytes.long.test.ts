@@ -3,12 +3,12 @@ import { readdirSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { encodeFrame, noBytes } from "../../src/api/short-path/frames.js";
-import { seededRandom } from "../../src/core/random.js";
+import { localQueues, openQueue } from "../../src/durable/queue/index.js";
 import { createPeer } from "../../src/index.js";
-import { localQueues, openQueue } from "../../src/queue/index.js";
-import { socketNameOf } from "../../src/storage/data-directory/sockets.js";
-import { hooksOf } from "../queue/support/world.js";
+import { encodeFrame, noBytes } from "../../src/peer/api/short-path/frames.js";
+import { socketNameOf } from "../../src/peer/storage/data-directory/sockets.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
+import { hooksOf } from "../durable/queue/support/world.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
 async function start(dataDir: string, options = {}) {

@@ -1,8 +1,8 @@
 /** Three data directories in this process, which are the voters of a queue with ten jobs. */
 import { randomUUID } from "node:crypto";
 import { expect } from "vitest";
+import { openQueue, type Queue } from "../../src/durable/queue/index.js";
 import { createPeer, type Peer } from "../../src/index.js";
-import { openQueue, type Queue } from "../../src/queue/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
 export async function threeMachines() {

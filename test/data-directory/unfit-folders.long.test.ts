@@ -3,9 +3,9 @@ import { readdirSync } from "node:fs";
 import { Server } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { checkDirectory } from "../../src/cli/commands/doctor/data-directory.js";
 import { createPeer } from "../../src/index.js";
-import { explainRefusal } from "../../src/storage/data-directory/layout.js";
+import { checkDirectory } from "../../src/operate/cli/commands/doctor/data-directory.js";
+import { explainRefusal } from "../../src/peer/storage/data-directory/layout.js";
 import { tempFolder } from "../support/cleanup.js";
 
 const system = vi.hoisted(() => ({ hasLinks: true }));

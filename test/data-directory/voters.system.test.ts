@@ -1,11 +1,11 @@
 /** What the commands, the admin endpoint and the dashboard say and do while voters are missing. */
 import { randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
-import { queueMetrics } from "../../src/http/queue-metrics.js";
+import { localQueues, openQueue } from "../../src/durable/queue/index.js";
 import { createPeer, type PeerOptions } from "../../src/index.js";
-import { localQueues, openQueue } from "../../src/queue/index.js";
-import { diagnosisOf } from "../cli/doctor-findings.js";
-import { until, Workshop } from "../cli/running.js";
+import { queueMetrics } from "../../src/operate/http/queue-metrics.js";
+import { diagnosisOf } from "../operate/cli/doctor-findings.js";
+import { until, Workshop } from "../operate/cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { expectAccessible } from "../web/accessibility.js";
 import { hasBrowser, launchBrowser, watchedPage } from "../web/browser.js";

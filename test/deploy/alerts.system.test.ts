@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { createSecret } from "../../src/net/security/secret.js";
-import { until, Workshop } from "../cli/running.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
+import { until, Workshop } from "../operate/cli/running.js";
 import { tempFolder } from "../support/cleanup.js";
 
 const hasPromtool = process.env.CI === "true" || spawnSync("which", ["promtool"]).status === 0;

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createSecret } from "../../src/net/security/secret.js";
-import { Workshop } from "../cli/running.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
+import { Workshop } from "../operate/cli/running.js";
 
 const workshop = new Workshop();
 

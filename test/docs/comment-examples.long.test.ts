@@ -8,28 +8,28 @@ import cron from "node-cron";
 import { Registry } from "prom-client";
 import { Server } from "socket.io";
 import { expect, test } from "vitest";
-import * as crossws from "../../src/adapters/crossws.js";
-import * as graphql from "../../src/adapters/graphql.js";
-import * as nodeCron from "../../src/adapters/node-cron.js";
-import * as socketIo from "../../src/adapters/socket.io.js";
-import * as admin from "../../src/admin/index.js";
+import * as keys from "../../src/durable/keys/index.js";
+import * as queue from "../../src/durable/queue/index.js";
+import * as shards from "../../src/durable/shards/index.js";
 import * as hearsay from "../../src/index.js";
-import * as keys from "../../src/keys/index.js";
-import * as otel from "../../src/otel/index.js";
-import * as queue from "../../src/queue/index.js";
-import * as redis from "../../src/redis/index.js";
-import * as shards from "../../src/shards/index.js";
+import * as crossws from "../../src/integrations/adapters/crossws.js";
+import * as graphql from "../../src/integrations/adapters/graphql.js";
+import * as nodeCron from "../../src/integrations/adapters/node-cron.js";
+import * as socketIo from "../../src/integrations/adapters/socket.io.js";
+import * as otel from "../../src/integrations/otel/index.js";
+import * as redis from "../../src/integrations/redis/index.js";
+import * as admin from "../../src/operate/admin/index.js";
 import * as sim from "../../src/sim/index.js";
 import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
 /** Files whose examples are not complete, with what the reader has to supply. */
 const fragments: Readonly<Record<string, string>> = {
-  "src/bullmq/index.ts": "an application of BullMQ",
-  "src/bullmq/move/move-queue.ts": "a Redis server",
-  "src/bullmq/test/index.ts": "a test runner",
-  "src/queue/entry/recover-queue.ts": "a queue that has lost its majority",
-  "src/queue/entry/retire-directory.ts": "other machines",
+  "src/integrations/bullmq/index.ts": "an application of BullMQ",
+  "src/integrations/bullmq/move/move-queue.ts": "a Redis server",
+  "src/integrations/bullmq/test/index.ts": "a test runner",
+  "src/durable/queue/entry/recover-queue.ts": "a queue that has lost its majority",
+  "src/durable/queue/entry/retire-directory.ts": "other machines",
   "src/sim/network.ts": "a core and its settings",
 };
 
@@ -80,7 +80,7 @@ async function openTenant(peer: hearsay.Peer, replica: hearsay.Peer) {
 
 test("the examples are found, and the list of fragments is current", () => {
   const files = examples.map(({ file }) => file);
-  expect(files).toEqual(expect.arrayContaining(["src/api/peer.ts", ...Object.keys(fragments)]));
+  expect(files).toEqual(expect.arrayContaining(["src/peer/api/peer.ts", ...Object.keys(fragments)]));
 });
 
 test.each(examples.filter(({ file }) => !(file in fragments)))("$file: $firstLine", async ({ code }) => {

@@ -56,7 +56,8 @@ test.each<[type: string, defaults: object]>([
 test("a call that returns a promise says how it rejects, or its type says so for all calls", () => {
   // An adapter's methods are called by its library, whose contract applies. Calls that end something don't reject.
   const calls = declarations.filter(
-    ({ file, name, isAsync }) => isAsync && !file.startsWith("src/adapters/") && name !== "close" && name !== "return",
+    ({ file, name, isAsync }) =>
+      isAsync && !file.startsWith("src/integrations/adapters/") && name !== "close" && name !== "return",
   );
   expect(calls.length).toBeGreaterThan(30);
   const silent = calls.filter(({ owner, comment }) => !/@throws|reject/i.test(comment + commentOf(owner, owner)));

@@ -23,9 +23,9 @@ describe("the examples", () => {
       "cache-invalidation.ts",
       "config-push.ts",
       "data-directory.ts",
-      // It needs PostgreSQL: test/shards/documents.system.test.ts.
+      // It needs PostgreSQL: test/durable/shards/documents.system.test.ts.
       "documents.ts",
-      // It runs in several processes: test/shards/game-rooms.system.test.ts.
+      // It runs in several processes: test/durable/shards/game-rooms.system.test.ts.
       "game-rooms.ts",
       "faults.ts",
       "one-job.ts",
@@ -33,7 +33,7 @@ describe("the examples", () => {
       "presence.ts",
       // It runs in several processes: test/environments/example-service.system.test.ts.
       "service.ts",
-      // These two: test/api/membership/sharded-cache.sim.test.ts and sharded-cache.system.test.ts.
+      // These two: test/peer/api/membership/sharded-cache.sim.test.ts and sharded-cache.system.test.ts.
       "sharded-cache-server.ts",
       "sharded-cache.ts",
     ]);

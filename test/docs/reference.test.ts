@@ -1,8 +1,8 @@
 /** The few tables that the manual keeps. All other reference is in doc comments and help texts. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { peerConfig } from "../../src/core/config.js";
 import * as api from "../../src/index.js";
+import { peerConfig } from "../../src/protocol/core/config.js";
 
 function page(name: string): string {
   return readFileSync(`docs/${name}.md`, "utf8");
@@ -39,15 +39,15 @@ describe("docs/api", () => {
 
   test("has every code of an IdentityError", () => {
     const classes = page("api/errors");
-    const codes = unionIn("src/net/errors.ts", /class IdentityError.*?readonly code:(.*?);/s);
+    const codes = unionIn("src/peer/net/errors.ts", /class IdentityError.*?readonly code:(.*?);/s);
     expect(codes.filter((code) => !classes.includes(`\`${code}\``))).toEqual([]);
   });
 
   test("has every error code and every event", () => {
-    const codes = namesIn("src/api/errors.ts", /^\s+\| "([a-z-]+)"/gm);
+    const codes = namesIn("src/peer/api/errors.ts", /^\s+\| "([a-z-]+)"/gm);
     expect(codes.length).toBeGreaterThan(10);
     expect(codes.filter((code) => !page("api/errors").includes(`| \`${code}\` |`))).toEqual([]);
-    const told = namesIn("src/core/peer-events.ts", /type: "([a-z-]+)"/g, "export type PeerEvent =");
+    const told = namesIn("src/protocol/core/peer-events.ts", /type: "([a-z-]+)"/g, "export type PeerEvent =");
     // These go to promises, subscribers and responders.
     const answers = "published publish-failed direct answered unanswered sent send-failed entry state-known".split(" ");
     const events = [...told, "overflow"].filter((name) => !answers.includes(name));
@@ -68,7 +68,7 @@ test("docs/operate/failure-detection.md has the times that follow from each pres
 });
 
 test("the troubleshooting page has one row for each code of the storage event", () => {
-  const codes = namesIn("src/api/events/storage-event.ts", /^ {2}\| "(.+)"/gm);
+  const codes = namesIn("src/peer/api/events/storage-event.ts", /^ {2}\| "(.+)"/gm);
   const rows = [...section("operate/troubleshooting", "Storage events").matchAll(/^\| `(.+?)` \|/gm)];
   expect(codes).toContain("file-damaged");
   expect(rows.map(([, code]) => code).sort()).toEqual(codes.sort());

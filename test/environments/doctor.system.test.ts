@@ -1,10 +1,10 @@
 /** `hearsay doctor` between machines of its own, where addresses and firewalls can be wrong. */
 import { execFileSync } from "node:child_process";
 import { beforeAll, describe, expect, test } from "vitest";
-import { createSecret } from "../../src/net/security/secret.js";
-import { diagnosisOf } from "../cli/doctor-findings.js";
-import { type Running, until, Workshop } from "../cli/running.js";
-import { Land } from "../net/namespaces/land.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
+import { diagnosisOf } from "../operate/cli/doctor-findings.js";
+import { type Running, until, Workshop } from "../operate/cli/running.js";
+import { Land } from "../peer/net/namespaces/land.js";
 import { atEnd } from "../support/cleanup.js";
 import { hasNoMachines } from "./programs.js";
 

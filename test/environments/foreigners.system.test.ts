@@ -8,17 +8,22 @@ import { spawn } from "node:child_process";
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
-import { splitAddress } from "../../src/core/model/address.js";
-import { type Hello, heartbeatCapability, sessionCapability, topicsCapability } from "../../src/core/model/message.js";
 import { createPeer } from "../../src/index.js";
-import { createIdentity } from "../../src/net/security/keys.js";
-import { securityOf } from "../../src/net/security/options.js";
-import { createSecret } from "../../src/net/security/secret.js";
-import type { Proof } from "../../src/net/security/security.js";
-import type { SecurityOptions } from "../../src/net/security/security-options.js";
+import { createIdentity } from "../../src/peer/net/security/keys.js";
+import { securityOf } from "../../src/peer/net/security/options.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
+import type { Proof } from "../../src/peer/net/security/security.js";
+import type { SecurityOptions } from "../../src/peer/net/security/security-options.js";
+import { splitAddress } from "../../src/protocol/core/model/address.js";
+import {
+  type Hello,
+  heartbeatCapability,
+  sessionCapability,
+  topicsCapability,
+} from "../../src/protocol/core/model/message.js";
+import { distrustNotice, encodeNative, nativePreamble } from "../../src/protocol/wire/native.js";
 import { environment } from "../../src/runtime/environment.js";
-import { distrustNotice, encodeNative, nativePreamble } from "../../src/wire/native.js";
-import { TestAuthority } from "../net/security/test-authority.js";
+import { TestAuthority } from "../peer/net/security/test-authority.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { type Answer, answersOf, program, type Role } from "./programs.js";
 import { hasNoOthers, others, type Runtime } from "./runtimes.js";

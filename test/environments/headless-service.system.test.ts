@@ -2,7 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Land } from "../net/namespaces/land.js";
+import { Land } from "../peer/net/namespaces/land.js";
 import { answersOf, hasNoMachines, runOn } from "./programs.js";
 
 describe.skipIf(hasNoMachines)("machines that share one DNS name", () => {

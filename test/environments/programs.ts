@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { CreateSeedOptions, PeerOptions } from "../../src/index.js";
-import { Land } from "../net/namespaces/land.js";
+import { Land } from "../peer/net/namespaces/land.js";
 
 const isRequired = process.env.CI === "true" || process.env.HEARSAY_REQUIRE_NAMESPACES === "1";
 /** Whether tests with machines of their own are skipped here. */

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Seed } from "../../src/runtime/create-seed.js";
-import type { Report } from "../net/actor.js";
-import { Actors } from "../net/actors.js";
-import { untilAll } from "../net/played.js";
+import type { Report } from "../peer/net/actor.js";
+import { Actors } from "../peer/net/actors.js";
+import { untilAll } from "../peer/net/played.js";
 import { tempFolder } from "../support/cleanup.js";
 import { testRollingRestarts } from "./rolling-restarts.js";
 

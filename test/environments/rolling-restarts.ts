@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Report } from "../net/actor.js";
-import { Actors, type Played } from "../net/actors.js";
-import { untilAll, untilAllSay } from "../net/played.js";
+import type { Report } from "../peer/net/actor.js";
+import { Actors, type Played } from "../peer/net/actors.js";
+import { untilAll, untilAllSay } from "../peer/net/played.js";
 import { tempFolder } from "../support/cleanup.js";
 import { freePort } from "../support/ports.js";
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises"
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import * as today from "../../src/index.js";
-import { createSecret } from "../../src/net/security/secret.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
-import { createSecret } from "../../src/net/security/secret.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
 import { buildRelease, lastRelease } from "../../tools/build/release.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { inTime, patienceMs } from "../support/patience.js";

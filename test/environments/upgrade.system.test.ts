@@ -2,7 +2,7 @@
 import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
 import * as today from "../../src/index.js";
-import { createSecret } from "../../src/net/security/secret.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { handOverLargeMap, upgradeAndRollBack } from "./upgrade-scenarios.js";

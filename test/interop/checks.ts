@@ -1,6 +1,6 @@
 /** What the tests of mixed networks have in common. */
 import { expect } from "vitest";
-import { sample, seededRandom } from "../../src/core/random.js";
+import { sample, seededRandom } from "../../src/protocol/core/random.js";
 import { until } from "../support/patience.js";
 import type { Pace, Program } from "./programs.js";
 

@@ -1,9 +1,9 @@
 /**
  * Deaths with the originals' real intervals. The tests mostly wait, so they run concurrently.
- * test/classic/seed.sim.test.ts has the deadlines of 45 s and of three leases, in virtual time.
+ * test/protocol/classic/seed.sim.test.ts has the deadlines of 45 s and of three leases, in virtual time.
  */
 import { expect, test } from "vitest";
-import { seedDefaults } from "../../src/seed/seed-core.js";
+import { seedDefaults } from "../../src/protocol/seed/seed-core.js";
 import { patienceMs, until } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 import { everyMessageReachesAll, isReply, leavesEveryList, shuffled } from "./checks.js";

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Address, joinAddress } from "../../src/core/model/address.js";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
 import { atEnd, expectNoCrash, tempFolder } from "../support/cleanup.js";
 import { patienceMs, until } from "../support/patience.js";
 

@@ -1,9 +1,9 @@
 /** What `fillReports` and `fillOrders` have stored, as today's code must read it. */
 import { Queue as BullQueue } from "bullmq";
 import { expect, onTestFinished } from "vitest";
-import { createBackendFactory } from "../../src/bullmq/index.js";
+import type { Queue } from "../../src/durable/queue/index.js";
 import type { Peer } from "../../src/index.js";
-import type { Queue } from "../../src/queue/index.js";
+import { createBackendFactory } from "../../src/integrations/bullmq/index.js";
 import { everyByte, longDelayMs, queueSettings, writtenAt } from "./contents.js";
 
 /** Checks the queue `reports`, and runs its due jobs. */

@@ -1,8 +1,8 @@
 /** The plain folders that `write-folders.ts` has let each release write open whole as data directories. */
 import { cpSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { openQueue } from "../../src/durable/queue/index.js";
 import { createTestNetwork, json, type PeerOptions } from "../../src/index.js";
-import { openQueue } from "../../src/queue/index.js";
 import { diskOf } from "../../src/sim/data-directory/virtual-disk.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";

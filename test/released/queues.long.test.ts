@@ -5,11 +5,11 @@
 import { copyFileSync, existsSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
-import { Transfer } from "../../src/queue/client/transfer.js";
-import { listQueues, openQueue } from "../../src/queue/index.js";
+import { Transfer } from "../../src/durable/queue/client/transfer.js";
+import { listQueues, openQueue } from "../../src/durable/queue/index.js";
+import { ExportReader } from "../../src/operate/cli/commands/queue/export-reader.js";
 import { releases } from "../../tools/build/release.js";
-import { failedOf } from "../queue/support/world.js";
+import { failedOf } from "../durable/queue/support/world.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
 import { everyByte } from "./contents.js";

@@ -1,7 +1,7 @@
 /** Makes a stored data directory usable. */
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineId } from "../../src/net/platform/machine.js";
+import { machineId } from "../../src/peer/net/platform/machine.js";
 import { tempFolder } from "../support/cleanup.js";
 
 /** @returns a copy, which looks as if its process had crashed on this machine */

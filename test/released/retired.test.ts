@@ -2,8 +2,8 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
-import { Obliterations } from "../../src/queue/host/obliterations.js";
-import { openQueue, reinstateDirectory } from "../../src/queue/index.js";
+import { Obliterations } from "../../src/durable/queue/host/obliterations.js";
+import { openQueue, reinstateDirectory } from "../../src/durable/queue/index.js";
 import { releasesSince } from "../../tools/build/release.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { restoreDirectory } from "./restore-directory.js";

@@ -1,6 +1,6 @@
 /** The data directory of a named service that `write-service.ts` has let each release write. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { listQueues, openQueue } from "../../src/queue/index.js";
+import { listQueues, openQueue } from "../../src/durable/queue/index.js";
 import { releasesSince } from "../../tools/build/release.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { restoreDirectory } from "./restore-directory.js";

@@ -1,7 +1,7 @@
 /** The three voters that `write-voters.ts` has let each release write. `c` lacks the last confirmed job. */
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { openQueue } from "../../src/durable/queue/index.js";
 import type { Peer } from "../../src/index.js";
-import { openQueue } from "../../src/queue/index.js";
 import { releasesSince } from "../../tools/build/release.js";
 import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";

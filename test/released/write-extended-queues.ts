@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
-import type { BackendOptions } from "../../src/bullmq/index.js";
+import type { QueueOptions } from "../../src/durable/queue/index.js";
 import type { Peer } from "../../src/index.js";
-import type { QueueOptions } from "../../src/queue/index.js";
+import type { BackendOptions } from "../../src/integrations/bullmq/index.js";
 import { everyByte, longDelayMs, queueSettings } from "./contents.js";
 import { exportQueue } from "./export-queue.js";
 
@@ -32,7 +32,7 @@ export async function writeExtendedQueues(checkout: string, target: string): Pro
 
 /** The queue is opened twice, so that both the snapshot and the changes after it have records of format 2. */
 export async function fillReports(checkout: string, peer: Peer, options: QueueOptions): Promise<void> {
-  const { openQueue }: typeof import("../../src/queue/index.js") = await import(
+  const { openQueue }: typeof import("../../src/durable/queue/index.js") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const before = await openQueue(peer, "reports", options);
@@ -62,7 +62,7 @@ export async function fillReports(checkout: string, peer: Peer, options: QueueOp
 
 /** Stores BullMQ jobs in every state. */
 export async function fillOrders(checkout: string, peer: Peer, options: BackendOptions): Promise<void> {
-  const { createBackendFactory }: typeof import("../../src/bullmq/index.js") = await import(
+  const { createBackendFactory }: typeof import("../../src/integrations/bullmq/index.js") = await import(
     resolve(checkout, "lib/bullmq/index.js")
   );
   const backend = createBackendFactory(peer, options);

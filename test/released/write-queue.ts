@@ -8,7 +8,7 @@ import { everyByte, longDelayMs } from "./contents.js";
 /** The file is copied while a job runs, so it is what a crash would leave: a snapshot, and the changes after it. */
 export async function writeQueue(
   { createPeer }: typeof import("../../src/index.js"),
-  { openQueue }: typeof import("../../src/queue/index.js"),
+  { openQueue }: typeof import("../../src/durable/queue/index.js"),
   target: string,
 ): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));

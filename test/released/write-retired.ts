@@ -7,7 +7,7 @@ import { copyRunningDirectory } from "./write-data-directory.js";
 /** The directory has the queue "mail" with one job. `trial.backup` is the file of a queue that was deleted afterward. */
 export async function writeRetired(checkout: string, target: string): Promise<void> {
   const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
-  const { deleteQueue, openQueue, retireDirectory }: typeof import("../../src/queue/index.js") = await import(
+  const { deleteQueue, openQueue, retireDirectory }: typeof import("../../src/durable/queue/index.js") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));

@@ -10,7 +10,7 @@ export async function writeService(checkout: string, target: string): Promise<vo
   const { AnswerError, createPeer }: typeof import("../../src/index.js") = await import(
     resolve(checkout, "lib/index.js")
   );
-  const { deleteQueue, openQueue }: typeof import("../../src/queue/index.js") = await import(
+  const { deleteQueue, openQueue }: typeof import("../../src/durable/queue/index.js") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));

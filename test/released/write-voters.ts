@@ -14,7 +14,7 @@ import { fillOrders, fillReports } from "./write-extended-queues.js";
  */
 export async function writeVoters(checkout: string, target: string): Promise<void> {
   const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
-  const { openQueue }: typeof import("../../src/queue/index.js") = await import(
+  const { openQueue }: typeof import("../../src/durable/queue/index.js") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));

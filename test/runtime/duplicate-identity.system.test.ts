@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { createSeed, type PeerEventMap, type PeerOptions } from "../../src/index.js";
-import { createSecret } from "../../src/net/security/secret.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
 import { startPeer } from "../../src/runtime/start/start-peer.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { until } from "../support/patience.js";

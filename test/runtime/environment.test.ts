@@ -1,5 +1,5 @@
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { type Contacts, readContacts } from "../../src/cli/options/contacts.js";
+import { type Contacts, readContacts } from "../../src/operate/cli/options/contacts.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
 import { environment, listenPlace, readListenPlace } from "../../src/runtime/environment.js";

@@ -2,9 +2,9 @@
 import { inspect } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer, createSeed, type PeerOptions } from "../../src/index.js";
-import { withoutKeys } from "../../src/net/security/key-text.js";
-import { checkRuntime } from "../../src/net/security/runtime-support.js";
-import { serveRedis } from "../../src/redis/index.js";
+import { serveRedis } from "../../src/integrations/redis/index.js";
+import { withoutKeys } from "../../src/peer/net/security/key-text.js";
+import { checkRuntime } from "../../src/peer/net/security/runtime-support.js";
 import { closedAtEnd } from "../support/cleanup.js";
 
 function collectWarnings(): string[] {

@@ -1,8 +1,8 @@
 /** What a real peer knows about the machines of its network, which decides whether its elections need a lock. */
 import { expect, test } from "vitest";
-import { type ExtensionHooks, extensionKey } from "../../src/api/extension.js";
 import { createPeer, type Peer, type PeerOptions } from "../../src/index.js";
-import { createSecret } from "../../src/net/security/secret.js";
+import { type ExtensionHooks, extensionKey } from "../../src/peer/api/extension.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
 import { settingsOf } from "../../src/runtime/peer-options.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 

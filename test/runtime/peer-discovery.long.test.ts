@@ -1,9 +1,9 @@
 /** `peers` as a function. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { extensionKey } from "../../src/api/extension.js";
-import { peerConfig } from "../../src/core/config.js";
-import { seededRandom } from "../../src/core/random.js";
 import { createPeer } from "../../src/index.js";
+import { extensionKey } from "../../src/peer/api/extension.js";
+import { peerConfig } from "../../src/protocol/core/config.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
 import { PeerDiscovery } from "../../src/runtime/peer-discovery.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import { VirtualPeer } from "../../src/sim/virtual-peer.js";
@@ -260,7 +260,7 @@ describe("createPeer", () => {
   });
 
   test("without a secret, skips an address of another machine", async () => {
-    const used = vi.spyOn((await import("../../src/core/peer-core.js")).PeerCore.prototype, "discovered");
+    const used = vi.spyOn((await import("../../src/protocol/core/peer-core.js")).PeerCore.prototype, "discovered");
     used.mockImplementation(() => {});
     onTestFinished(() => used.mockRestore());
     const warnings = [];

@@ -1,3 +1,3 @@
-import { testRandomCalls } from "../bullmq/random-calls.js";
+import { testRandomCalls } from "../integrations/bullmq/random-calls.js";
 
 testRandomCalls(9, 100);

@@ -1,3 +1,3 @@
-import { testCallGuarantees } from "../api/calls/guarantees.js";
+import { testCallGuarantees } from "../peer/api/calls/guarantees.js";
 
 testCallGuarantees(10_000);

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { Peer } from "../../src/api/peer.js";
-import { listQueues, openQueue } from "../../src/queue/index.js";
+import { listQueues, openQueue } from "../../src/durable/queue/index.js";
+import type { Peer } from "../../src/peer/api/peer.js";
 import { createTestNetwork, type TestNetworkOptions } from "../../src/sim/test-network.js";
 
 /** A network that must end without a warning, such as one about jobs that were not stored. */

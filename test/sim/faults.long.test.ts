@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import { type Random, sample, seededRandom } from "../../src/core/random.js";
+import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.js";
+import { type Random, sample, seededRandom } from "../../src/protocol/core/random.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 import { addressOf } from "../support/numbered.js";

@@ -1,5 +1,5 @@
 import { describe, expect } from "vitest";
-import { seededRandom } from "../../src/core/random.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
 import { type Endpoint, LinkEnd } from "../../src/sim/link-ends.js";
 import { LinkTable } from "../../src/sim/link-table.js";
 import { seededRuns } from "../support/seeded.js";

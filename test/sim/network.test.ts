@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Effects } from "../../src/core/effects.js";
+import type { Effects } from "../../src/protocol/core/effects.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import { addressOf } from "../support/numbered.js";
 import { repeatCommand, seededRuns } from "../support/seeded.js";

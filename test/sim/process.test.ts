@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Effects } from "../../src/core/effects.js";
+import type { Effects } from "../../src/protocol/core/effects.js";
 import { addressOf } from "../support/numbered.js";
 import { Recorder, Stage, say } from "./toys.js";
 

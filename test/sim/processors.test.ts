@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { Core, Effects } from "../../src/core/effects.js";
-import { noSignatures } from "../../src/core/model/signatures.js";
-import { seededRandom } from "../../src/core/random.js";
+import type { Core, Effects } from "../../src/protocol/core/effects.js";
+import { noSignatures } from "../../src/protocol/core/model/signatures.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import { Machine } from "../../src/sim/processors/machine.js";
 import { type WorkCosts, workCosts } from "../../src/sim/processors/model.js";

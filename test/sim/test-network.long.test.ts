@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { json } from "../../src/api/messages/payload.js";
-import type { Peer } from "../../src/api/peer.js";
-import type { SubscribeOptions } from "../../src/api/subscribe/subscription.js";
-import { seededRandom } from "../../src/core/random.js";
+import { json } from "../../src/peer/api/messages/payload.js";
+import type { Peer } from "../../src/peer/api/peer.js";
+import type { SubscribeOptions } from "../../src/peer/api/subscribe/subscription.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
 import { createTestNetwork, type TestNetwork } from "../../src/sim/test-network.js";
 import { seededRuns } from "../support/seeded.js";
 

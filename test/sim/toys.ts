@@ -1,6 +1,6 @@
-import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import { type Address, joinAddress, parseAddress, splitAddress } from "../../src/core/model/address.js";
-import type { Random } from "../../src/core/random.js";
+import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.js";
+import { type Address, joinAddress, parseAddress, splitAddress } from "../../src/protocol/core/model/address.js";
+import type { Random } from "../../src/protocol/core/random.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 import { addressOf } from "../support/numbered.js";

@@ -3,8 +3,8 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
-import { Workshop } from "../cli/running.js";
 import { type Program, Programs } from "../interop/programs.js";
+import { Workshop } from "../operate/cli/running.js";
 import { patienceMs, until } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 

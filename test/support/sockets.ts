@@ -6,11 +6,11 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClassicPeerEvent } from "../../src/classic/classic-peer-core.js";
-import { type Address, joinAddress } from "../../src/core/model/address.js";
+import type { ClassicPeerEvent } from "../../src/protocol/classic/classic-peer-core.js";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
+import type { SeedEvent } from "../../src/protocol/seed/seed-core.js";
 import { ClassicPeer, type ClassicPeerOptions } from "../../src/runtime/classic-peer.js";
 import { Seed, type SeedOptions } from "../../src/runtime/create-seed.js";
-import type { SeedEvent } from "../../src/seed/seed-core.js";
 import { atEnd } from "./cleanup.js";
 import { patienceMs, until } from "./patience.js";
 import { serve } from "./ports.js";

@@ -13,7 +13,7 @@ interface SilentChange extends Edit {
 export const silentChanges: readonly SilentChange[] = [
   {
     name: "a missing dead event",
-    file: "src/core/wiring/directory-routes.ts",
+    file: "src/protocol/core/wiring/directory-routes.ts",
     from: "notify({ type: change,",
     to: 'notify({ type: change === "dead" ? "update" : change,',
     workload: "swarm",
@@ -21,7 +21,7 @@ export const silentChanges: readonly SilentChange[] = [
   },
   {
     name: "a wrong hop count",
-    file: "src/core/plumtree/plumtree.ts",
+    file: "src/protocol/core/plumtree/plumtree.ts",
     from: "round: round + 1, batch",
     to: "round: round + 2, batch",
     workload: "swarm",
@@ -29,7 +29,7 @@ export const silentChanges: readonly SilentChange[] = [
   },
   {
     name: "a wrong attempt number",
-    file: "src/api/calls/jobs/dispatched-job.ts",
+    file: "src/peer/api/calls/jobs/dispatched-job.ts",
     from: "attempt: this.#attempts + 1",
     to: "attempt: this.#attempts + 2",
     workload: "peers",

@@ -1,6 +1,6 @@
 /** What the dashboard says about an action and its input. */
 import { afterEach, expect, test, vi } from "vitest";
-import { durationMaxMs } from "../../src/queue/internal.js";
+import { durationMaxMs } from "../../src/durable/queue/internal.js";
 import { Endpoint, type RequestError } from "../../web/dashboard/endpoint.js";
 import { fateOf, noteAction } from "../../web/dashboard/queues/job-fate.js";
 import { faultOf } from "../../web/dashboard/queues/job-numbers.js";

@@ -1,9 +1,9 @@
 /** The dashboard of classic peers, in a real browser. */
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { NetworkAnswer } from "../../src/http/schemas.js";
+import type { NetworkAnswer } from "../../src/operate/http/schemas.js";
 import { palettes } from "../../web/graph/palette.js";
-import { until, Workshop } from "../cli/running.js";
+import { until, Workshop } from "../operate/cli/running.js";
 import { expectAccessible } from "./accessibility.js";
 import { complaintsOf, hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
 import { countColors, savedPicture } from "./pixels.js";

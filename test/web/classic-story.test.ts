@@ -1,7 +1,7 @@
 /** The texts of the tutorial's classic steps make claims about a simulated run. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { MessageList } from "../../src/classic/message-list.js";
-import { joinAddress } from "../../src/core/model/address.js";
+import { MessageList } from "../../src/protocol/classic/message-list.js";
+import { joinAddress } from "../../src/protocol/core/model/address.js";
 import { classicPlaceOf } from "../../web/playground/story/address.js";
 import { framesOf } from "../../web/playground/story/classic/frames.js";
 import { ClassicRun } from "../../web/playground/story/classic/run.js";

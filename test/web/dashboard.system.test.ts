@@ -2,14 +2,14 @@
 import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { splitAddress } from "../../src/core/model/address.js";
-import type { PeerStatus } from "../../src/core/model/record.js";
-import { peerSubject } from "../../src/http/peer-subject.js";
-import { type Endpoint, startEndpoint } from "../../src/http/server.js";
-import { createSecret } from "../../src/net/security/secret.js";
+import { peerSubject } from "../../src/operate/http/peer-subject.js";
+import { type Endpoint, startEndpoint } from "../../src/operate/http/server.js";
+import { createSecret } from "../../src/peer/net/security/secret.js";
+import { splitAddress } from "../../src/protocol/core/model/address.js";
+import type { PeerStatus } from "../../src/protocol/core/model/record.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
-import { type Running, until, Workshop } from "../cli/running.js";
+import { type Running, until, Workshop } from "../operate/cli/running.js";
 import { freePort } from "../support/ports.js";
 import { browserPath, isBrowserRequired, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
 

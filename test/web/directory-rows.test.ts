@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { DirectoryEntryAnswer } from "../../src/http/schemas.js";
+import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.js";
 import { rowsOf, type SortKey, type TableSettings } from "../../web/dashboard/directory-rows.js";
 
 const entry = (name: string, change: Partial<DirectoryEntryAnswer> = {}): DirectoryEntryAnswer => ({

@@ -3,12 +3,12 @@ import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { splitAddress } from "../../src/core/model/address.js";
-import { peerSubject } from "../../src/http/peer-subject.js";
-import { type Endpoint, startEndpoint } from "../../src/http/server.js";
-import { Wires } from "../../src/net/faults/wires.js";
+import { peerSubject } from "../../src/operate/http/peer-subject.js";
+import { type Endpoint, startEndpoint } from "../../src/operate/http/server.js";
+import { Wires } from "../../src/peer/net/faults/wires.js";
+import { splitAddress } from "../../src/protocol/core/model/address.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
-import { until } from "../cli/running.js";
+import { until } from "../operate/cli/running.js";
 import { freePort } from "../support/ports.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 

@@ -5,7 +5,7 @@ import type {
   NetworkPeer,
   OverviewAnswer,
   OverviewPeer,
-} from "../../src/http/schemas.js";
+} from "../../src/operate/http/schemas.js";
 import { describeIncident, incidentsOf } from "../../web/dashboard/incidents.js";
 import { conditionsOf } from "../../web/dashboard/overview.js";
 

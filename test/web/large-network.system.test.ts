@@ -2,7 +2,7 @@
 import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Endpoint, startEndpoint } from "../../src/http/server.js";
+import { type Endpoint, startEndpoint } from "../../src/operate/http/server.js";
 import { palettes } from "../../web/graph/palette.js";
 import { hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
 import { madeNetwork } from "./made-network.js";

@@ -1,7 +1,7 @@
 /** The link that `npm start` and `npm run classic` print. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { until, Workshop } from "../cli/running.js";
+import { until, Workshop } from "../operate/cli/running.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 

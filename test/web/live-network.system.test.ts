@@ -17,7 +17,7 @@ const { outputFiles, metafile } = await build({
 
 test("the first page loads neither the native protocol nor the scenarios", () => {
   const files = Object.keys(metafile.inputs);
-  expect(files).toContain("src/classic/classic-peer-core.ts");
+  expect(files).toContain("src/protocol/classic/classic-peer-core.ts");
   expect(files.filter((file) => /peer-core/.test(file) && !/classic/.test(file))).toEqual([]);
   expect(files.filter((file) => file.startsWith("src/sim/scenario/"))).toEqual([]);
 });

@@ -3,9 +3,15 @@
  * along which messages travel.
  */
 
-import { seededRandom } from "../../src/core/random.js";
-import type { DirectoryEntryAnswer, Hop, MessagePath, NetworkAnswer, StreamEvent } from "../../src/http/schemas.js";
-import type { PeerPages, Subject } from "../../src/http/subject.js";
+import type {
+  DirectoryEntryAnswer,
+  Hop,
+  MessagePath,
+  NetworkAnswer,
+  StreamEvent,
+} from "../../src/operate/http/schemas.js";
+import type { PeerPages, Subject } from "../../src/operate/http/subject.js";
+import { seededRandom } from "../../src/protocol/core/random.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
 
 /** The pages need a peer to ask for queues. This one has none. */

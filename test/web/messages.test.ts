@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { MessagePath, PeerRef, StreamEvent } from "../../src/http/schemas.js";
+import type { MessagePath, PeerRef, StreamEvent } from "../../src/operate/http/schemas.js";
 import { deliveredOf, Messages, messagesMax, numberedHopsOf } from "../../web/dashboard/messages.js";
 
 const someone = (name: string): PeerRef => ({ id: null, name, address: "127.0.0.1:1" });

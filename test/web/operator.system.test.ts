@@ -1,10 +1,10 @@
 /** The dashboard cuts no input, shows every value whole, and claims nothing that has not happened. */
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Keys } from "../../src/durable/keys/index.js";
+import type { Queue } from "../../src/durable/queue/index.js";
 import type { Peer } from "../../src/index.js";
-import type { Keys } from "../../src/keys/index.js";
-import type { Queue } from "../../src/queue/index.js";
-import { until, Workshop } from "../cli/running.js";
+import { until, Workshop } from "../operate/cli/running.js";
 import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { expectAccessible } from "./accessibility.js";

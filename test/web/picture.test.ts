@@ -5,7 +5,7 @@ import type {
   NetworkAnswer,
   NetworkPeer,
   SelfAnswer,
-} from "../../src/http/schemas.js";
+} from "../../src/operate/http/schemas.js";
 import { componentCountOf, lineKey, markedIn, pictureOfNetwork, pictureOfPeer } from "../../web/graph/picture.js";
 import { placesInRings } from "../../web/graph/rings.js";
 

@@ -21,7 +21,7 @@ import {
 import { hasArrived, linkFields, statuses } from "../../web/playground/frames.js";
 import { ofScene, scenes } from "../../web/playground/scenes.js";
 import { LiveStage, TraceStage } from "../../web/playground/stage.js";
-import { type Running, until, Workshop } from "../cli/running.js";
+import { type Running, until, Workshop } from "../operate/cli/running.js";
 import { complaintsOf, hasBrowser, launchBrowser } from "./browser.js";
 
 const small = scenario({

@@ -2,7 +2,7 @@
 import { copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Workshop } from "../cli/running.js";
+import { Workshop } from "../operate/cli/running.js";
 import { addFailedJobs } from "../support/api/queues.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { expectAccessible } from "./accessibility.js";

@@ -1,6 +1,6 @@
 /** Each numbered step of the tutorial names an effect and its cause. The effect must show in its run, and not without that cause. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { peerDefaults } from "../../src/core/config.js";
+import { peerDefaults } from "../../src/protocol/core/config.js";
 import type { Scenario, Step } from "../../src/sim/scenario/model.js";
 import { at, cut, freeze, these } from "../../src/sim/scenario/parts.js";
 import { OriginalPeer } from "../../web/playground/original-peer.js";

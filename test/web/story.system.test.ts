@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { fileServer } from "../../src/http/file-server.js";
+import { fileServer } from "../../src/operate/http/file-server.js";
 import { fragmentOf, placeOf } from "../../web/playground/story/address.js";
 import { framesOf } from "../../web/playground/story/classic/frames.js";
 import { classicSteps } from "../../web/playground/story/classic/steps.js";

@@ -23,7 +23,7 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     // Only the built entry has the dashboard's files.
     const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
     const { addMetrics, createPeer }: typeof import("../../src/index.js") = await built("index.js");
-    const { createAdmin }: typeof import("../../src/admin/index.js") = await built("admin/index.js");
+    const { createAdmin }: typeof import("../../src/operate/admin/index.js") = await built("admin/index.js");
     const listen = { host: "127.0.0.1" };
     shop = closedAtEnd(await createPeer({ listen, tags: { name: "shop" } }));
     mail = closedAtEnd(await createPeer({ listen, tags: { name: "mail" }, zone: "eu-1a", peers: [shop.address] }));
@@ -96,7 +96,7 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
   });
 
   test("shows where the shards are, and searches their sets", async () => {
-    const { openShards }: typeof import("../../src/shards/index.js") = await import(
+    const { openShards }: typeof import("../../src/durable/shards/index.js") = await import(
       new URL("../../lib/shards/index.js", import.meta.url).href
     );
     const rooms = openShards(mail, "rooms", { count: 5 });

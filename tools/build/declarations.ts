@@ -8,6 +8,7 @@ import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { basename, dirname, join, posix, resolve } from "node:path";
 import type { Plugin } from "rolldown";
+import { withLayer, withoutLayer } from "./layers.js";
 
 const mainEntry = "index.d.ts";
 
@@ -48,12 +49,20 @@ async function copyReached(entries: readonly string[], from: string, to: string)
   }
 }
 
-/** The text of a declaration file, and the files that it imports. */
+/** The text of a declaration file, and the files that it imports. All paths are those of the package, without layers. */
 async function read(file: string, folder: string): Promise<[text: string, needed: string[]]> {
-  const text = await readFile(join(folder, file), "utf8");
-  const names = text.matchAll(/(?:from |import\()"(\.[^"]+)\.js"/g);
-  // These paths are compared with the bundler's, which use forward slashes on every system.
-  return [text, Array.from(names, ([, name]) => posix.join(posix.dirname(file), `${name}.d.ts`))];
+  const compiled = withLayer(folder, file);
+  const needed: string[] = [];
+  const text = (await readFile(join(folder, compiled), "utf8")).replace(
+    /(?<=(?:from |import\()")(\.[^"]+)\.js(?=")/g,
+    (_path, name: string) => {
+      // These paths are compared with the bundler's, which use forward slashes on every system.
+      const imported = withoutLayer(posix.join(posix.dirname(compiled), name));
+      needed.push(`${imported}.d.ts`);
+      return `${posix.relative(posix.dirname(file), imported).replace(/^(?!\.\.\/)/, "./")}.js`;
+    },
+  );
+  return [text, needed];
 }
 
 /** The type parameters of the exported generic classes, which an alias must repeat. */

@@ -1,4 +1,4 @@
-/** Puts the dashboard's files into a module, in the place of `src/http/dashboard-files.ts`. */
+/** Puts the dashboard's files into a module, in the place of `src/operate/http/dashboard-files.ts`. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { brotliCompressSync } from "node:zlib";

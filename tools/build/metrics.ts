@@ -1,8 +1,8 @@
 /** Lists the Prometheus metrics for the site, without starting a peer. */
 import { Registry } from "prom-client";
-import type { EventStream } from "../../src/http/event-stream.js";
-import { Metrics } from "../../src/http/metrics.js";
-import type { Subject } from "../../src/http/subject.js";
+import type { EventStream } from "../../src/operate/http/event-stream.js";
+import { Metrics } from "../../src/operate/http/metrics.js";
+import type { Subject } from "../../src/operate/http/subject.js";
 
 /** One metric, and the kinds of endpoints that serve it. */
 export interface MetricEntry {

@@ -6,6 +6,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
+import { withLayer } from "./layers.js";
 
 /** A release, and its commit. */
 export interface Release {
@@ -59,7 +60,7 @@ export async function buildRelease(release: Release, folder: string): Promise<st
   const paths = ["src", "package.json", "tsconfig.json"];
   const archive = execFileSync("git", ["archive", commit, ...paths], { cwd, maxBuffer: 2 ** 30 });
   execFileSync("tar", ["-x", "-C", folder], { input: archive });
-  const input = { index: "src/index.ts", queue: "src/queue/index.ts" };
+  const input = { index: "src/index.ts", queue: `src/${withLayer(join(folder, "src"), "queue/index.ts")}` };
   // As in the package, the libraries that it uses are bundled. The folder has none of its own.
   const resolve = { modules: [join(cwd, "node_modules")] };
   await build({ cwd: folder, input, platform: "node", resolve, output: { dir: "lib" } });

@@ -1,4 +1,4 @@
-/** Makes the CommonJS build load its own copy of the code of queues and stores: see `src/api/load-storage.ts`. */
+/** Makes the CommonJS build load its own copy of the code of queues and stores: see `src/peer/load-storage.ts`. */
 import type { Plugin } from "rolldown";
 
 const importOfStorage = /import\(\/\*.*\*\/ path\)/;
@@ -10,10 +10,14 @@ export function requireStorage(): Plugin {
   return {
     name: "require-storage",
     buildStart() {
-      this.emitFile({ type: "asset", fileName: "keys/hearsay-storage.cjs", source: 'require("./index.cjs");\n' });
+      this.emitFile({
+        type: "asset",
+        fileName: "durable/keys/hearsay-storage.cjs",
+        source: 'require("../../keys/index.cjs");\n',
+      });
     },
     transform: {
-      filter: { id: /[/\\]src[/\\]api[/\\]load-storage\.ts$/ },
+      filter: { id: /[/\\]src[/\\]peer[/\\]load-storage\.ts$/ },
       handler(code) {
         if (!importOfStorage.test(code)) this.error("load-storage.ts no longer imports the storage as expected");
         return code.replace(importOfStorage, () => requireOfStorage);

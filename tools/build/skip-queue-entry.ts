@@ -9,7 +9,7 @@ export function skipQueueEntry(): Plugin {
   return {
     name: "skip-queue-entry",
     transform: {
-      filter: { id: /[/\\]src[/\\]queue[/\\]internal\.ts$/ },
+      filter: { id: /[/\\]durable[/\\]queue[/\\]internal\.ts$/ },
       handler: (code) => ({ code, moduleSideEffects: false }),
     },
   };

@@ -2,8 +2,8 @@
 import type { Guarantee } from "./common/checks/violation.js";
 import type { Edit } from "./edits.js";
 
-const claims = "src/queue/leader/commands/leader-claims.ts";
-const schedulers = "src/bullmq/schedulers.ts";
+const claims = "src/durable/queue/leader/commands/leader-claims.ts";
+const schedulers = "src/integrations/bullmq/schedulers.ts";
 
 function bullBug(violates: Guarantee, foundBy: number, edit: Edit) {
   return { violates, foundBy, workload: "bullmq", edits: [edit] } as const;
@@ -18,7 +18,7 @@ export const bullmqBugs = {
   }),
   "unfenced-token": bullBug("one token finishes", 13, { file: claims, from: "stored === token", to: "true" }),
   "unasked-promotion": bullBug("no early start", 35, {
-    file: "src/queue/model/job-index.ts",
+    file: "src/durable/queue/model/job-index.ts",
     from: "> 0 && isOfBullmq(record)",
     to: "> 0 && false",
   }),

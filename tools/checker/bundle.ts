@@ -24,11 +24,13 @@ export async function bundle(entry: string, file: string, edits: readonly Edit[]
     unpatched.delete(path);
     // The bundle is in a temporary folder, from which no package can be found.
     if (path.startsWith("tools/")) return code.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(id)));
-    const count = path.startsWith("src/core/") ? (code.match(/new (?:TokenBucket|Throttle)\(/g)?.length ?? 0) : 0;
+    const count = path.startsWith("src/protocol/core/")
+      ? (code.match(/new (?:TokenBucket|Throttle)\(/g)?.length ?? 0)
+      : 0;
     if (count === 0) return code;
     if (code.match(rateLimit)?.length !== count) throw new Error(`a rate limit in ${path} is not assigned to a name`);
     const watched = code.replace(rateLimit, (_all, name: string, operator: string, construction: string) => {
-      limits.push(`${path.slice("src/core/".length)} ${name}`);
+      limits.push(`${path.slice("src/protocol/core/".length)} ${name}`);
       return `${name}${operator}watchLimit("${limits.at(-1)}", ${construction})`;
     });
     return `import { watchLimit } from ${JSON.stringify(watcher)};${watched}`;

@@ -3,8 +3,8 @@ import type { Guarantee } from "./common/checks/violation.js";
 import type { Plan } from "./common/plan.js";
 import type { Edit } from "./edits.js";
 
-const holder = "src/queue/host/holder.ts";
-const journal = "src/queue/file/journal.ts";
+const holder = "src/durable/queue/host/holder.ts";
+const journal = "src/durable/queue/file/journal.ts";
 
 function directoryBug(violates: Guarantee, foundBy: number, ...edits: Edit[]) {
   return { violates, foundBy, workload: "directories", edits } as const;
@@ -50,19 +50,19 @@ export const directoryBugs = {
   }),
   // A call waits for its timeout although its socket has closed.
   "unnoticed-reset": directoryBug("prompt takeover", 2, {
-    file: "src/api/short-path/internal-calls.ts",
+    file: "src/peer/api/short-path/internal-calls.ts",
     from: "this.#giveUp(({ channel }) => channel === closed);",
     to: "",
   }),
   // A holder that wakes sees that a worker's connection has closed, and declines the result that is still in the pipe.
   "declined-last-call": directoryBug("no job repeated", 6, {
-    file: "src/api/short-path/channels.ts",
+    file: "src/peer/api/short-path/channels.ts",
     from: "return channel.wasLinked;",
     to: "return this.#isLinked(channel);",
   }),
   // The same holder calls the worker first, which ends their session, and then refuses the result.
   "refused-last-report": directoryBug("no job repeated", 100_001, {
-    file: "src/queue/leader/worker-link.ts",
+    file: "src/durable/queue/leader/worker-link.ts",
     from: "(!this.isReconciled && session === this.#endedSession)",
     to: "false",
   }),

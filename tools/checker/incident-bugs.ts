@@ -16,7 +16,7 @@ function bug(
   foundBy: number,
   ...changes: (readonly [file: string, from: string, to: string])[]
 ): IncidentBug {
-  const edits = changes.map(([file, from, to]) => ({ file: `src/core/${file}.ts`, from, to }));
+  const edits = changes.map(([file, from, to]) => ({ file: `src/protocol/core/${file}.ts`, from, to }));
   return { violates, foundBy, needs: (plan) => plan.incident === incident, edits };
 }
 

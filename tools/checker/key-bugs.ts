@@ -5,9 +5,9 @@ import type { Edit } from "./edits.js";
 import type { StoreWorkload } from "./keys/plan.js";
 import { isMachinePlan, type Operation } from "./machines/plan.js";
 
-const table = "src/queue/model/key-table.ts";
-const merge = "src/queue/recovery/key-merge.ts";
-const locks = "src/queue/leader/keys/locks.ts";
+const table = "src/durable/queue/model/key-table.ts";
+const merge = "src/durable/queue/recovery/key-merge.ts";
+const locks = "src/durable/queue/leader/keys/locks.ts";
 
 function bug(workload: StoreWorkload, violates: Guarantee, foundBy: number, ...edits: Edit[]) {
   return { workload, violates, foundBy, edits };
@@ -22,12 +22,12 @@ function having(fits: (operation: Operation) => boolean): (plan: Plan) => boolea
 export const keyBugs = {
   // A leader answers a read without knowing that it still leads, or that the writes that it shows are confirmed.
   "unconfirmed-key-read": bug("keys", "like a single server", 8, {
-    file: "src/queue/leader/commands/command-requests.ts",
+    file: "src/durable/queue/leader/commands/command-requests.ts",
     from: "return mayAnswer() ? answer :",
     to: "return this.#isStore || mayAnswer() ? answer :",
   }),
   "increment-resent-twice": bug("keys", "like a single server", 5, {
-    file: "src/queue/leader/commands/executor.ts",
+    file: "src/durable/queue/leader/commands/executor.ts",
     from: '  "takeLock",\n',
     to: '  "takeLock",\n  "incrementKey",\n',
   }),
@@ -52,7 +52,7 @@ export const keyBugs = {
     to: "yield { type, key, version, expiresAt: 0, value };",
   }),
   "early-expiry": bug("keys", "like a single server", 3, {
-    file: "src/queue/leader/keys/key-commands.ts",
+    file: "src/durable/queue/leader/keys/key-commands.ts",
     from: "copy.now + ttlMs",
     to: "copy.now + Math.ceil(0.8 * ttlMs)",
   }),
@@ -62,7 +62,7 @@ export const keyBugs = {
       "keys",
       "versions rise",
       8,
-      { file: "src/queue/leader/keys/key-writer.ts", from: "now * versionsPerMs", to: "0" },
+      { file: "src/durable/queue/leader/keys/key-writer.ts", from: "now * versionsPerMs", to: "0" },
       { file: merge, from: "version: this.#head.highest", to: "version: 0" },
       { file: table, from: "this.#floor = this.head.highest;", to: "" },
     ),
@@ -70,7 +70,7 @@ export const keyBugs = {
   },
   "newer-store-wins": {
     ...bug("keys", "keys are never merged", 28, {
-      file: "src/queue/recovery/key-choice.ts",
+      file: "src/durable/queue/recovery/key-choice.ts",
       from: "other.head.origin!.since < own.head.origin!.since",
       to: "other.head.origin!.since > own.head.origin!.since",
     }),
@@ -92,7 +92,7 @@ export const keyBugs = {
   }),
   // A holder that thaws trusts its lock until its timer has run.
   "thawed-holder": bug("locks", "one holder at a time", 9, {
-    file: "src/keys/held-lock.ts",
+    file: "src/durable/keys/held-lock.ts",
     from: "&& this.#leftMs <= 0) this.#lapse();",
     to: "&& false) this.#lapse();",
   }),

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { accessSync, constants, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../src/cli/exit-codes.js";
+import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../src/operate/cli/exit-codes.js";
 import { compareFingerprints } from "./compare/fingerprints.js";
 import { modeOf, parseOptions } from "./options.js";
 import { runPrograms } from "./programs/command.js";

@@ -1,8 +1,8 @@
 /** The command line of `npm run check`. */
 import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
-import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
-import { countValue, durationValue } from "../../src/cli/options/values.js";
+import { exitFine, exitUsage } from "../../src/operate/cli/exit-codes.js";
+import { countValue, durationValue } from "../../src/operate/cli/options/values.js";
 import { lastRelease } from "../build/release.js";
 import { recordedWorkloads } from "./compare/record.js";
 import { plantedBugs } from "./planted-bugs.js";

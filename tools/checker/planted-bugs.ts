@@ -27,7 +27,7 @@ export interface PlantedBug {
 }
 
 function queueBug(violates: Guarantee, foundBy: number, file: string, from: string, to: string): PlantedBug {
-  return { violates, foundBy, workload: "queues", edits: [{ file: `src/queue/${file}.ts`, from, to }] };
+  return { violates, foundBy, workload: "queues", edits: [{ file: `src/durable/queue/${file}.ts`, from, to }] };
 }
 
 function callsOf({ steps }: Plan): Call[] {
@@ -53,7 +53,13 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "a stall is not a crash",
     foundBy: 10,
     workload: "stalls",
-    edits: [{ file: "src/queue/group/stall-detector.ts", from: "this.#reports.set(name, replica.rank)", to: "void 0" }],
+    edits: [
+      {
+        file: "src/durable/queue/group/stall-detector.ts",
+        from: "this.#reports.set(name, replica.rank)",
+        to: "void 0",
+      },
+    ],
   },
   // A replica that is left out for a stall also loses its running jobs.
   "stalled-worker-dropped": {
@@ -62,7 +68,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     workload: "stalls",
     edits: [
       {
-        file: "src/queue/leader/scheduler.ts",
+        file: "src/durable/queue/leader/scheduler.ts",
         from: "filter(({ worker }) => worker)",
         to: "filter(({ worker, name }) => worker && !this.#term.group.isStalled(name))",
       },
@@ -73,7 +79,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "acknowledged means delivered",
     foundBy: 100_015,
     needs: ({ slots }) => slots.some(({ handoff }) => handoff !== undefined),
-    edits: [{ file: "src/api/core-event-sink.ts", from: "unclaimed.keep(batch);", to: "" }],
+    edits: [{ file: "src/peer/api/core-event-sink.ts", from: "unclaimed.keep(batch);", to: "" }],
   },
   // A direct message whose listener has ended goes to the next one, which has not asked for history.
   "late-handoff": {
@@ -82,7 +88,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     needs: ({ slots }) => slots.some(({ handoff }) => handoff?.hadListener && handoff.listenMs !== undefined),
     edits: [
       {
-        file: "src/api/subscribe/unclaimed-messages.ts",
+        file: "src/peer/api/subscribe/unclaimed-messages.ts",
         from: "this.#endedTopics.add(reader.filter, handling);",
         to: "void handling;",
       },
@@ -95,7 +101,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     needs: hasSharedAddress,
     edits: [
       {
-        file: "src/core/wiring/directory-routes.ts",
+        file: "src/protocol/core/wiring/directory-routes.ts",
         from: "this.#components.duplicateAddresses.onRecord(now, record);",
         to: "",
       },
@@ -104,7 +110,9 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   freeze: {
     violates: "host keeps running",
     foundBy: 57,
-    edits: [{ file: "src/core/wiring/join-routes.ts", from: "overlay.fallBackOn(now,", to: "overlay.meet(now," }],
+    edits: [
+      { file: "src/protocol/core/wiring/join-routes.ts", from: "overlay.fallBackOn(now,", to: "overlay.meet(now," },
+    ],
   },
   "stalled-queue": {
     violates: "no idle worker",
@@ -112,7 +120,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     // Both sides need an edit. Each prevents the bug by itself.
     edits: [
       {
-        file: "src/api/calls/jobs/job-queue.ts",
+        file: "src/peer/api/calls/jobs/job-queue.ts",
         from: 'worker.peer.id, "job", content',
         to: 'worker.peer.id, "none", content',
       },
@@ -123,7 +131,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 1,
     edits: [
       {
-        file: "src/api/scheduling/handler-queue.ts",
+        file: "src/peer/api/scheduling/handler-queue.ts",
         from: "this.#order.push(call);",
         to: "this.#order.push(call.mayPass ? Object.assign(call, { sender: undefined }) : call);",
       },
@@ -133,7 +141,11 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "no starvation",
     foundBy: 30,
     edits: [
-      { file: "src/api/scheduling/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" },
+      {
+        file: "src/peer/api/scheduling/handler-queue.ts",
+        from: "this.#order.charge(tookMs)",
+        to: "this.#order.charge(0)",
+      },
     ],
   },
   "dropped-send": {
@@ -141,7 +153,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 71,
     edits: [
       {
-        file: "src/api/subscribe/listeners.ts",
+        file: "src/peer/api/subscribe/listeners.ts",
         from: "this.#all) listener.unsubscribe();",
         to: "this.#all) listener.end();",
       },
@@ -150,7 +162,9 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "missing-gap": {
     violates: "no silent loss",
     foundBy: 15,
-    edits: [{ file: "src/core/fanout/published-topics.ts", from: "losses.add(topic, tally)", to: "void tally" }],
+    edits: [
+      { file: "src/protocol/core/fanout/published-topics.ts", from: "losses.add(topic, tally)", to: "void tally" },
+    ],
   },
   "leaked-stream": {
     needs: (plan) =>
@@ -159,7 +173,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 606,
     edits: [
       {
-        file: "src/api/calls/providers.ts",
+        file: "src/peer/api/calls/providers.ts",
         from: "missing: (reason: NoReplyReason) => this.unanswered(peer, reason)",
         to: "missing() {}",
       },
@@ -170,7 +184,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 358,
     edits: [
       {
-        file: "src/core/failure/accuser-quorum.ts",
+        file: "src/protocol/core/failure/accuser-quorum.ts",
         from: "accusations.length > 0 && !this",
         to: "most === goneAccusersMin && accusations.length > 0 && !this",
       },
@@ -179,13 +193,17 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "short-isolation": {
     violates: "poison fails alone",
     foundBy: 123,
-    edits: [{ file: "src/api/calls/runs.ts", from: "!run.hasBegun && request.credit", to: "request.credit" }],
+    edits: [{ file: "src/peer/api/calls/runs.ts", from: "!run.hasBegun && request.credit", to: "request.credit" }],
   },
   "starved-stream": {
     violates: "progress",
     foundBy: 131,
     edits: [
-      { file: "src/core/timing/ack-delay.ts", from: 'if (timing === "prompt") return stalledMs;', to: "return 0;" },
+      {
+        file: "src/protocol/core/timing/ack-delay.ts",
+        from: 'if (timing === "prompt") return stalledMs;',
+        to: "return 0;",
+      },
     ],
   },
   "narrow-bystander": {
@@ -194,7 +212,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 16,
     edits: [
       {
-        file: "src/core/session/broadcast-sender.ts",
+        file: "src/protocol/core/session/broadcast-sender.ts",
         from: "this.#subscribedTopics === undefined ? 0 : this.queue.bytes",
         to: "this.queue.bytes",
       },
@@ -206,7 +224,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 100,
     edits: [
       {
-        file: "src/core/session/broadcast-sender.ts",
+        file: "src/protocol/core/session/broadcast-sender.ts",
         from: "this.#subscribedTopics === undefined ? 0 : this.queue.bytes",
         to: "this.subscribedBytes",
       },
@@ -216,18 +234,18 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     needs: ({ slots }) => slots.length > 13 && slots.some(({ topic }) => topic === "invalidations"),
     violates: "no false gap",
     foundBy: 5_321,
-    edits: [{ file: "src/core/fanout/sender.ts", from: "this.trees.hasCapacity(now) && ", to: "" }],
+    edits: [{ file: "src/protocol/core/fanout/sender.ts", from: "this.trees.hasCapacity(now) && ", to: "" }],
   },
   "starved-loop": {
     violates: "idle readers lose nothing",
     foundBy: 42,
     edits: [
       {
-        file: "src/api/subscribe/subscription.ts",
+        file: "src/peer/api/subscribe/subscription.ts",
         from: 'mayPassBacklog: request.overflow !== "error"',
         to: "mayPassBacklog: false",
       },
-      { file: "src/api/subscribe/subscription.ts", from: "this.#gate.delayCause(waiting > 0)", to: "undefined" },
+      { file: "src/peer/api/subscribe/subscription.ts", from: "this.#gate.delayCause(waiting > 0)", to: "undefined" },
     ],
   },
   "slow-last-replica": {
@@ -236,7 +254,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 214,
     edits: [
       {
-        file: "src/core/failure/connectivity.ts",
+        file: "src/protocol/core/failure/connectivity.ts",
         from: "this.arePeersSilent(now) && now - this.#seedAnsweredAt >= unheardMs",
         to: "this.arePeersSilent(now)",
       },
@@ -248,11 +266,11 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     foundBy: 191,
     edits: [
       {
-        file: "src/core/publish/publisher.ts",
+        file: "src/protocol/core/publish/publisher.ts",
         from: "(request.allowAlone || !this.#hasOtherReceiver(now))",
         to: "true",
       },
-      { file: "src/core/membership/overlay.ts", from: " && !this.#sources.listsOthers?.()", to: "" },
+      { file: "src/protocol/core/membership/overlay.ts", from: " && !this.#sources.listsOthers?.()", to: "" },
     ],
   },
   "double-stall": {
@@ -260,7 +278,11 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "alive means alive",
     foundBy: 168,
     edits: [
-      { file: "src/api/scheduling/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" },
+      {
+        file: "src/peer/api/scheduling/handler-slices.ts",
+        from: "hasBlocked && this.#handlersMs >= sliceMs",
+        to: "false",
+      },
     ],
   },
   "ack-before-replication": queueBug(
@@ -319,9 +341,9 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     workload: "queues",
     // An empty replica takes the lead, and fetches the backlog from all others at once.
     edits: [
-      { file: "src/queue/placement/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
-      { file: "src/queue/placement/copy-plan.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
-      { file: "src/queue/replication/replication.ts", from: "other.isAwaited", to: "false" },
+      { file: "src/durable/queue/placement/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
+      { file: "src/durable/queue/placement/copy-plan.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
+      { file: "src/durable/queue/replication/replication.ts", from: "other.isAwaited", to: "false" },
     ],
   },
   "doubt-as-failure": {
@@ -388,8 +410,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     workload: "queues",
     needs: ({ features }) => features?.settings.concurrency !== undefined,
     edits: [
-      { file: "src/queue/leader/limits.ts", from: "index.running.size >=", to: "index.running.size >" },
-      { file: "src/queue/leader/scheduler.ts", from: "< concurrency", to: "<= concurrency" },
+      { file: "src/durable/queue/leader/limits.ts", from: "index.running.size >=", to: "index.running.size >" },
+      { file: "src/durable/queue/leader/scheduler.ts", from: "< concurrency", to: "<= concurrency" },
     ],
   },
   "ignored-key": {

@@ -7,7 +7,7 @@ function hasCompetingCalls({ steps }: Plan): boolean {
 }
 
 function ruleBug(foundBy: number, file: string, from: string, to: string) {
-  const edits = [{ file: `src/queue/${file}.ts`, from, to }];
+  const edits = [{ file: `src/durable/queue/${file}.ts`, from, to }];
   return { violates: "like a single server", foundBy, workload: "queues", needs: hasCompetingCalls, edits } as const;
 }
 

@@ -13,7 +13,7 @@ interface ShardBug {
 }
 
 function bug(violates: Guarantee, foundBy: number, file: string, from: string, to: string): ShardBug {
-  return { violates, foundBy, workload: "shards", edits: [{ file: `src/shards/${file}.ts`, from, to }] };
+  return { violates, foundBy, workload: "shards", edits: [{ file: `src/durable/shards/${file}.ts`, from, to }] };
 }
 
 /** Whether a plan with unhealthy hosts has this operation. */
@@ -87,7 +87,11 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     workload: "shards",
     needs: takesLocks,
     edits: [
-      { file: "src/api/membership/election.ts", from: 'return this.#checkLock() === "none";', to: "return false;" },
+      {
+        file: "src/peer/api/membership/election.ts",
+        from: 'return this.#checkLock() === "none";',
+        to: "return false;",
+      },
     ],
   },
   // A leader that is cut off keeps its task for its whole declared pause.
@@ -96,6 +100,6 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     foundBy: 1_000_080,
     workload: "shards",
     needs: (plan) => has(plan, "split"),
-    edits: [{ file: "src/api/membership/lease.ts", from: "pausedMs(this.#askedAt)", to: "maxPauseMs" }],
+    edits: [{ file: "src/peer/api/membership/lease.ts", from: "pausedMs(this.#askedAt)", to: "maxPauseMs" }],
   },
 };

@@ -15,7 +15,7 @@ export interface SwarmBug extends Edit {
 export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a duplicate on a broadcast tree is delivered",
-    file: "src/core/plumtree/plumtree.ts",
+    file: "src/protocol/core/plumtree/plumtree.ts",
     from: "if (!this.#history.add(now, batch, round, neighbor.slot)) {",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot) && now < 0) {",
     violates: "once",
@@ -23,7 +23,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a duplicate repair is delivered",
-    file: "src/core/plumtree/plumtree.ts",
+    file: "src/protocol/core/plumtree/plumtree.ts",
     from: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs))",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs) && now < 0)",
     violates: "once",
@@ -31,7 +31,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "out-of-order messages are not buffered",
-    file: "src/core/history/sequencer.ts",
+    file: "src/protocol/core/history/sequencer.ts",
     from: "if (seq > frontier)",
     to: "if (seq < 0)",
     violates: "in order",
@@ -39,7 +39,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "buffered messages are delivered in reverse",
-    file: "src/core/history/sequencer.ts",
+    file: "src/protocol/core/history/sequencer.ts",
     from: "const seqs = [...held.keys()].sort((a, b) => a - b);",
     to: "const seqs = [...held.keys()].sort((a, b) => b - a);",
     violates: "all of it, or told",
@@ -47,7 +47,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a gap is reported with one message too few",
-    file: "src/core/history/gaps.ts",
+    file: "src/protocol/core/history/gaps.ts",
     from: "this.emitSkipped(now, gapOf(origin, epoch, first, last));",
     to: "this.emitSkipped(now, gapOf(origin, epoch, first + 1, last));",
     violates: "all of it, or told",
@@ -55,7 +55,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "holes are given up in silence",
-    file: "src/core/history/gaps.ts",
+    file: "src/protocol/core/history/gaps.ts",
     from: "if (!this.isSkippingBacklog || first !== 1)",
     to: "if (now < 0)",
     violates: "all of it, or told",
@@ -63,7 +63,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the last range of a repair is left out",
-    file: "src/core/history/repair-sender.ts",
+    file: "src/protocol/core/history/repair-sender.ts",
     from: "intersect(want.seqs, offered)",
     to: "intersect(want.seqs, offered).slice(0, -2)",
     violates: "all of it, or told",
@@ -71,7 +71,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "repair requests are ignored",
-    file: "src/core/history/repair-sender.ts",
+    file: "src/protocol/core/history/repair-sender.ts",
     from: "wants.set(key, { ...want, seqs: union(",
     to: "if (now < 0) wants.set(key, { ...want, seqs: union(",
     violates: "all of it, or told",
@@ -79,7 +79,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the accused does not refute",
-    file: "src/core/directory/own-record.ts",
+    file: "src/protocol/core/directory/own-record.ts",
     from: "this.#refuteTimer.setBy(Math.max(now, this.#refutedAt + pauseMs));",
     to: "",
     violates: "everyone agrees",
@@ -87,7 +87,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "old accusations count after a refutation",
-    file: "src/core/directory/directory.ts",
+    file: "src/protocol/core/directory/directory.ts",
     from: "record === undefined || !isAbout(accusation, record))",
     to: "record === undefined)",
     violates: "alive means alive",
@@ -95,7 +95,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "no peer is ever declared dead",
-    file: "src/core/wiring/failure-routes.ts",
+    file: "src/protocol/core/wiring/failure-routes.ts",
     from: "directory.table.markDead(now, record, accusations);",
     to: "directory.table.clear(now, record);",
     violates: "everyone agrees",
@@ -103,7 +103,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a suspicion never ends",
-    file: "src/core/failure/suspicion.ts",
+    file: "src/protocol/core/failure/suspicion.ts",
     from: "if (record === undefined || deadline <= now)",
     to: "if (record === undefined)",
     violates: "any",
@@ -111,7 +111,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a log of topics never grows beyond its first page",
-    file: "src/core/topics/topic-table.ts",
+    file: "src/protocol/core/topics/topic-table.ts",
     from: "if (!this.isOfKnownProcess(page) || page.version <= last)",
     to: "if (!this.isOfKnownProcess(page) || last > 0)",
     violates: "all of it, or told",
@@ -119,7 +119,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a new subscription is not written into the log",
-    file: "src/core/topics/own-topics.ts",
+    file: "src/protocol/core/topics/own-topics.ts",
     from: "if (advertised !== undefined && this.#isAdvertised(role))",
     to: "if (advertised !== undefined && this.#isAdvertised(role) && step < 0)",
     violates: "everyone agrees",
@@ -127,7 +127,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the acks of a poll are not passed back",
-    file: "src/core/topics/polls.ts",
+    file: "src/protocol/core/topics/polls.ts",
     from: "this.#sendBack(now, route, ack);",
     to: "",
     violates: "all of it, or told",
@@ -135,7 +135,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a poll whose acks were lost is not repeated",
-    file: "src/core/topics/polls.ts",
+    file: "src/protocol/core/topics/polls.ts",
     from: "series.repeats++;",
     to: "series.polledAt = now; return;",
     violates: "all of it, or told",
@@ -143,7 +143,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "anti-entropy repairs no log of topics",
-    file: "src/core/topics/topics.ts",
+    file: "src/protocol/core/topics/topics.ts",
     from: "return this.#feed.sendLogs(now, neighbor, ids);",
     to: "return 0;",
     violates: "everyone agrees",
@@ -151,7 +151,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a full active view evicts nobody for a new neighbor",
-    file: "src/core/membership/overlay.ts",
+    file: "src/protocol/core/membership/overlay.ts",
     from: "#makeRoom(now: number, newcomer: Handshake): void {",
     to: "#makeRoom(now: number, newcomer: Handshake): void { return;",
     violates: "bounded",
@@ -159,7 +159,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a peer that was declared dead never comes back",
-    file: "src/core/directory/directory.ts",
+    file: "src/protocol/core/directory/directory.ts",
     from: "if (isBack && !isItself && !this.table.isPresent(neighbor.contact.id)) return;",
     to: "if (isBack) return;",
     violates: "everyone agrees",
@@ -167,7 +167,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "anti-entropy repairs no record",
-    file: "src/core/directory/directory.ts",
+    file: "src/protocol/core/directory/directory.ts",
     from: "return this.gossip.sendEntries(now, neighbor, ids);",
     to: "return 0;",
     violates: "any",
@@ -175,7 +175,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the history has no limit",
-    file: "src/core/history/history.ts",
+    file: "src/protocol/core/history/history.ts",
     from: "this.#isOverfull(batch)",
     to: "this.bytes > this.#config.retainedMaxBytes",
     violates: "bounded",
@@ -183,7 +183,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "nobody is told of deleted keys",
-    file: "src/core/maps/replication-stream.ts",
+    file: "src/protocol/core/maps/replication-stream.ts",
     from: "if (entry === undefined) {",
     to: "if (entry?.value === undefined) {",
     violates: "latest is the same",
@@ -191,7 +191,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the presence of a running process is taken for that of an earlier one",
-    file: "src/core/maps/owners.ts",
+    file: "src/protocol/core/maps/owners.ts",
     from: "record.epoch > epoch ||",
     to: "record.epoch >= epoch ||",
     violates: "presence is true",
@@ -199,7 +199,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "queued messages are dropped when their connection opens",
-    file: "src/core/session/session.ts",
+    file: "src/protocol/core/session/session.ts",
     from: "this.reliableOut.write(now);",
     to: "this.reliableOut.giveUp(now, 'gone');",
     violates: "questions are answered",
@@ -207,7 +207,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a reply is matched to the next request",
-    file: "src/core/session/pending-requests.ts",
+    file: "src/protocol/core/session/pending-requests.ts",
     from: "return this.#byName.get(processKey)?.current.get(seq);",
     to: "return this.#byName.get(processKey)?.current.get(seq + 1) ?? this.#byName.get(processKey)?.current.get(seq);",
     violates: "questions are answered",
@@ -215,7 +215,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a slow answer is given up before its time",
-    file: "src/core/session/sessions.ts",
+    file: "src/protocol/core/session/sessions.ts",
     from: "now + answerWithinMs",
     to: "now + 2000",
     violates: "questions are answered",
@@ -223,7 +223,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the numbers of direct messages begin again after a pause",
-    file: "src/core/session/reliable-sender.ts",
+    file: "src/protocol/core/session/reliable-sender.ts",
     from: "const wasActive = this.isActive;",
     to: "const wasActive = this.isActive; if (!wasActive) this.sentSeq = 0;",
     violates: "questions are answered",
@@ -231,7 +231,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "broadcasts without an ack are not written again on the next link",
-    file: "src/core/session/broadcast-sender.ts",
+    file: "src/protocol/core/session/broadcast-sender.ts",
     from: "this.queue.rewind();",
     to: "",
     violates: "all of it, or told",
@@ -239,7 +239,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a broadcast that comes on two links is delivered twice",
-    file: "src/core/session/broadcast-receiver.ts",
+    file: "src/protocol/core/session/broadcast-receiver.ts",
     from: "return isNew;",
     to: "return true;",
     violates: "once",
@@ -247,7 +247,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the signature of a repair is not checked",
-    file: "src/core/wiring/batch-verifier.ts",
+    file: "src/protocol/core/wiring/batch-verifier.ts",
     from: "const verdict = self.signatures.verify(batch);",
     to: 'const verdict = message.type === "repair" ? "believed" : self.signatures.verify(batch);',
     violates: "own name only",
@@ -255,7 +255,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "direct fan-out accepts a batch with a forged origin",
-    file: "src/core/fanout/receiver.ts",
+    file: "src/protocol/core/fanout/receiver.ts",
     from: "if (frame.batch.origin === origin && frame.batch.epoch === epoch)",
     to: "if (now >= 0)",
     violates: "own name only",
@@ -263,7 +263,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a reader that was taken for dead is not told what it has missed",
-    file: "src/core/fanout/sender.ts",
+    file: "src/protocol/core/fanout/sender.ts",
     from: "broadcastOut.lose(outbound);",
     to: ";",
     violates: "all of it, or told",
@@ -271,7 +271,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the signature of a goodbye is not checked",
-    file: "src/core/directory/directory.ts",
+    file: "src/protocol/core/directory/directory.ts",
     from: "const verdict = this.#signatures.verify(statement);",
     to: 'const verdict = statement.hasLeft ? "believed" : this.#signatures.verify(statement);',
     violates: "own name only",
@@ -279,7 +279,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a subscription is ready before any other peer knows of it",
-    file: "src/core/topics/polls.ts",
+    file: "src/protocol/core/topics/polls.ts",
     from: "if (!this.#awaitsAny(kind, members.ids()))",
     to: "if (now >= 0)",
     violates: "all of it, or told",

@@ -1,5 +1,5 @@
 /**
- * Planted bugs for the six safety rules in `src/queue/consensus/consensus.ts`, and for the rules that decide who gets a
+ * Planted bugs for the six safety rules in `src/durable/queue/consensus/consensus.ts`, and for the rules that decide who gets a
  * seat.
  */
 import type { Guarantee } from "./common/checks/violation.js";
@@ -8,7 +8,7 @@ import type { Edit } from "./edits.js";
 import type { MachinePlan, Operation, Role } from "./machines/plan.js";
 
 function edit(file: string, from: string, to: string): Edit {
-  return { file: `src/queue/${file}.ts`, from, to };
+  return { file: `src/durable/queue/${file}.ts`, from, to };
 }
 
 function consensusBug(foundBy: number, from: string, to: string, file = "consensus") {

@@ -20,7 +20,7 @@ export const zoneBugs: Readonly<Record<string, ZoneBug>> = {
       retainedMaxBytes !== undefined && slots.some(({ zone }) => zone !== undefined),
     edits: [
       {
-        file: "src/core/fanout/receiver.ts",
+        file: "src/protocol/core/fanout/receiver.ts",
         from: "if (frame.version > 0) interest.acked(now, frame.version);",
         to: `if (frame.version > 0) interest.acked(now, frame.version);
           for (const { broadcastOut: lane } of this.#table.all)

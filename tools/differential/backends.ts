@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { type BackendFactory, createRedisBackend } from "bullmq";
 import { Redis } from "ioredis";
-import { createBackendFactory } from "../../src/bullmq/index.js";
-import { createTestBackendFactory } from "../../src/bullmq/test/index.js";
 import { createPeer } from "../../src/index.js";
+import { createBackendFactory } from "../../src/integrations/bullmq/index.js";
+import { createTestBackendFactory } from "../../src/integrations/bullmq/test/index.js";
 import { type RedisAddress, startRedisServer } from "../redis-server.js";
 import { Clock } from "./clock.js";
 

@@ -3,8 +3,15 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { exitConfig, exitFailed, exitFine, exitInterrupted, exitTimeout, exitUsage } from "../../src/cli/exit-codes.js";
-import { countValue } from "../../src/cli/options/values.js";
+import {
+  exitConfig,
+  exitFailed,
+  exitFine,
+  exitInterrupted,
+  exitTimeout,
+  exitUsage,
+} from "../../src/operate/cli/exit-codes.js";
+import { countValue } from "../../src/operate/cli/options/values.js";
 import { accepted } from "./accepted.js";
 import { type Store, startWorld, stores } from "./backends.js";
 import type { Setting } from "./calls/pair.js";

@@ -3,10 +3,10 @@
  * project.
  */
 import { Command, CommanderError, Option } from "commander";
-import { exitFine } from "../../src/cli/exit-codes.js";
-import { refusalOf } from "../../src/cli/failure.js";
-import { countsValue, countValue } from "../../src/cli/options/values.js";
-import { printFailure } from "../../src/cli/terminal/output.js";
+import { exitFine } from "../../src/operate/cli/exit-codes.js";
+import { refusalOf } from "../../src/operate/cli/failure.js";
+import { countsValue, countValue } from "../../src/operate/cli/options/values.js";
+import { printFailure } from "../../src/operate/cli/terminal/output.js";
 import { fleetCommand } from "./fleet/command.js";
 import { type LabOptions, runExperiment } from "./run.js";
 

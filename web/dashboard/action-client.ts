@@ -10,7 +10,7 @@ import type {
   PublishedAnswer,
   PurgedJobsAnswer,
   RetriedJobsAnswer,
-} from "../../src/http/schemas.js";
+} from "../../src/operate/http/schemas.js";
 import { type Endpoint, RequestError } from "./endpoint.js";
 import { printableText } from "./escapes.js";
 import { counted, sentence } from "./format.js";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { ActionName } from "../../src/http/schemas.js";
+import type { ActionName } from "../../src/operate/http/schemas.js";
 import { isLivingPeer } from "../graph/picture.js";
 import type { ActionClient } from "./action-client.js";
 import { actions, disabledReason, isClassic, network, picture, selected, self } from "./state.js";

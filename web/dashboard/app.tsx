@@ -1,5 +1,5 @@
 import { useEffect } from "preact/hooks";
-import type { SelfAnswer } from "../../src/http/schemas.js";
+import type { SelfAnswer } from "../../src/operate/http/schemas.js";
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { theme, toggleTheme } from "../graph/theme.js";
 import type { ActionClient } from "./action-client.js";

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { ClassicPeerAnswer, MessageListEntryAnswer, NetworkPeer } from "../../src/http/schemas.js";
+import type { ClassicPeerAnswer, MessageListEntryAnswer, NetworkPeer } from "../../src/operate/http/schemas.js";
 import { missesMax } from "../graph/picture.js";
 import { type ActionClient, open } from "./action-client.js";
 import { ActionButton } from "./actions-view.js";

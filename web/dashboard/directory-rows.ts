@@ -1,5 +1,5 @@
 /** The rows of the member list's table: searched and sorted. */
-import type { DirectoryEntryAnswer } from "../../src/http/schemas.js";
+import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.js";
 import { titleOf } from "../graph/picture.js";
 
 /** The column that rows are sorted by. */

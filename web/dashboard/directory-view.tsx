@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import type { DirectoryEntryAnswer, RegistrationAnswer } from "../../src/http/schemas.js";
+import type { DirectoryEntryAnswer, RegistrationAnswer } from "../../src/operate/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { open } from "./action-client.js";

@@ -1,4 +1,4 @@
-import type { ErrorAnswer } from "../../src/http/schemas.js";
+import type { ErrorAnswer } from "../../src/operate/http/schemas.js";
 import { printableJson } from "./escapes.js";
 import { formatNumber } from "./format.js";
 
@@ -30,7 +30,7 @@ export class RequestError extends Error {
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
 const answerLimitMs = 10_000;
-/** As in src/http/request-body.ts. */
+/** As in src/operate/http/request-body.ts. */
 const bodyMaxBytes = 1_048_576;
 /** Every token is printable ASCII. Anything else is known to be wrong, and much of it can't be sent in a header. */
 const possibleToken = /^[\x21-\x7e]+$/;

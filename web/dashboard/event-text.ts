@@ -1,6 +1,6 @@
 /** Reads server-sent events. The browser's own EventSource can't send a token. */
 import { createParser } from "eventsource-parser";
-import type { StreamEvent } from "../../src/http/schemas.js";
+import type { StreamEvent } from "../../src/operate/http/schemas.js";
 import { printableJson } from "./escapes.js";
 
 /** An event, and its id if it has one. */

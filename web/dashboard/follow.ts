@@ -5,7 +5,6 @@
  */
 
 import { batch } from "@preact/signals";
-import { backoffMs } from "../../src/core/timing/backoff.js";
 import type {
   CountersAnswer,
   DirectoryAnswer,
@@ -20,7 +19,8 @@ import type {
   RegistrationsAnswer,
   SelfAnswer,
   StreamEvent,
-} from "../../src/http/schemas.js";
+} from "../../src/operate/http/schemas.js";
+import { backoffMs } from "../../src/protocol/core/timing/backoff.js";
 import { isEnded, keyOf } from "../graph/picture.js";
 import { type Endpoint, RequestError } from "./endpoint.js";
 import { EventText, type ReceivedEvent } from "./event-text.js";

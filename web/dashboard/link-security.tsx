@@ -1,4 +1,4 @@
-import type { NeighborAnswer } from "../../src/http/schemas.js";
+import type { NeighborAnswer } from "../../src/operate/http/schemas.js";
 
 type Secured = Pick<NeighborAnswer, "security" | "secret">;
 

@@ -1,7 +1,7 @@
 import { scaleLinear } from "d3-scale";
 import { curveStepAfter, line } from "d3-shape";
 import { useState } from "preact/hooks";
-import type { MessageAnswer } from "../../src/http/schemas.js";
+import type { MessageAnswer } from "../../src/operate/http/schemas.js";
 import type { Endpoint } from "./endpoint.js";
 import { formatLatency, formatNumber, formatTime, formatTransit } from "./format.js";
 import { deliveredOf, type Message, numberedHopsOf } from "./messages.js";

@@ -1,5 +1,5 @@
 /** The names of peers on the page. */
-import type { DirectoryEntryAnswer } from "../../src/http/schemas.js";
+import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.js";
 import { isEnded } from "../graph/picture.js";
 import { shortIdOf } from "./incidents.js";
 

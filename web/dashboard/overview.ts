@@ -4,7 +4,7 @@ import type {
   OverviewAnswer,
   OverviewPeer,
   OverviewReport,
-} from "../../src/http/schemas.js";
+} from "../../src/operate/http/schemas.js";
 import type { Marker } from "../graph/markers.js";
 import { type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
 

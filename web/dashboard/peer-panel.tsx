@@ -8,7 +8,7 @@ import type {
   NetworkSeed,
   PeerRef,
   TreesAnswer,
-} from "../../src/http/schemas.js";
+} from "../../src/operate/http/schemas.js";
 import { isEnded, keyIn, keyOf, type Point } from "../graph/picture.js";
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { type ActionClient, open } from "./action-client.js";

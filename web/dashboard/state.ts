@@ -10,7 +10,7 @@ import type {
   PeerRef,
   RegistrationsAnswer,
   SelfAnswer,
-} from "../../src/http/schemas.js";
+} from "../../src/operate/http/schemas.js";
 import {
   countsOf,
   emptyPicture,

@@ -1,4 +1,4 @@
-import type { PeerRef, StreamEvent } from "../../src/http/schemas.js";
+import type { PeerRef, StreamEvent } from "../../src/operate/http/schemas.js";
 import { keyOf, missesMax, titleOf } from "../graph/picture.js";
 
 /** The kinds of lines in the timeline. */

@@ -3,7 +3,7 @@ const place = "hearsay-token";
 
 /** Removes the token of a link from the address bar, where screenshots and copied URLs would show it, and returns it. */
 export function takeLinkToken(): string | undefined {
-  // The format is that of src/http/link.ts.
+  // The format is that of src/operate/http/link.ts.
   const [, token, path] = /^\/token\/([0-9a-f]{32})(\/.*)$/.exec(location.pathname) ?? [];
   if (token !== undefined) history.replaceState(null, "", `${path}${location.search}${location.hash}`);
   return token;

@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { EntriesAnswer, EntryAnswer } from "../../src/http/schemas.js";
+import type { EntriesAnswer, EntryAnswer } from "../../src/operate/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
 import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";

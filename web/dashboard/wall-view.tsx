@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { Fragment } from "preact";
-import type { OverviewPeer } from "../../src/http/schemas.js";
+import type { OverviewPeer } from "../../src/operate/http/schemas.js";
 import type { Marker } from "../graph/markers.js";
 import { keyOf } from "../graph/picture.js";
 import { StatusIcon } from "../graph/status-icon.js";

@@ -3,11 +3,11 @@
  * packet loss and latency. Peer 7 of one network starts, publishes and dies at the same time as peer 7 of the other.
  */
 
-import type { ClassicMessage } from "../../src/core/classic.js";
-import type { Effects } from "../../src/core/effects.js";
-import { type Address, joinAddress } from "../../src/core/model/address.js";
-import { parsePeerId } from "../../src/core/model/identity.js";
-import { SeedCore, seedDefaults } from "../../src/seed/seed-core.js";
+import type { ClassicMessage } from "../../src/protocol/core/classic.js";
+import type { Effects } from "../../src/protocol/core/effects.js";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
+import { parsePeerId } from "../../src/protocol/core/model/identity.js";
+import { SeedCore, seedDefaults } from "../../src/protocol/seed/seed-core.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import type { VirtualProcess } from "../../src/sim/process.js";
 import { entryOf } from "../../src/sim/scenario/entry-of.js";

@@ -1,5 +1,5 @@
 /**
- * The original classic peer, with its faults (see `docs/classic.md`). Hearsay's own classic peer (`src/classic/`)
+ * The original classic peer, with its faults (see `docs/classic.md`). Hearsay's own classic peer (`src/protocol/classic/`)
  * speaks the same protocol without these faults:
  *
  * - A refused connect request still counts as a link, so some links work in one direction only.
@@ -7,11 +7,11 @@
  * - Liveness tests run one after the other, without a timeout.
  */
 
-import { composeGossip } from "../../src/classic/texts.js";
-import { type ClassicMessage, classicTimestamp, type Gossip } from "../../src/core/classic.js";
-import type { Core, DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import { type Address, joinAddress, splitAddress } from "../../src/core/model/address.js";
-import { type Random, sample } from "../../src/core/random.js";
+import { composeGossip } from "../../src/protocol/classic/texts.js";
+import { type ClassicMessage, classicTimestamp, type Gossip } from "../../src/protocol/core/classic.js";
+import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.js";
+import { type Address, joinAddress, splitAddress } from "../../src/protocol/core/model/address.js";
+import { type Random, sample } from "../../src/protocol/core/random.js";
 
 /** Events of an original peer. */
 export type OriginalEvent =

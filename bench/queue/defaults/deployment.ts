@@ -13,7 +13,7 @@ import { createRequire } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
-import { createSecret } from "../../../src/net/security/secret.js";
+import { createSecret } from "../../../src/peer/net/security/secret.js";
 import { profileFlags } from "../../children.js";
 import { freePorts } from "../../harness/ports.js";
 import { usageOf } from "../../harness/usage.js";

@@ -1,9 +1,9 @@
 /** The steps of a peer's first contact with its network and with the other processes of its data directory. */
 
-import { queueStorage } from "../../api/data-directory.js";
-import type { Peer } from "../../api/peer.js";
-import type { PeerServices } from "../../api/peer-services.js";
-import { inNextTurn } from "../../net/platform/next-turn.js";
+import { queueStorage } from "../../peer/api/data-directory.js";
+import type { Peer } from "../../peer/api/peer.js";
+import type { PeerServices } from "../../peer/api/peer-services.js";
+import { inNextTurn } from "../../peer/net/platform/next-turn.js";
 import type { DirectoryPeers } from "../directory-peers.js";
 import { hasContacts } from "../peer-options.js";
 import type { Placeholder } from "../placeholder.js";

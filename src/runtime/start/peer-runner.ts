@@ -1,13 +1,13 @@
 /** Gives the API its access to the core, the clock and the disk of a real process. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import type { PeerServices } from "../../api/peer-services.js";
-import type { PeerRunner } from "../../api/runner.js";
-import { batchPace } from "../../net/pacing/batch-pace.js";
-import { isolated } from "../../net/platform/async-context.js";
-import { nextTurn } from "../../net/platform/next-turn.js";
-import type { DiskDirectory } from "../../storage/data-directory/directory.js";
-import { SnapshotFile } from "../../storage/snapshot-file.js";
+import type { PeerServices } from "../../peer/api/peer-services.js";
+import type { PeerRunner } from "../../peer/api/runner.js";
+import { batchPace } from "../../peer/net/pacing/batch-pace.js";
+import { isolated } from "../../peer/net/platform/async-context.js";
+import { nextTurn } from "../../peer/net/platform/next-turn.js";
+import type { DiskDirectory } from "../../peer/storage/data-directory/directory.js";
+import { SnapshotFile } from "../../peer/storage/snapshot-file.js";
 import type { PeerNetwork } from "./peer-network.js";
 
 /** Longest time that a leaving peer waits for its seeds. */

@@ -1,16 +1,16 @@
 /** Shows a peer to those outside of its application: the logger, the admin endpoint and `hearsay doctor`. */
 
-import { Emitter } from "../../api/events/emitter.js";
-import type { PeerEventMap } from "../../api/events/peer-events.js";
-import type { Peer } from "../../api/peer.js";
-import type { PeerServices } from "../../api/peer-services.js";
-import type { PeerId } from "../../core/model/identity.js";
-import { isolated } from "../../net/platform/async-context.js";
-import type { Security } from "../../net/security/security.js";
-import { logTo } from "../../observe/peer-logger.js";
-import { parseReportRequest, reportTopic } from "../../observe/peer-report.js";
-import type { PeerWatch } from "../../observe/peer-watch.js";
-import { reportedLinks, watches } from "../../observe/peer-watch.js";
+import { Emitter } from "../../peer/api/events/emitter.js";
+import type { PeerEventMap } from "../../peer/api/events/peer-events.js";
+import type { Peer } from "../../peer/api/peer.js";
+import type { PeerServices } from "../../peer/api/peer-services.js";
+import { isolated } from "../../peer/net/platform/async-context.js";
+import type { Security } from "../../peer/net/security/security.js";
+import { logTo } from "../../peer/observe/peer-logger.js";
+import { parseReportRequest, reportTopic } from "../../peer/observe/peer-report.js";
+import type { PeerWatch } from "../../peer/observe/peer-watch.js";
+import { reportedLinks, watches } from "../../peer/observe/peer-watch.js";
+import type { PeerId } from "../../protocol/core/model/identity.js";
 import type { PeerNetwork } from "./peer-network.js";
 import type { PeerSetup } from "./peer-setup.js";
 

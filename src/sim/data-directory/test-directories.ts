@@ -1,10 +1,10 @@
 /** The data directories of a test network. Their system calls take no time, so a plain `await openQueue(…)` works. */
-import { processName, queueStorage } from "../../api/data-directory.js";
-import { HearsayError } from "../../api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
-import type { Contact } from "../../core/model/identity.js";
-import type { PeerCore } from "../../core/peer-core.js";
-import type { PeerSelf } from "../../core/peer-events.js";
+import { processName, queueStorage } from "../../peer/api/data-directory.js";
+import { HearsayError } from "../../peer/api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.js";
+import type { Contact } from "../../protocol/core/model/identity.js";
+import type { PeerCore } from "../../protocol/core/peer-core.js";
+import type { PeerSelf } from "../../protocol/core/peer-events.js";
 import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
 import type { AnyMessage, VirtualPeer } from "../virtual-peer.js";

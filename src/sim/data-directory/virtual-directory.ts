@@ -1,4 +1,6 @@
 /** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
+
+import type { QueueFolder } from "../../durable/queue/file/queue-folder.js";
 import {
   type DataDirectory,
   type DirectoryLock,
@@ -7,12 +9,11 @@ import {
   type PipeTaker,
   type ProcessListener,
   processName,
-} from "../../api/data-directory.js";
-import type { MapFolder, MapFolderUser } from "../../api/maps/map-folder.js";
-import { withService } from "../../api/service.js";
-import type { Contact } from "../../core/model/identity.js";
-import type { PeerCore } from "../../core/peer-core.js";
-import type { QueueFolder } from "../../queue/file/queue-folder.js";
+} from "../../peer/api/data-directory.js";
+import type { MapFolder, MapFolderUser } from "../../peer/api/maps/map-folder.js";
+import { withService } from "../../peer/api/service.js";
+import type { Contact } from "../../protocol/core/model/identity.js";
+import type { PeerCore } from "../../protocol/core/peer-core.js";
 import type { VirtualProcess } from "../process.js";
 import { virtualFolder } from "./virtual-folder.js";
 import { virtualMaps } from "./virtual-maps.js";

@@ -1,6 +1,6 @@
 /** The stored maps of a virtual data directory. It mirrors `MapFiles`, with one file that is always merged. */
-import type { MapFolder, MapFolderUser } from "../../api/maps/map-folder.js";
-import { isLater, nameOf } from "../../core/maps/entry.js";
+import type { MapFolder, MapFolderUser } from "../../peer/api/maps/map-folder.js";
+import { isLater, nameOf } from "../../protocol/core/maps/entry.js";
 import type { VirtualVolume, VolumeUser } from "./virtual-volume.js";
 
 /** One process's access to the maps of a volume. Only writes take time. */

@@ -1,7 +1,7 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
-import type { DirectoryLock, DirectoryProfile } from "../../api/data-directory.js";
-import type { Contact } from "../../core/model/identity.js";
-import type { Entry } from "../../core/model/message.js";
+import type { DirectoryLock, DirectoryProfile } from "../../peer/api/data-directory.js";
+import type { Contact } from "../../protocol/core/model/identity.js";
+import type { Entry } from "../../protocol/core/model/message.js";
 import type { VirtualPipe } from "./virtual-pipe.js";
 
 /** What the processes of a data directory have done on its disk. */

@@ -5,8 +5,8 @@
  * socket has. The core handles these inputs at the beginning of the turn. Its output leaves at the end, when the
  * machine has given the process the CPU time for the whole turn. Later inputs wait.
  */
-import type { LinkId } from "../../core/effects.js";
-import { never } from "../../core/timing/timers.js";
+import type { LinkId } from "../../protocol/core/effects.js";
+import { never } from "../../protocol/core/timing/timers.js";
 import type { LinkEnd, SimEvent } from "../link-ends.js";
 import type { Tcp } from "../tcp.js";
 import { type HandshakeOwner, Handshakes } from "./handshakes.js";

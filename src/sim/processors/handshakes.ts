@@ -7,9 +7,9 @@
  * address wait for it, and the first of them takes the connection over.
  */
 
-import type { DownReason, LinkId } from "../../core/effects.js";
-import type { Address } from "../../core/model/address.js";
-import { LocalLoad } from "../../core/timing/local-load.js";
+import type { DownReason, LinkId } from "../../protocol/core/effects.js";
+import type { Address } from "../../protocol/core/model/address.js";
+import { LocalLoad } from "../../protocol/core/timing/local-load.js";
 import { type Endpoint, type LinkEnd, SimEvent } from "../link-ends.js";
 import type { Tcp } from "../tcp.js";
 

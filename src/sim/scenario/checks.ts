@@ -1,5 +1,5 @@
 /** Checks a scenario, and names the first value that is out of its range. */
-import type { JsonLimits } from "../../api/options/json-limits.js";
+import type { JsonLimits } from "../../peer/api/options/json-limits.js";
 import { checkProcessors } from "../processors/model.js";
 import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
 import { checkFields } from "./unknown-fields.js";

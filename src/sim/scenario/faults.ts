@@ -1,7 +1,7 @@
 /**
  * Injects the faults of a scenario, ends those with a duration, and tracks since when the network has been fault-free.
  */
-import type { Address } from "../../core/model/address.js";
+import type { Address } from "../../protocol/core/model/address.js";
 import type { VirtualNetwork } from "../network.js";
 import type { Machine } from "../processors/machine.js";
 import type { AnyMessage } from "../virtual-peer.js";

@@ -4,12 +4,12 @@
  * accepts it.
  */
 
-import { NewBatch, unretainedSeqMin } from "../../core/model/batch.js";
-import type { Contact } from "../../core/model/identity.js";
-import type { Message } from "../../core/model/message.js";
-import { emptyProfile } from "../../core/model/record.js";
-import type { Signatures } from "../../core/model/signatures.js";
-import type { Random } from "../../core/random.js";
+import { NewBatch, unretainedSeqMin } from "../../protocol/core/model/batch.js";
+import type { Contact } from "../../protocol/core/model/identity.js";
+import type { Message } from "../../protocol/core/model/message.js";
+import { emptyProfile } from "../../protocol/core/model/record.js";
+import type { Signatures } from "../../protocol/core/model/signatures.js";
+import type { Random } from "../../protocol/core/random.js";
 import { trustingSignatures } from "../trusting-signatures.js";
 
 /** The topic of a forged message or page, and the name of a tag in a forged record. */

@@ -1,6 +1,6 @@
 /** Decodes and checks a scenario that `fragment.ts` has written into a URL. */
-import { HearsayError } from "../../api/errors.js";
-import { jsonExcess } from "../../api/options/json-limits.js";
+import { HearsayError } from "../../peer/api/errors.js";
+import { jsonExcess } from "../../peer/api/options/json-limits.js";
 import { scenarioJsonLimits, scenarioMaxBytes } from "./checks.js";
 import { stands } from "./fragment.js";
 import { type Scenario, type ScenarioParts, scenario } from "./scenario.js";

@@ -6,10 +6,10 @@
  * lost, all agree on the member list and the shared maps, the overlay is connected, and no limit is exceeded.
  */
 
-import type { PeerConfig } from "../../core/config.js";
-import type { Envelope } from "../../core/model/batch.js";
-import type { PeerId } from "../../core/model/identity.js";
-import type { PeerEvent } from "../../core/peer-events.js";
+import type { PeerConfig } from "../../protocol/core/config.js";
+import type { Envelope } from "../../protocol/core/model/batch.js";
+import type { PeerId } from "../../protocol/core/model/identity.js";
+import type { PeerEvent } from "../../protocol/core/peer-events.js";
 import { fieldsOf, type TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import { forgeryMarker } from "./forgeries.js";

@@ -1,6 +1,6 @@
 /** Latency of packets, by the model of a scenario. */
-import { type Address, splitAddress } from "../../core/model/address.js";
-import type { Random } from "../../core/random.js";
+import { type Address, splitAddress } from "../../protocol/core/model/address.js";
+import type { Random } from "../../protocol/core/random.js";
 import type { LatencyDraw } from "../paths.js";
 import type { LatencyModel } from "./scenario.js";
 

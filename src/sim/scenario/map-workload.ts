@@ -1,5 +1,5 @@
-import { isPresent } from "../../core/maps/entry.js";
-import { type Random, seededRandom } from "../../core/random.js";
+import { isPresent } from "../../protocol/core/maps/entry.js";
+import { type Random, seededRandom } from "../../protocol/core/random.js";
 import type { TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import type { Violation } from "./guarantees.js";

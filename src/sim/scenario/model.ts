@@ -1,5 +1,5 @@
 /** The types of a scenario. It is plain data; `scenario.ts` has functions that make it readable. */
-import type { PeerTuning } from "../../core/config.js";
+import type { PeerTuning } from "../../protocol/core/config.js";
 import type { ProcessorModel } from "../processors/model.js";
 import type { Bandwidth } from "../uplink.js";
 

@@ -4,7 +4,7 @@
  * A process is *starved* when an input or a timer has waited for the CPU longer than a peer may stay silent. Others
  * can't tell that from a freeze. A shorter wait does not excuse declaring it dead.
  */
-import type { PeerConfig } from "../../core/config.js";
+import type { PeerConfig } from "../../protocol/core/config.js";
 import type { NetworkCounters } from "../network.js";
 import type { TraceLine } from "../trace/trace-lines.js";
 import type { Scenario } from "./model.js";

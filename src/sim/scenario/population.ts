@@ -1,9 +1,9 @@
 /** The peers of a run. Starts them, and draws the peers for a fault. */
 
-import type { PeerConfig } from "../../core/config.js";
-import { type Address, joinAddress } from "../../core/model/address.js";
-import { type PeerId, parsePeerId } from "../../core/model/identity.js";
-import { type Random, sample, seededRandom } from "../../core/random.js";
+import type { PeerConfig } from "../../protocol/core/config.js";
+import { type Address, joinAddress } from "../../protocol/core/model/address.js";
+import { type PeerId, parsePeerId } from "../../protocol/core/model/identity.js";
+import { type Random, sample, seededRandom } from "../../protocol/core/random.js";
 import type { VirtualNetwork } from "../network.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import type { Fault, Who } from "./scenario.js";

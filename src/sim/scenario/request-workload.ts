@@ -3,9 +3,9 @@
  * mismatched reply is detected.
  */
 
-import type { Direct } from "../../core/model/message.js";
-import type { PeerEvent } from "../../core/peer-events.js";
-import type { DirectRequest } from "../../core/session/sessions.js";
+import type { Direct } from "../../protocol/core/model/message.js";
+import type { PeerEvent } from "../../protocol/core/peer-events.js";
+import type { DirectRequest } from "../../protocol/core/session/sessions.js";
 import type { TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import { calmNeededMs, type GuaranteeWorld, type Violation } from "./guarantees.js";

@@ -1,6 +1,6 @@
 /** Reduces a scenario that violates a guarantee, while preserving the violation. */
 
-import { checkNames } from "../../api/options/option-names.js";
+import { checkNames } from "../../peer/api/options/option-names.js";
 import { droppingItems, reduce, tryingVariants } from "./delta-debugging.js";
 import type { Scenario } from "./scenario.js";
 

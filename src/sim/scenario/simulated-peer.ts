@@ -1,16 +1,16 @@
 /** One process of a peer in a scenario. A restart creates a new instance, with the same `number`. */
 
-import { bridgeWith } from "../../classic/bridge.js";
-import type { MakeClassicSide } from "../../core/classic.js";
-import type { PeerConfig } from "../../core/config.js";
-import type { Effects } from "../../core/effects.js";
-import type { Address } from "../../core/model/address.js";
-import type { Batch, Envelope } from "../../core/model/batch.js";
-import type { PeerId } from "../../core/model/identity.js";
-import type { Channel, Message } from "../../core/model/message.js";
-import { PeerCore } from "../../core/peer-core.js";
-import type { PeerEvent } from "../../core/peer-events.js";
-import { type Random, sample } from "../../core/random.js";
+import { bridgeWith } from "../../protocol/classic/bridge.js";
+import type { MakeClassicSide } from "../../protocol/core/classic.js";
+import type { PeerConfig } from "../../protocol/core/config.js";
+import type { Effects } from "../../protocol/core/effects.js";
+import type { Address } from "../../protocol/core/model/address.js";
+import type { Batch, Envelope } from "../../protocol/core/model/batch.js";
+import type { PeerId } from "../../protocol/core/model/identity.js";
+import type { Channel, Message } from "../../protocol/core/model/message.js";
+import { PeerCore } from "../../protocol/core/peer-core.js";
+import type { PeerEvent } from "../../protocol/core/peer-events.js";
+import { type Random, sample } from "../../protocol/core/random.js";
 import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
 import { chargedSignatures } from "../processors/work.js";

@@ -3,11 +3,11 @@
  * never goes back while the process runs, because drivers prevent that.
  */
 
-import type { Core, Dialect, DownReason, LinkId } from "../../core/effects.js";
-import type { Address } from "../../core/model/address.js";
-import type { Message } from "../../core/model/message.js";
-import type { PeerCore } from "../../core/peer-core.js";
-import type { AckTiming } from "../../core/timing/ack-delay.js";
+import type { Core, Dialect, DownReason, LinkId } from "../../protocol/core/effects.js";
+import type { Address } from "../../protocol/core/model/address.js";
+import type { Message } from "../../protocol/core/model/message.js";
+import type { PeerCore } from "../../protocol/core/peer-core.js";
+import type { AckTiming } from "../../protocol/core/timing/ack-delay.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import type { DuplicateDials } from "./duplicate-dials.js";
 

@@ -5,8 +5,8 @@
  * (Groce et al., ISSTA 2012).
  */
 
-import { checkNames } from "../../api/options/option-names.js";
-import { type Random, sample, seededRandom } from "../../core/random.js";
+import { checkNames } from "../../peer/api/options/option-names.js";
+import { type Random, sample, seededRandom } from "../../protocol/core/random.js";
 import { worldRegions } from "./latency.js";
 import { misdeeds } from "./model.js";
 import {

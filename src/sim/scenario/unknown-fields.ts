@@ -1,6 +1,6 @@
 /** Rejects misspelled fields in scenarios that are built in code. Scenario files have a strict schema instead. */
-import { checkNames, checkPlainNames, checkTunables, type Known } from "../../api/options/option-names.js";
-import { peerDefaults } from "../../core/config.js";
+import { checkNames, checkPlainNames, checkTunables, type Known } from "../../peer/api/options/option-names.js";
+import { peerDefaults } from "../../protocol/core/config.js";
 import type { Bandwidth, Fault, LatencyModel, NetworkModel, Scenario, Workload } from "./model.js";
 
 const scenarioFields: Known<Scenario> = {

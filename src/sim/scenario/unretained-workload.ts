@@ -4,9 +4,9 @@
  * A peer gets such a message at most once, and in order. If its subscription was ready at publication and is still
  * open, it gets the message or a `gap`, as long as the publisher runs. In the end, all peers know all subscriptions.
  */
-import { type Batch, unretainedSeqMin } from "../../core/model/batch.js";
-import type { Gap, PeerEvent } from "../../core/peer-events.js";
-import { type Random, seededRandom } from "../../core/random.js";
+import { type Batch, unretainedSeqMin } from "../../protocol/core/model/batch.js";
+import type { Gap, PeerEvent } from "../../protocol/core/peer-events.js";
+import { type Random, seededRandom } from "../../protocol/core/random.js";
 import { entryOf } from "./entry-of.js";
 import { forgeryMarker } from "./forgeries.js";
 import type { GuaranteeWorld, PromiseName, Violation } from "./guarantees.js";

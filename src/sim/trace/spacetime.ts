@@ -2,8 +2,8 @@
  * Collects the content of a spacetime diagram: the lifetimes of peers, and all messages between peers in a time window.
  */
 
-import { HearsayError } from "../../api/errors.js";
-import { type Batch, lastOfBatch } from "../../core/model/batch.js";
+import { HearsayError } from "../../peer/api/errors.js";
+import { type Batch, lastOfBatch } from "../../protocol/core/model/batch.js";
 import type { Travel } from "../network.js";
 import type { Scenario } from "../scenario/scenario.js";
 import type { AnyMessage } from "../virtual-peer.js";

@@ -1,6 +1,6 @@
 /** Lines of a trace, for people and for checks of the guarantees. */
-import { jsonExcess } from "../../api/options/json-limits.js";
-import type { PeerEvent } from "../../core/peer-events.js";
+import { jsonExcess } from "../../peer/api/options/json-limits.js";
+import type { PeerEvent } from "../../protocol/core/peer-events.js";
 import { scenarioJsonLimits } from "../scenario/checks.js";
 
 /** An event of a run. The further fields describe it, and all of them are JSON. */

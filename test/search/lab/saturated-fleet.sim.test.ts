@@ -14,7 +14,11 @@ seededRuns(
   async (randomSeed) => {
     const script = join(tempFolder(), "eager-fleet.mjs");
     await bundle("tools/lab/fleet/fleet.ts", script, [
-      { file: "src/core/timing/dial-queue.ts", from: "dialTrips * this.#delays.queueingMs > yieldMs", to: "false" },
+      {
+        file: "src/protocol/core/timing/dial-queue.ts",
+        from: "dialTrips * this.#delays.queueingMs > yieldMs",
+        to: "false",
+      },
     ]);
     const options = { peers: 128, processors: twoSlowCores, randomSeed };
     const { last, failed, falseDeaths } = await runFleet(options);

@@ -1,9 +1,9 @@
 import { describe, test } from "vitest";
-import { Actors, type Kind } from "../../net/actors.js";
-import { checkMassKill, checkPartition, checkStoppedPeer } from "../../net/guarantees/checks.js";
-import { playLateJoiner } from "../../net/guarantees/late-joiner.js";
-import { longPartitions } from "../../net/guarantees/partition.js";
-import { shortStop } from "../../net/guarantees/stopped-peer.js";
+import { Actors, type Kind } from "../../peer/net/actors.js";
+import { checkMassKill, checkPartition, checkStoppedPeer } from "../../peer/net/guarantees/checks.js";
+import { playLateJoiner } from "../../peer/net/guarantees/late-joiner.js";
+import { longPartitions } from "../../peer/net/guarantees/partition.js";
+import { shortStop } from "../../peer/net/guarantees/stopped-peer.js";
 
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   test("half of 20 peers are killed during a stream, and the others miss nothing", () => checkMassKill(kind, 20, 500));

@@ -1,6 +1,6 @@
 import { test } from "vitest";
-import { crowdAtSeed, greetingCrowd, inventedInventories, silentCrowd } from "../../net/floods.js";
-import { PeerVictim } from "../../net/victims.js";
+import { crowdAtSeed, greetingCrowd, inventedInventories, silentCrowd } from "../../peer/net/floods.js";
+import { PeerVictim } from "../../peer/net/victims.js";
 import { closedAtEnd } from "../../support/cleanup.js";
 
 test.each([

@@ -1,3 +1,3 @@
-import { describeLossyNetwork } from "../../net/lossy-network.js";
+import { describeLossyNetwork } from "../../peer/net/lossy-network.js";
 
 describeLossyNetwork(10);

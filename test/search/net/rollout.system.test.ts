@@ -1,6 +1,6 @@
 import { test } from "vitest";
-import { Actors } from "../../net/actors.js";
-import { playFirstSecret, playRotation } from "../../net/security/rollout.js";
+import { Actors } from "../../peer/net/actors.js";
+import { playFirstSecret, playRotation } from "../../peer/net/security/rollout.js";
 
 const actors = new Actors("as processes");
 

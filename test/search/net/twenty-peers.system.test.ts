@@ -1,6 +1,6 @@
 /**
  * The classic protocol opens a connection for each copy of a message, and repairs no loss. So these networks need the
- * machine to themselves. test/classic/overlay.sim.test.ts has the same guarantee in virtual time.
+ * machine to themselves. test/protocol/classic/overlay.sim.test.ts has the same guarantee in virtual time.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";

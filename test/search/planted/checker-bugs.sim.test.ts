@@ -62,7 +62,7 @@ test.each([
   const script = join(tempFolder(), "thread.mjs");
   const from = "drainHooks.begin(limitMs!);";
   await bundle("tools/checker/thread.ts", script, [
-    { file: "src/api/shutdown/graceful-shutdown.ts", from, to: code + from },
+    { file: "src/peer/api/shutdown/graceful-shutdown.ts", from, to: code + from },
   ]);
   const simulator = new Simulator(script, 5_000);
   atEnd(() => simulator.close());

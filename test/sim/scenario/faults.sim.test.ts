@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { Message } from "../../../src/core/model/message.js";
+import type { Message } from "../../../src/protocol/core/model/message.js";
+import { encodeNative } from "../../../src/protocol/wire/native.js";
 import { messageBytes } from "../../../src/sim/message-bytes.js";
 import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.js";
 import {
@@ -20,7 +21,6 @@ import {
 import { swarmNames, swarmScenario } from "../../../src/sim/scenario/swarm.js";
 import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
 import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { encodeNative } from "../../../src/wire/native.js";
 import { regression } from "../../support/regressions.js";
 import { seededRuns } from "../../support/seeded.js";
 

@@ -1,6 +1,6 @@
 /** Which peers a fault affects, for how long, and how the trace shows it. */
 import { describe, expect, test } from "vitest";
-import { joinAddress } from "../../../src/core/model/address.js";
+import { joinAddress } from "../../../src/protocol/core/model/address.js";
 import { Overrides } from "../../../src/sim/scenario/overrides.js";
 import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.js";
 import {

@@ -4,10 +4,10 @@
  */
 
 import { setImmediate as turn } from "node:timers/promises";
-import type { Peer } from "../../../src/api/peer.js";
-import { type PeerTuning, peerConfig } from "../../../src/core/config.js";
-import { withZoneTag } from "../../../src/core/model/reserved-tags.js";
-import { noSignatures, type Signatures } from "../../../src/core/model/signatures.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
+import { withZoneTag } from "../../../src/protocol/core/model/reserved-tags.js";
+import { noSignatures, type Signatures } from "../../../src/protocol/core/model/signatures.js";
 import { virtualClassicSide } from "../../../src/sim/classic-side.js";
 import { messageBytes } from "../../../src/sim/message-bytes.js";
 import { type Travel, VirtualNetwork } from "../../../src/sim/network.js";

@@ -1,6 +1,6 @@
 /** Keeps components under a given load while their timers stay punctual, so that the load is the only difference. */
-import type { LocalLoad } from "../../../src/core/timing/local-load.js";
-import type { Timers } from "../../../src/core/timing/timers.js";
+import type { LocalLoad } from "../../../src/protocol/core/timing/local-load.js";
+import type { Timers } from "../../../src/protocol/core/timing/timers.js";
 
 export type Load = "calm" | "busy" | "overloaded";
 

@@ -1,15 +1,15 @@
 /** Peers that run only the broadcast. Their links are fixed, and last until they break. */
 
-import { peerDefaults } from "../../../src/core/config.js";
-import type { Effects, LinkId } from "../../../src/core/effects.js";
-import { History } from "../../../src/core/history/history.js";
-import { RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
-import type { Address } from "../../../src/core/model/address.js";
-import { NewBatch } from "../../../src/core/model/batch.js";
-import type { Neighbor, PeerId } from "../../../src/core/model/identity.js";
-import type { Message } from "../../../src/core/model/message.js";
-import { Plumtree, type PlumtreeEvent } from "../../../src/core/plumtree/plumtree.js";
-import { seededRandom } from "../../../src/core/random.js";
+import { peerDefaults } from "../../../src/protocol/core/config.js";
+import type { Effects, LinkId } from "../../../src/protocol/core/effects.js";
+import { History } from "../../../src/protocol/core/history/history.js";
+import { RepairFetcher } from "../../../src/protocol/core/history/repair-fetcher.js";
+import type { Address } from "../../../src/protocol/core/model/address.js";
+import { NewBatch } from "../../../src/protocol/core/model/batch.js";
+import type { Neighbor, PeerId } from "../../../src/protocol/core/model/identity.js";
+import type { Message } from "../../../src/protocol/core/model/message.js";
+import { Plumtree, type PlumtreeEvent } from "../../../src/protocol/core/plumtree/plumtree.js";
+import { seededRandom } from "../../../src/protocol/core/random.js";
 import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
 import { addressOf, neighborOf, spreadIdOf } from "../numbered.js";
 import { ToyCore } from "./toy-cores.js";

@@ -1,14 +1,14 @@
 /** A network of peers that have an overlay and nothing else, and what a test wants to know about its shape. */
 
-import { type OverlayConfig, peerDefaults } from "../../../src/core/config.js";
-import type { DownReason, Effects, LinkId } from "../../../src/core/effects.js";
-import type { HelloSelf } from "../../../src/core/links/hello.js";
-import { Overlay } from "../../../src/core/membership/overlay.js";
-import type { OverlayEvent } from "../../../src/core/membership/overlay-context.js";
-import type { Address } from "../../../src/core/model/address.js";
-import type { Contact, PeerId } from "../../../src/core/model/identity.js";
-import type { Message } from "../../../src/core/model/message.js";
-import { type Random, sample } from "../../../src/core/random.js";
+import { type OverlayConfig, peerDefaults } from "../../../src/protocol/core/config.js";
+import type { DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
+import type { HelloSelf } from "../../../src/protocol/core/links/hello.js";
+import { Overlay } from "../../../src/protocol/core/membership/overlay.js";
+import type { OverlayEvent } from "../../../src/protocol/core/membership/overlay-context.js";
+import type { Address } from "../../../src/protocol/core/model/address.js";
+import type { Contact, PeerId } from "../../../src/protocol/core/model/identity.js";
+import type { Message } from "../../../src/protocol/core/model/message.js";
+import { type Random, sample } from "../../../src/protocol/core/random.js";
 import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
 import { componentsOf, type Graph, oneWayLinks } from "../graph.js";
 import { contactOf } from "../numbered.js";

@@ -1,15 +1,15 @@
 /** Core-level tests of complete peers, without the API. They can restart with another id, address or clock skew. */
 
-import { type PeerTuning, peerConfig } from "../../../src/core/config.js";
-import type { LinkId } from "../../../src/core/effects.js";
-import type { Address } from "../../../src/core/model/address.js";
-import type { MessageId } from "../../../src/core/model/batch.js";
-import type { PeerId } from "../../../src/core/model/identity.js";
-import type { Message } from "../../../src/core/model/message.js";
-import { PeerCore } from "../../../src/core/peer-core.js";
-import type { PeerEvent } from "../../../src/core/peer-events.js";
-import { sample } from "../../../src/core/random.js";
-import type { PeerEffects } from "../../../src/core/wiring/components.js";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
+import type { LinkId } from "../../../src/protocol/core/effects.js";
+import type { Address } from "../../../src/protocol/core/model/address.js";
+import type { MessageId } from "../../../src/protocol/core/model/batch.js";
+import type { PeerId } from "../../../src/protocol/core/model/identity.js";
+import type { Message } from "../../../src/protocol/core/model/message.js";
+import { PeerCore } from "../../../src/protocol/core/peer-core.js";
+import type { PeerEvent } from "../../../src/protocol/core/peer-events.js";
+import { sample } from "../../../src/protocol/core/random.js";
+import type { PeerEffects } from "../../../src/protocol/core/wiring/components.js";
 import { virtualClassicSide } from "../../../src/sim/classic-side.js";
 import { SkewedCore } from "../../../src/sim/scenario/skewed-core.js";
 import { addressOf, randomId } from "../numbered.js";

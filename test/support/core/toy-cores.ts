@@ -1,11 +1,11 @@
 /** Small cores that a test runs alongside real ones, or wraps around one component of a peer. */
 
-import type { ComponentContext } from "../../../src/core/component.js";
-import type { Core, Dialect, DownReason, Effects, LinkId } from "../../../src/core/effects.js";
-import { type Address, splitAddress, withIp } from "../../../src/core/model/address.js";
-import type { Random } from "../../../src/core/random.js";
-import { Timers } from "../../../src/core/timing/timers.js";
-import { createTiming } from "../../../src/core/timing/timing.js";
+import type { ComponentContext } from "../../../src/protocol/core/component.js";
+import type { Core, Dialect, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
+import { type Address, splitAddress, withIp } from "../../../src/protocol/core/model/address.js";
+import type { Random } from "../../../src/protocol/core/random.js";
+import { Timers } from "../../../src/protocol/core/timing/timers.js";
+import { createTiming } from "../../../src/protocol/core/timing/timing.js";
 import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
 
 /** Runs its timers, hangs up when the other side does, and ignores all else. */

@@ -3,18 +3,18 @@
  * and every event is recorded. A subclass adds its kind of peer: `peer-world.ts` has complete ones.
  */
 
-import type { ClassicMessage } from "../../../src/core/classic.js";
-import type { Core, Effects } from "../../../src/core/effects.js";
-import { type Address, parseAddress } from "../../../src/core/model/address.js";
-import type { Message } from "../../../src/core/model/message.js";
-import { type Random, seededRandom } from "../../../src/core/random.js";
-import { type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../../../src/seed/seed-core.js";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
+import type { Core, Effects } from "../../../src/protocol/core/effects.js";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
+import type { Message } from "../../../src/protocol/core/model/message.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
+import { type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.js";
+import { ClassicReader, encodeClassic } from "../../../src/protocol/wire/classic.js";
+import { codecs } from "../../../src/protocol/wire/native/messages.js";
+import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../../src/sim/network.js";
 import type { VirtualProcess } from "../../../src/sim/process.js";
 import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { ClassicReader, encodeClassic } from "../../../src/wire/classic.js";
-import { codecs } from "../../../src/wire/native/messages.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../../src/wire/native.js";
 import { idOf } from "../numbered.js";
 import { OriginalSeedCore, SpeakingCore } from "./toy-cores.js";
 

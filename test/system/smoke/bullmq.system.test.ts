@@ -4,11 +4,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/queue/index.js";
-import { bullPeers } from "../../bullmq/world.js";
+import { openQueue } from "../../../src/durable/queue/index.js";
+import { bullPeers } from "../../integrations/bullmq/world.js";
 import { killedAtEnd, tempFolder } from "../../support/cleanup.js";
 
-const program = fileURLToPath(new URL("../../bullmq/service.mjs", import.meta.url));
+const program = fileURLToPath(new URL("../../integrations/bullmq/service.mjs", import.meta.url));
 
 test.each([
   ["SIGTERM", false],

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { readScenario } from "../../../src/cli/commands/sim/scenario-file.js";
+import { readScenario } from "../../../src/operate/cli/commands/sim/scenario-file.js";
 import { swarmScenario } from "../../../src/sim/index.js";
 import { reportFailure } from "../../../tools/checker/failures.js";
 import { savedFailures } from "../../../tools/checker/search/commands.js";

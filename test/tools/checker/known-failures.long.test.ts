@@ -3,13 +3,13 @@
  * the failure. If it fails because the product has improved, make it a regression test, and shorten that list.
  */
 import { expect, test } from "vitest";
-import { createBackendFactory } from "../../../src/bullmq/index.js";
+import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.js";
 import { createTestNetwork } from "../../../src/index.js";
-import { localQueues, openQueue, recoverQueue } from "../../../src/queue/index.js";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
 import { simulatePeers } from "../../../tools/checker/common/virtual-cluster.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { play } from "../../../tools/checker/stories/play.js";
-import { virtualWorld } from "../../bullmq/virtual-world.js";
+import { virtualWorld } from "../../integrations/bullmq/virtual-world.js";
 
 /** The only replica restarts while one of two workers is frozen within its `maxPauseMs`, and then gets two jobs. */
 const restartBesideFrozenWorker = {

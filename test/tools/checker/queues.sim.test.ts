@@ -1,8 +1,8 @@
 /** The checker's plans with a durable queue, and which losses it excuses. */
 import { afterEach, expect, test, vi } from "vitest";
-import { QueueHandle } from "../../../src/queue/entry/handle.js";
-import { Admission } from "../../../src/queue/leader/admission.js";
-import { areOnlyCrashedLeft } from "../../../src/queue/leader/last-copy.js";
+import { QueueHandle } from "../../../src/durable/queue/entry/handle.js";
+import { Admission } from "../../../src/durable/queue/leader/admission.js";
+import { areOnlyCrashedLeft } from "../../../src/durable/queue/leader/last-copy.js";
 import type { Plan } from "../../../tools/checker/common/plan.js";
 import { withContacts } from "../../../tools/checker/queues/draw-contacts.js";
 import { drawFoundingPlan } from "../../../tools/checker/queues/draw-foundings.js";
@@ -11,7 +11,7 @@ import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { recoveryOf } from "../../../tools/checker/queues/volumes.js";
 import { seededRuns } from "../../support/seeded.js";
 
-vi.mock("../../../src/queue/leader/last-copy.js", { spy: true });
+vi.mock("../../../src/durable/queue/leader/last-copy.js", { spy: true });
 
 afterEach(() => {
   vi.restoreAllMocks();

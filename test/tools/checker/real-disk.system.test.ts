@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
-import { DiskFile } from "../../../src/queue/file/disk-file.js";
+import { DiskFile } from "../../../src/durable/queue/file/disk-file.js";
 import { RealDisk, watchSyncs } from "../../../tools/checker/real/real-disk.js";
 
 test("a commit counts as synced and fails on a full disk, and a plain write is not synced", async () => {

@@ -1,8 +1,8 @@
 /** How stories are drawn, played and judged. `stories.sim.test.ts` has the command. */
 import { describe, expect, test } from "vitest";
-import { createBackendFactory } from "../../../src/bullmq/index.js";
+import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.js";
 import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { localQueues, openQueue, recoverQueue } from "../../../src/queue/index.js";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
 import type { StoryLibrary } from "../../../tools/checker/stories/app.js";
 import { judge } from "../../../tools/checker/stories/comparison.js";
 import { drawStory } from "../../../tools/checker/stories/draw-story.js";

@@ -1,6 +1,6 @@
 /** The checker's calls of `waitFor`. */
 import { afterEach, expect, test, vi } from "vitest";
-import { JobWaits } from "../../../src/queue/client/job-waits.js";
+import { JobWaits } from "../../../src/durable/queue/client/job-waits.js";
 import { drawDirectoryPlan } from "../../../tools/checker/directories/draw-plan.js";
 import { simulateDirectories } from "../../../tools/checker/directories/simulate.js";
 import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { accepted } from "../../../tools/differential/accepted.js";
 import { drawPlan } from "../../../tools/differential/plan.js";
-import { hasRedisServer } from "../../redis/redis-server.js";
+import { hasRedisServer } from "../../integrations/redis/redis-server.js";
 import { tempFolder } from "../../support/cleanup.js";
 import { runToEnd } from "../../support/exit-codes.js";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { joinAddress } from "../../../src/core/model/address.js";
-import { seededRandom } from "../../../src/core/random.js";
+import { joinAddress } from "../../../src/protocol/core/model/address.js";
+import { seededRandom } from "../../../src/protocol/core/random.js";
 import { steadyLatency } from "../../../tools/lab/experiments/gossipsub.js";
 import { GossipsubCore, type GossipsubMessage } from "../../../tools/lab/experiments/gossipsub-core.js";
 import {

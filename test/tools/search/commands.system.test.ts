@@ -31,7 +31,7 @@ test.each([false, true])(
 
 test("a range of seeds selects the seeded tests, and a pass leaves no files", async ({ signal }) => {
   const out = tempFolder();
-  const run = { path: "test/core/collections/queue.test.ts", seeds: "5-6", isSeededOnly: true };
+  const run = { path: "test/protocol/core/collections/queue.test.ts", seeds: "5-6", isSeededOnly: true };
   expect(await new Commands(out).test(run, signal)).toEqual({ isCutOff: false, failures: [] });
   expect(readdirSync(out)).toEqual([]);
 });

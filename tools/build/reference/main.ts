@@ -1,7 +1,7 @@
 /** `tsx tools/build/reference/main.ts FOLDER` writes the site's pages of commands, routes and metrics, from the code. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { makeProgram } from "../../../src/cli/program.js";
+import { makeProgram } from "../../../src/operate/cli/program.js";
 import { helpOf, withSubcommands } from "../help.js";
 import { table } from "./markdown.js";
 import { metricsPage } from "./metrics.js";

@@ -1,7 +1,7 @@
 /** The page of HTTP routes, made from the OpenAPI document that the endpoints serve. */
-import { describeRoutes } from "../../../src/http/openapi.js";
-import { routesFor } from "../../../src/http/routes.js";
-import { version } from "../../../src/observe/version.js";
+import { describeRoutes } from "../../../src/operate/http/openapi.js";
+import { routesFor } from "../../../src/operate/http/routes.js";
+import { version } from "../../../src/peer/observe/version.js";
 import { anchorOf } from "../anchors.js";
 import { prose, table } from "./markdown.js";
 

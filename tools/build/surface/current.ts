@@ -1,7 +1,7 @@
 /** The public surface of this checkout. */
 import { fileURLToPath } from "node:url";
-import { makeProgram } from "../../../src/cli/program.js";
-import { routesFor } from "../../../src/http/routes.js";
+import { makeProgram } from "../../../src/operate/cli/program.js";
+import { routesFor } from "../../../src/operate/http/routes.js";
 import { commandsOf } from "./commands.js";
 import type { Surface } from "./report.js";
 import { routesOf } from "./routes.js";

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { API, type Checker, type Symbol as Declared, ModifierFlags } from "typescript/sync";
+import { withLayer } from "../layers.js";
 
 /** Runs `read` with the modules of the package in a folder, by the name under which programs import them. */
 export function withEntries<Result>(
@@ -19,7 +20,8 @@ export function withEntries<Result>(
     const modules = new Map<string, Declared>();
     for (const [name, { default: built }] of Object.entries(entries)) {
       if (built === undefined) continue;
-      const source = program.getSourceFile(join(root, built.replace(/lib\/(.*)\.js$/, "src/$1.ts")))!;
+      const path = withLayer(join(root, "src"), built.replace(/^.*?lib\/(.*)\.js$/, "$1.ts"));
+      const source = program.getSourceFile(join(root, "src", path))!;
       modules.set(posix.join("hearsay", name), checker.getSymbolAtLocation(source)!);
     }
     return read(checker, modules);

@@ -1,6 +1,6 @@
 /** The routes of the admin endpoint, with the fields of their requests and answers. */
 import { z } from "zod";
-import type { Route } from "../../../src/http/route.js";
+import type { Route } from "../../../src/operate/http/route.js";
 import { literal, type Surface } from "./report.js";
 
 /** Each route as `GET/healthz`, with the kinds of programs that serve it. */

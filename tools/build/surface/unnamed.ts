@@ -13,7 +13,8 @@ import {
 import { isOurs, isPublic, withEntries } from "./entries.js";
 
 /** A few hooks for this project's own tests take the frames and batches of the protocol, which are no public API. */
-const protocolFiles = /src\/(?:core\/model\/(?:message|batch)|net\/faults\/wires|sim\/virtual-peer)\.ts$/;
+const protocolFiles =
+  /src\/(?:protocol\/core\/model\/(?:message|batch)|peer\/net\/faults\/wires|sim\/virtual-peer)\.ts$/;
 
 /** For each such type of the package in a folder, its name and where it first appears. */
 export function unnamedTypesOf(root: string): string[] {

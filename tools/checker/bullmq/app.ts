@@ -1,9 +1,9 @@
 /** The application of the workload `bullmq`: a `Queue` and a `Worker` of BullMQ, on the real `hearsay/bullmq`. */
 import type { BackendFactory, Job, Queue } from "bullmq";
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
-import { createBackendFactory } from "../../../src/bullmq/index.js";
-import { localQueues } from "../../../src/queue/index.js";
+import { localQueues } from "../../../src/durable/queue/index.js";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
 import type { Stages } from "../common/plan.js";
 import { storageOptionsOf } from "../queues/app.js";

@@ -1,5 +1,5 @@
 /** Runs the plans of the workload `bullmq`. */
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
 import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
 import { QueueCluster } from "../queues/cluster.js";
 import { BullApp } from "./app.js";

@@ -1,8 +1,8 @@
 /** The application that each process of the checker runs, on both back ends. It uses only the public API. */
 
-import type { ReceivedMessage } from "../../../src/api/messages/received-message.js";
-import type { Peer } from "../../../src/api/peer.js";
-import type { Subscription } from "../../../src/api/subscribe/subscription.js";
+import type { ReceivedMessage } from "../../../src/peer/api/messages/received-message.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import type { Subscription } from "../../../src/peer/api/subscribe/subscription.js";
 import { BoundedLoop } from "./bounded-loop.js";
 import { Client } from "./client.js";
 import { startHandoffs } from "./handoffs.js";

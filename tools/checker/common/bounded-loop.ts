@@ -1,6 +1,6 @@
 /** The reader of the checker's application that has a small buffer, and so triggers its overflow policy. */
-import type { Peer } from "../../../src/api/peer.js";
-import type { Subscription } from "../../../src/api/subscribe/subscription.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import type { Subscription } from "../../../src/peer/api/subscribe/subscription.js";
 import { type Host, labelOf, rejectionOf } from "./host.js";
 import type { Label } from "./payloads.js";
 import type { Loop } from "./plan.js";

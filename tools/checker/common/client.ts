@@ -1,7 +1,7 @@
 /** The calling side of the checker's application. It records each call and its outcome. */
 
-import type { Peer } from "../../../src/api/peer.js";
-import type { PeerState } from "../../../src/core/model/record.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import type { PeerState } from "../../../src/protocol/core/model/record.js";
 import { type Host, labelOf, nameOf, rejectionOf } from "./host.js";
 import type { Result } from "./lines.js";
 import { encode, type Labelled } from "./payloads.js";

@@ -2,8 +2,8 @@
  * Large networks in the workload `peers`. Some rules of the core apply only above 32 peers, where a run takes long. So
  * most of these plans are ordinary ones that lower that limit, and the others have 40 to 300 replicas and lighter calls.
  */
-import type { PeerConfig } from "../../../src/core/config.js";
-import type { SizeOverride } from "../../../src/core/model/members.js";
+import type { PeerConfig } from "../../../src/protocol/core/config.js";
+import type { SizeOverride } from "../../../src/protocol/core/model/members.js";
 import { Dice } from "./dice.js";
 import { drawPlan } from "./draw-plan.js";
 import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";

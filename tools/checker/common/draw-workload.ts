@@ -1,5 +1,5 @@
 /** Generates calls of all kinds, in bursts and sequences. */
-import { smallNetworkMax } from "../../../src/core/model/members.js";
+import { smallNetworkMax } from "../../../src/protocol/core/model/members.js";
 import type { Dice } from "./dice.js";
 import {
   type Call,

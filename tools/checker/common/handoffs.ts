@@ -3,7 +3,7 @@
  * The newcomer listens only some time after its start, or never. It may have had an earlier listener, and the handoffs
  * that arrive between the two are then late.
  */
-import type { Peer } from "../../../src/api/peer.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { type Violation, violation } from "./checks/violation.js";
 import { Dice } from "./dice.js";
 import type { History, LineOf } from "./history.js";

@@ -1,5 +1,5 @@
 /** What the checker's application needs from its process, which is virtual or real. */
-import type { AnswerError } from "../../../src/api/errors.js";
+import type { AnswerError } from "../../../src/peer/api/errors.js";
 import type { Entry, ProcessName } from "./lines.js";
 import { decode, type Label, type Labelled } from "./payloads.js";
 import type { Stages } from "./plan.js";

@@ -1,8 +1,8 @@
 /** The code under test. Plans, the application, the network and the checks are the same for every version of it. */
-import { AnswerError } from "../../../src/api/errors.js";
-import { ownTags } from "../../../src/api/membership/peer-filter.js";
-import { peerConfig } from "../../../src/core/config.js";
-import { SeedCore, seedDefaults } from "../../../src/seed/seed-core.js";
+import { AnswerError } from "../../../src/peer/api/errors.js";
+import { ownTags } from "../../../src/peer/api/membership/peer-filter.js";
+import { peerConfig } from "../../../src/protocol/core/config.js";
+import { SeedCore, seedDefaults } from "../../../src/protocol/seed/seed-core.js";
 import { virtualClassicSide } from "../../../src/sim/classic-side.js";
 import { messageBytes } from "../../../src/sim/message-bytes.js";
 import { trustingSignatures } from "../../../src/sim/trusting-signatures.js";

@@ -1,5 +1,5 @@
 /** The lines of a history: what applications have called and seen, and what was done to them. */
-import type { JobListState, LocalQueue, QueueSettings } from "../../../src/queue/types.js";
+import type { JobListState, LocalQueue, QueueSettings } from "../../../src/durable/queue/types.js";
 import type { DiskEvent } from "../../../src/sim/data-directory/virtual-volume.js";
 import type { Call, DiskFault, Ending, Outage } from "./plan.js";
 

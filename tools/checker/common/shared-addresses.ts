@@ -2,8 +2,8 @@
  * Members that advertise one address, in the workload `peers`. They can't reach each other, which would violate most
  * guarantees. So these plans have no calls, and check only that the mistake is reported.
  */
-import type { Peer } from "../../../src/api/peer.js";
-import { type Address, joinAddress } from "../../../src/core/model/address.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
 import { type Violation, violation } from "./checks/violation.js";
 import { Dice } from "./dice.js";
 import { type History, isBefore, type ProcessRecord } from "./history.js";

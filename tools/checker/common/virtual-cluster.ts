@@ -1,10 +1,10 @@
 /** The simulator as a back end of the checker. The plan determines the whole run. */
 import { setImmediate as microtasksDone } from "node:timers/promises";
-import type { Peer } from "../../../src/api/peer.js";
-import { type Address, joinAddress } from "../../../src/core/model/address.js";
-import type { PeerId } from "../../../src/core/model/identity.js";
-import { type Random, seededRandom } from "../../../src/core/random.js";
-import type { SeedCore, SeedEvent } from "../../../src/seed/seed-core.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
+import type { PeerId } from "../../../src/protocol/core/model/identity.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
+import type { SeedCore, SeedEvent } from "../../../src/protocol/seed/seed-core.js";
 import { VirtualNetwork } from "../../../src/sim/network.js";
 import { peerIdOf } from "../../../src/sim/test-network.js";
 import type { AnyMessage } from "../../../src/sim/virtual-peer.js";

@@ -1,7 +1,7 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
-import type { AnswerError } from "../../../src/api/errors.js";
-import type { Peer } from "../../../src/api/peer.js";
-import type { Address } from "../../../src/core/model/address.js";
+import type { AnswerError } from "../../../src/peer/api/errors.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import type { Address } from "../../../src/protocol/core/model/address.js";
 import type { VirtualNetwork } from "../../../src/sim/network.js";
 import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../../../src/sim/virtual-peer.js";
 import type { Application, Command, Host } from "./host.js";
@@ -168,7 +168,7 @@ export class VirtualHost implements Host {
     }
   }
 
-  /** As in `src/net/platform/clock.ts`, the core's clock follows only the steps forward. */
+  /** As in `src/peer/net/platform/clock.ts`, the core's clock follows only the steps forward. */
   #stepClock(): void {
     const { process } = this.virtual;
     process.clockAheadMs += Math.max(0, this.clockAheadMs - this.#seenAheadMs);

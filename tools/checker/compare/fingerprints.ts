@@ -2,7 +2,7 @@
  * `npm run check -- --compare <commit>`: checks that a refactoring has not changed behavior.
  *
  * It compares every frame and application event of random scenarios, and the histories and input hashes of the
- * checker's plans. It does not cover `src/net` or the decoding of frames.
+ * checker's plans. It does not cover `src/peer/net` or the decoding of frames.
  */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";

@@ -4,8 +4,8 @@ type Sources = typeof import("../../../src/sim/index.js") &
   typeof import("../common/draw-plan.js") &
   typeof import("../queues/draw-plan.js") &
   typeof import("../simulate.js") &
-  typeof import("../../../src/wire/native.js") &
-  typeof import("../../../src/wire/native/messages.js");
+  typeof import("../../../src/protocol/wire/native.js") &
+  typeof import("../../../src/protocol/wire/native/messages.js");
 
 /** What a build must export to be recorded. */
 export const simulatorExports = [

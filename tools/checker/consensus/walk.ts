@@ -1,8 +1,9 @@
 /**
  * A random walk over the consensus alone. It is cheap enough to reach interleavings that a whole deployment rarely has.
  */
-import { type Random, sample, seededRandom } from "../../../src/core/random.js";
-import { leaseMs } from "../../../src/queue/consensus/leases.js";
+
+import { leaseMs } from "../../../src/durable/queue/consensus/leases.js";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
 import { Register } from "./register.js";
 
 const runsPerSeed = 400;

@@ -1,8 +1,9 @@
 /** The application of the workload `directories`. It gives its queues no options. */
-import type { Peer } from "../../../src/api/peer.js";
-import { openQueue } from "../../../src/queue/entry/open-queue.js";
-import { localQueues } from "../../../src/queue/local-queues.js";
-import type { Job, Queue } from "../../../src/queue/types.js";
+
+import { openQueue } from "../../../src/durable/queue/entry/open-queue.js";
+import { localQueues } from "../../../src/durable/queue/local-queues.js";
+import type { Job, Queue } from "../../../src/durable/queue/types.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
 import type { Result } from "../common/lines.js";
 import type { Call, Plan, Stages } from "../common/plan.js";

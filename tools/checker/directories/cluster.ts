@@ -1,9 +1,10 @@
 /** The simulator's back end for processes with data directories. */
-import { processName } from "../../../src/api/data-directory.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
-import { type Address, joinAddress, splitAddress } from "../../../src/core/model/address.js";
-import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
+
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
+import { processName } from "../../../src/peer/api/data-directory.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
+import { type Address, joinAddress, splitAddress } from "../../../src/protocol/core/model/address.js";
 import {
   defaultMaxPauseMs,
   VirtualDirectory,

@@ -24,7 +24,7 @@ export const checkIntervalMs = 2_000;
 const retryMaxMs = 10_000;
 /** After a partition, the replicas have this long to merge, once TCP has recovered. */
 const mergeMs = 10_000;
-/** How long the initial sync looks for further neighbors. See `src/core/maps/bootstrap.ts`. */
+/** How long the initial sync looks for further neighbors. See `src/protocol/core/maps/bootstrap.ts`. */
 const searchMs = 2_000;
 
 const never = Number.POSITIVE_INFINITY;

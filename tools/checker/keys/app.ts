@@ -1,14 +1,14 @@
 /** The application of the workloads `keys` and `locks`. It gives its store no options. */
 import { createHash } from "node:crypto";
-import type { Peer } from "../../../src/api/peer.js";
-import { KeysHandle } from "../../../src/keys/handle.js";
-import { openStore } from "../../../src/keys/open-store.js";
-import type { KeyEntry, Keys, Lock } from "../../../src/keys/types.js";
-import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
-import { registryOf } from "../../../src/queue/local-queues.js";
-import type { KeyTable } from "../../../src/queue/model/key-table.js";
-import { queueOfStore } from "../../../src/queue/model/store-name.js";
-import type { LocalQueue, Queue } from "../../../src/queue/types.js";
+import { KeysHandle } from "../../../src/durable/keys/handle.js";
+import { openStore } from "../../../src/durable/keys/open-store.js";
+import type { KeyEntry, Keys, Lock } from "../../../src/durable/keys/types.js";
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
+import { registryOf } from "../../../src/durable/queue/local-queues.js";
+import type { KeyTable } from "../../../src/durable/queue/model/key-table.js";
+import { queueOfStore } from "../../../src/durable/queue/model/store-name.js";
+import type { LocalQueue, Queue } from "../../../src/durable/queue/types.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
 import type { KeySighting, Result } from "../common/lines.js";
 import { lockTtlsMs } from "./load.js";

@@ -1,5 +1,5 @@
 /** The checks of locks. Their tokens are versions, so `versions.ts` checks those too. */
-import { lockPollMs } from "../../../src/queue/protocol/commands.js";
+import { lockPollMs } from "../../../src/durable/queue/protocol/commands.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type History, isBefore, type LineOf } from "../common/history.js";
 import { freezesOf, longestCalmMs, overlaps, type Span } from "../directories/conditions.js";

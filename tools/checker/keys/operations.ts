@@ -1,5 +1,5 @@
 /** The operations that only a store needs. The others are those of the workload `machines`. */
-import { openKeys } from "../../../src/keys/index.js";
+import { openKeys } from "../../../src/durable/keys/index.js";
 import type { Guarantee } from "../common/checks/violation.js";
 import type { CallRecord } from "../common/history.js";
 import type { KeySighting } from "../common/lines.js";

@@ -1,7 +1,8 @@
 /** The simulator's back end for machines that an operator starts and stops. */
-import { processName } from "../../../src/api/data-directory.js";
-import type { Peer } from "../../../src/api/peer.js";
-import type { Queue } from "../../../src/queue/types.js";
+
+import type { Queue } from "../../../src/durable/queue/types.js";
+import { processName } from "../../../src/peer/api/data-directory.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { defaultMaxPauseMs, type VirtualDirectoryUser } from "../../../src/sim/data-directory/virtual-directory.js";
 import type { Application } from "../common/host.js";
 import type { Outage, Slot } from "../common/plan.js";

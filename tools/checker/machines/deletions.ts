@@ -1,8 +1,9 @@
 /** Deletes a second queue and uses its name again, while all machines run or while some are away with their disks. */
-import type { Peer } from "../../../src/api/peer.js";
-import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
-import { registryOf } from "../../../src/queue/local-queues.js";
-import type { Queue } from "../../../src/queue/types.js";
+
+import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.js";
+import { registryOf } from "../../../src/durable/queue/local-queues.js";
+import type { Queue } from "../../../src/durable/queue/types.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { Dice } from "../common/dice.js";
 import type { VirtualHost } from "../common/virtual-host.js";
 import { readyMs } from "./changes.js";

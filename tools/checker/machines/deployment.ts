@@ -1,5 +1,5 @@
 /** The machines of one run, and an operator's means to change them. Time passes only while one of its methods waits. */
-import type { Queue } from "../../../src/queue/types.js";
+import type { Queue } from "../../../src/durable/queue/types.js";
 import { type Guarantee, type Violation, violation } from "../common/checks/violation.js";
 import { Dice } from "../common/dice.js";
 import { rejectionOf } from "../common/host.js";

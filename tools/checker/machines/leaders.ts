@@ -1,5 +1,5 @@
 /** Follows who leads and who votes, so that faults can be aimed, and so that a history shows it. */
-import type { VoterStatus } from "../../../src/queue/index.js";
+import type { VoterStatus } from "../../../src/durable/queue/index.js";
 import type { MachineCluster } from "./cluster.js";
 import type { Machine } from "./machine.js";
 

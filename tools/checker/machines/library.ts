@@ -1,9 +1,9 @@
 /** The code that a machine runs. `--release` and `--upgrade-from` find the same names in the last release. */
-import { deleteQueue } from "../../../src/queue/entry/delete-queue.js";
-import { openQueue } from "../../../src/queue/entry/open-queue.js";
-import { recoverQueue } from "../../../src/queue/entry/recover-queue.js";
-import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
-import { localQueues } from "../../../src/queue/local-queues.js";
+import { deleteQueue } from "../../../src/durable/queue/entry/delete-queue.js";
+import { openQueue } from "../../../src/durable/queue/entry/open-queue.js";
+import { recoverQueue } from "../../../src/durable/queue/entry/recover-queue.js";
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
+import { localQueues } from "../../../src/durable/queue/local-queues.js";
 import { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.js";
 import { ownLibrary } from "../common/library.js";
 import type { LibraryWithQueues } from "../queues/simulate.js";

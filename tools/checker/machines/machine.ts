@@ -1,6 +1,7 @@
 /** A machine with a data directory, and what can happen to its disk. */
-import type { Address } from "../../../src/core/model/address.js";
-import type { LocalQueue, Queue } from "../../../src/queue/types.js";
+
+import type { LocalQueue, Queue } from "../../../src/durable/queue/types.js";
+import type { Address } from "../../../src/protocol/core/model/address.js";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.js";
 import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
 import type { Dice } from "../common/dice.js";

@@ -1,6 +1,7 @@
 /** What the machines run. The operations and faults of this folder work on any application that uses one queue. */
-import type { Peer } from "../../../src/api/peer.js";
-import type { LocalQueue, Queue } from "../../../src/queue/types.js";
+
+import type { LocalQueue, Queue } from "../../../src/durable/queue/types.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import type { Dice } from "../common/dice.js";
 import type { Application } from "../common/host.js";
 import type { VirtualHost } from "../common/virtual-host.js";

@@ -15,7 +15,8 @@ export const accepted: readonly Accepted[] = [
   },
   {
     subject: "shards",
-    reason: "A host that was frozen for too long stops its tasks, until the others answer or it has declared them dead.",
+    reason:
+      "A host that was frozen for too long stops its tasks, until the others answer or it has declared them dead.",
     programs: /cut-and-stall/,
     changes: ["cut-and-stall, seconds with a task running twice: less"],
   },

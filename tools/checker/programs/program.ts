@@ -1,5 +1,5 @@
 /** Forms the programs of a subject, and converts them to and from text. */
-import { seededRandom } from "../../../src/core/random.js";
+import { seededRandom } from "../../../src/protocol/core/random.js";
 import { isSubjectName, type SubjectName, subjects } from "./subjects/index.js";
 
 /** A sequence of steps in one setup. */

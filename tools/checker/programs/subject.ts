@@ -1,7 +1,8 @@
 /** A subject is a part of the API: the steps from which programs are formed, and what to observe of them. */
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
-import type { openShards } from "../../../src/shards/index.js";
+
+import type { openShards } from "../../../src/durable/shards/index.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import type { TestNetwork, TestNetworkOptions } from "../../../src/sim/test-network.js";
 import type { StoryLibrary } from "../stories/app.js";
 import type { Facts } from "./facts.js";

@@ -1,7 +1,8 @@
 /** The application of plans with a durable queue, on both back ends. Apart from claims, it uses the public API. */
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
-import type { LocalQueue, Queue, QueueOptions } from "../../../src/queue/types.js";
+
+import type { LocalQueue, Queue, QueueOptions } from "../../../src/durable/queue/types.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
 import type { Snapshot } from "../common/lines.js";
 import type { Plan, Slot } from "../common/plan.js";

@@ -2,15 +2,16 @@
  * A worker that claims its jobs and chooses their next state, as the BullMQ backend does. The public API has no such
  * worker. It follows the retry policy of assigned jobs, so that the same checks apply to both.
  */
-import type { Peer } from "../../../src/api/peer.js";
-import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
-import { registryOf } from "../../../src/queue/local-queues.js";
-import type { AttributeValues } from "../../../src/queue/model/attributes.js";
-import { idOf, nameOf, settingsOf } from "../../../src/queue/model/records.js";
-import type { JobView } from "../../../src/queue/model/views.js";
-import type { Destination } from "../../../src/queue/protocol/commands.js";
-import type { Job, QueueSettings } from "../../../src/queue/types.js";
-import type { Grant } from "../../../src/queue/worker/claims.js";
+
+import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.js";
+import { registryOf } from "../../../src/durable/queue/local-queues.js";
+import type { AttributeValues } from "../../../src/durable/queue/model/attributes.js";
+import { idOf, nameOf, settingsOf } from "../../../src/durable/queue/model/records.js";
+import type { JobView } from "../../../src/durable/queue/model/views.js";
+import type { Destination } from "../../../src/durable/queue/protocol/commands.js";
+import type { Job, QueueSettings } from "../../../src/durable/queue/types.js";
+import type { Grant } from "../../../src/durable/queue/worker/claims.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import { type Host, rejectionOf } from "../common/host.js";
 import type { Labelled } from "../common/payloads.js";
 

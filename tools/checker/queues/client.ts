@@ -1,7 +1,7 @@
 /** The calling side of the queue's application. It records each call and its outcome. */
 
-import { recoverQueue } from "../../../src/queue/entry/recover-queue.js";
-import type { JobInfo, Queue, QueueSettings, ScheduleInfo } from "../../../src/queue/types.js";
+import { recoverQueue } from "../../../src/durable/queue/entry/recover-queue.js";
+import type { JobInfo, Queue, QueueSettings, ScheduleInfo } from "../../../src/durable/queue/types.js";
 import type { HandlerRun } from "../common/history.js";
 import { type Host, rejectionOf } from "../common/host.js";
 import type { FailedEntry, Result, Sighting } from "../common/lines.js";

@@ -1,8 +1,9 @@
 /** The simulator's back end for processes that store a queue in memory, or in a data directory of their own. */
-import { processName } from "../../../src/api/data-directory.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
-import { DirectoryStorage } from "../../../src/queue/host/directory-storage.js";
+
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
+import { processName } from "../../../src/peer/api/data-directory.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import {
   defaultMaxPauseMs,
   VirtualDirectory,

@@ -1,5 +1,5 @@
 /** Adds keys, retention, schedules, limits and claiming workers to a plan. Its faults and other calls stay as they are. */
-import type { QueueSettings } from "../../../src/queue/types.js";
+import type { QueueSettings } from "../../../src/durable/queue/types.js";
 import { Dice } from "../common/dice.js";
 import type { Call, Plan, Step } from "../common/plan.js";
 import { callersAt, callTimesOf } from "./draw-calls.js";

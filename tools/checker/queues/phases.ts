@@ -1,6 +1,6 @@
 /** What the checker does with a queue after the last fault. */
 
-import type { QueueStatus } from "../../../src/queue/types.js";
+import type { QueueStatus } from "../../../src/durable/queue/types.js";
 import { callsSettle } from "../common/checks/calls.js";
 import { hadOutage } from "../common/checks/conditions.js";
 import { boundedConcurrency } from "../common/checks/jobs.js";

@@ -1,7 +1,7 @@
 /** Runs the plans of the workloads `queues` and `stalls`. */
 
-import { openQueue } from "../../../src/queue/entry/open-queue.js";
-import { localQueues } from "../../../src/queue/local-queues.js";
+import { openQueue } from "../../../src/durable/queue/entry/open-queue.js";
+import { localQueues } from "../../../src/durable/queue/local-queues.js";
 import type { Library } from "../common/library.js";
 import type { Plan } from "../common/plan.js";
 import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";

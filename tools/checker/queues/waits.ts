@@ -1,6 +1,7 @@
 /** `waitFor` in the workloads `queues`, `stalls` and `directories`: which plans call it, and what must hold. */
-import type { HearsayError } from "../../../src/api/errors.js";
-import type { AddOptions, Queue } from "../../../src/queue/types.js";
+
+import type { AddOptions, Queue } from "../../../src/durable/queue/types.js";
+import type { HearsayError } from "../../../src/peer/api/errors.js";
 import { type Violation, violation } from "../common/checks/violation.js";
 import { type CallRecord, type History, isBefore, type LineOf } from "../common/history.js";
 import { type Host, rejectionOf } from "../common/host.js";

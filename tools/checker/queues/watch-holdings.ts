@@ -1,9 +1,9 @@
 /** Records which jobs a replica holds and how much it receives. The public API shows neither. */
 
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
-import type { Endpoint } from "../../../src/queue/endpoint/endpoint.js";
-import { registryOf } from "../../../src/queue/local-queues.js";
+import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.js";
+import { registryOf } from "../../../src/durable/queue/local-queues.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import type { Host } from "../common/host.js";
 
 /** How often a replica records its jobs. */

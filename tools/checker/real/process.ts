@@ -72,7 +72,8 @@ if ("seed" in settings) {
   };
   // The module is named by a variable, so that the bundler leaves the import to the installed package.
   const queueLibrary = plan.queue && (settings.release ? new URL("queue.js", settings.library).href : "hearsay/queue");
-  const queues: typeof import("../../../src/queue/index.js") | undefined = queueLibrary && (await import(queueLibrary));
+  const queues: typeof import("../../../src/durable/queue/index.js") | undefined =
+    queueLibrary && (await import(queueLibrary));
   let isOpen = false;
   const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);
   const { dataDir } = settings.peer;

@@ -1,7 +1,7 @@
 /** Runs Vitest, the workloads, the comparison with Redis and the aging benchmark, and reads what they have found. */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { exitFailed } from "../../../src/cli/exit-codes.js";
+import { exitFailed } from "../../../src/operate/cli/exit-codes.js";
 import { type DifferentialEvent, describe } from "../../differential/output.js";
 import type { Workload } from "../../differential/workloads.js";
 import { checkCommand } from "../options.js";

@@ -1,8 +1,8 @@
 /** `npm run check -- --for <time>`, which `.ci/search` runs after the installation. */
 import { randomInt } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { exitInterrupted } from "../../../src/cli/exit-codes.js";
-import { type Random, sample, seededRandom } from "../../../src/core/random.js";
+import { exitInterrupted } from "../../../src/operate/cli/exit-codes.js";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
 import { type Options, randomSeedMax } from "../options.js";
 import { type AnyWorkload, simulatedWorkloads } from "../workloads.js";
 import { Commands } from "./commands.js";

@@ -1,5 +1,5 @@
 /** The kinds of work in a search. Each draws its order and its seeds from one random seed. */
-import { type Random, sample, seededRandom } from "../../../src/core/random.js";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
 import { workloads } from "../../differential/workloads.js";
 import { type Options, wordsOfVersions } from "../options.js";
 import type { AnyWorkload } from "../workloads.js";

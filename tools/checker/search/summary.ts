@@ -1,5 +1,5 @@
 /** The result of a search. */
-import { exitFailed, exitFine, exitTimeout } from "../../../src/cli/exit-codes.js";
+import { exitFailed, exitFine, exitTimeout } from "../../../src/operate/cli/exit-codes.js";
 import type { Failure, Outcome } from "./job.js";
 
 const messageMaxLength = 1_500;

@@ -1,7 +1,8 @@
 /** Puts hosts of the last release into a test network. */
-import type { peerConfig } from "../../../src/core/config.js";
+
+import type { openShards } from "../../../src/durable/shards/index.js";
 import type { Peer, TestNetwork, TestPeerOptions } from "../../../src/index.js";
-import type { openShards } from "../../../src/shards/index.js";
+import type { peerConfig } from "../../../src/protocol/core/config.js";
 import type { virtualClassicSide } from "../../../src/sim/classic-side.js";
 import { type StartPeer, startKey, type VirtualPeer } from "../../../src/sim/virtual-peer.js";
 

@@ -1,4 +1,8 @@
 /** Runs the plans whose hosts call `serve`, on the public API and a test network. */
+
+import { openKeys } from "../../../src/durable/keys/index.js";
+import { openShards, type Shards, type StatefulCall } from "../../../src/durable/shards/index.js";
+import { Runtime } from "../../../src/durable/shards/runtime.js";
 import {
   AnswerError,
   createTestNetwork,
@@ -8,9 +12,6 @@ import {
   type TestNetwork,
   type TestPeerOptions,
 } from "../../../src/index.js";
-import { openKeys } from "../../../src/keys/index.js";
-import { openShards, type Shards, type StatefulCall } from "../../../src/shards/index.js";
-import { Runtime } from "../../../src/shards/runtime.js";
 import { type StartPeer, startKey, VirtualPeer } from "../../../src/sim/virtual-peer.js";
 import { Dice } from "../common/dice.js";
 import type { Outcome } from "../report.js";

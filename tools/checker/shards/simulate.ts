@@ -6,9 +6,9 @@ import {
   type TestNetwork,
   type TestPeerOptions,
 } from "../../../src/index.js";
-import "../../../src/keys/index.js";
-import { openShards, type Shards } from "../../../src/shards/index.js";
-import { Runtime } from "../../../src/shards/runtime.js";
+import "../../../src/durable/keys/index.js";
+import { openShards, type Shards } from "../../../src/durable/shards/index.js";
+import { Runtime } from "../../../src/durable/shards/runtime.js";
 import { Dice } from "../common/dice.js";
 import type { Outcome } from "../report.js";
 import { Ledger, type Opening } from "./ledger.js";

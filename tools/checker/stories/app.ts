@@ -1,15 +1,15 @@
 /** One process of a story: the program of its service, on the public API of a build. */
 import type { BackendFactory, Worker } from "bullmq";
-import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import type { Peer } from "../../../src/api/peer.js";
-import type { createBackendFactory } from "../../../src/bullmq/index.js";
 import type {
   localQueues,
   openQueue,
   recoverQueue,
   reinstateDirectory,
   retireDirectory,
-} from "../../../src/queue/index.js";
+} from "../../../src/durable/queue/index.js";
+import type { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
+import type { Peer } from "../../../src/peer/api/peer.js";
 import type { createTestNetwork, TestNetwork } from "../../../src/sim/test-network.js";
 import { loadBullmq, type VirtualBullmq } from "../bullmq/virtual-bullmq.js";
 import type { Program, Service } from "./story.js";

@@ -4,7 +4,7 @@
  */
 import { type IQueueBackend, Queue } from "bullmq";
 import { Redis } from "ioredis";
-import { moveQueue } from "../../../src/bullmq/index.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.js";
 import { type AnyQueue, queueName, type Side } from "../side.js";
 
 /** The workers of a run have BullMQ's default limit for stalls. */

@@ -12,7 +12,7 @@
  * No move can undo what the target has done without knowing the source. So the application uses each job ID and
  * deduplication ID at most once, and none if it has workers. The runs of intervals before the move are not compared.
  */
-import { moveQueue } from "../../../src/bullmq/index.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.js";
 import type { Backend } from "../backends.js";
 import { runOnBoth, type Setting, situationOf } from "../calls/pair.js";
 import { type Call, perform } from "../calls/program.js";

@@ -1,7 +1,7 @@
 /** What keeps a move from finishing at once, apart from a kill. After each, no queue may be left paused. */
 import type { IQueueBackend } from "bullmq";
-import { HearsayError } from "../../../src/api/errors.js";
-import { moveQueue } from "../../../src/bullmq/index.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.js";
+import { HearsayError } from "../../../src/peer/api/errors.js";
 import type { Difference } from "../compare.js";
 import { firstDifference } from "../compare.js";
 import type { Side } from "../side.js";

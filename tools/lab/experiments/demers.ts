@@ -8,7 +8,7 @@
  *
  * It is here for comparison. Hearsay has trees and repair, so its messages reach every peer.
  */
-import { type Random, seededRandom } from "../../../src/core/random.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
 import type { Panel } from "../picture/picture.js";
 import type { Values } from "./broadcast.js";
 import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";

@@ -8,8 +8,8 @@
  * Our messages have one random publisher. Our overlay has settled before, and its trees have grown, as in any network
  * that is not new.
  */
-import type { Address } from "../../../src/core/model/address.js";
-import { type Random, sample, seededRandom } from "../../../src/core/random.js";
+import type { Address } from "../../../src/protocol/core/model/address.js";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
 import { VirtualNetwork } from "../../../src/sim/network.js";
 import type { LatencyDraw } from "../../../src/sim/paths.js";
 import type { Panel } from "../picture/picture.js";

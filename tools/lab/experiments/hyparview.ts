@@ -10,7 +10,7 @@
  * paper has 10,000 peers. The measures depend on the size, so each one is compared with that of a random graph with the
  * same degrees.
  */
-import { seededRandom } from "../../../src/core/random.js";
+import { seededRandom } from "../../../src/protocol/core/random.js";
 import type { Panel } from "../picture/picture.js";
 import type { Progress, Values } from "./broadcast.js";
 import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";

@@ -5,9 +5,9 @@
  * Each run grows a new network from one random seed. Latencies are 10 to 50 ms, drawn for each packet. All options are
  * the defaults. No messages are published, because their traffic would only give earlier signs of life.
  */
-import type { ClassicMessage } from "../../../src/core/classic.js";
-import type { PeerId } from "../../../src/core/model/identity.js";
-import type { Message } from "../../../src/core/model/message.js";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
+import type { PeerId } from "../../../src/protocol/core/model/identity.js";
+import type { Message } from "../../../src/protocol/core/model/message.js";
 import { messageBytes } from "../../../src/sim/message-bytes.js";
 import type { Progress, Values } from "./broadcast.js";
 import { Opinions } from "./opinions.js";

@@ -10,8 +10,8 @@
  * In addition, the time until the last peer had each message is measured. Maelstrom tells its peers their neighbors.
  * Our peers find each other before the clock starts.
  */
-import type { PeerTuning } from "../../../src/core/config.js";
-import { seededRandom } from "../../../src/core/random.js";
+import type { PeerTuning } from "../../../src/protocol/core/config.js";
+import { seededRandom } from "../../../src/protocol/core/random.js";
 import type { Panel } from "../picture/picture.js";
 import type { Progress, Values } from "./broadcast.js";
 import { type Experiment, rowsOf, runsOf, valuesOf } from "./experiment.js";

@@ -2,7 +2,7 @@
  * The overlay as a graph, with the measures of papers on overlays: clustering, shortest paths, degrees, and the reach
  * of a flood after a crash.
  */
-import { type Random, sample } from "../../../src/core/random.js";
+import { type Random, sample } from "../../../src/protocol/core/random.js";
 import type { ExperimentWorld } from "./world.js";
 
 /** The neighbors of each peer, by number. Both sides know each link. */

@@ -7,7 +7,7 @@
  * The paper has curves and few numbers. Its text says that with one sender, nothing is redundant once the tree exists.
  * It compares with a flood over the same links, so a flood on our overlay is measured, too.
  */
-import { seededRandom } from "../../../src/core/random.js";
+import { seededRandom } from "../../../src/protocol/core/random.js";
 import type { Panel } from "../picture/picture.js";
 import { crashRun, goalOf, leastToTalk, type Progress, steadyRun, type Values } from "./broadcast.js";
 import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";

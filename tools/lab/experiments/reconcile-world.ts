@@ -3,33 +3,33 @@
  * and no member list.
  */
 
-import { AntiEntropy, type AntiEntropyEvent } from "../../../src/core/anti-entropy/anti-entropy.js";
-import { noDigests } from "../../../src/core/anti-entropy/digest-index.js";
-import type { ComponentContext } from "../../../src/core/component.js";
+import { AntiEntropy, type AntiEntropyEvent } from "../../../src/protocol/core/anti-entropy/anti-entropy.js";
+import { noDigests } from "../../../src/protocol/core/anti-entropy/digest-index.js";
+import type { ComponentContext } from "../../../src/protocol/core/component.js";
 import {
   type HistoryConfig,
   type HistoryLimits,
   peerDefaults,
   type ReconcileConfig,
-} from "../../../src/core/config.js";
-import type { LinkId } from "../../../src/core/effects.js";
-import { Gaps, type GapsEvent } from "../../../src/core/history/gaps.js";
-import { History } from "../../../src/core/history/history.js";
-import { Inventory } from "../../../src/core/history/inventory.js";
-import { RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
-import { RepairSender, type RepairSenderEvent } from "../../../src/core/history/repair-sender.js";
-import { Sequencer } from "../../../src/core/history/sequencer.js";
-import type { Address } from "../../../src/core/model/address.js";
-import type { Batch } from "../../../src/core/model/batch.js";
-import { type Neighbor, type PeerId, parsePeerId } from "../../../src/core/model/identity.js";
-import type { Message } from "../../../src/core/model/message.js";
-import type { Gap } from "../../../src/core/peer-events.js";
-import { Plumtree, type PlumtreeEvent } from "../../../src/core/plumtree/plumtree.js";
-import { type Random, seededRandom } from "../../../src/core/random.js";
-import { Timers } from "../../../src/core/timing/timers.js";
-import { createTiming } from "../../../src/core/timing/timing.js";
-import type { Writable } from "../../../src/core/writable.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../../src/wire/native.js";
+} from "../../../src/protocol/core/config.js";
+import type { LinkId } from "../../../src/protocol/core/effects.js";
+import { Gaps, type GapsEvent } from "../../../src/protocol/core/history/gaps.js";
+import { History } from "../../../src/protocol/core/history/history.js";
+import { Inventory } from "../../../src/protocol/core/history/inventory.js";
+import { RepairFetcher } from "../../../src/protocol/core/history/repair-fetcher.js";
+import { RepairSender, type RepairSenderEvent } from "../../../src/protocol/core/history/repair-sender.js";
+import { Sequencer } from "../../../src/protocol/core/history/sequencer.js";
+import type { Address } from "../../../src/protocol/core/model/address.js";
+import type { Batch } from "../../../src/protocol/core/model/batch.js";
+import { type Neighbor, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.js";
+import type { Message } from "../../../src/protocol/core/model/message.js";
+import type { Gap } from "../../../src/protocol/core/peer-events.js";
+import { Plumtree, type PlumtreeEvent } from "../../../src/protocol/core/plumtree/plumtree.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
+import { Timers } from "../../../src/protocol/core/timing/timers.js";
+import { createTiming } from "../../../src/protocol/core/timing/timing.js";
+import type { Writable } from "../../../src/protocol/core/writable.js";
+import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
 
 /** Limits and intervals that differ from the defaults. */
 export interface WorldOptions {

@@ -3,10 +3,10 @@
  *
  * The peers have only histories and reconciliation, on a link with 20 ms latency.
  */
-import { type Batch, NewBatch } from "../../../src/core/model/batch.js";
-import { parsePeerId } from "../../../src/core/model/identity.js";
-import { type Random, sample, seededRandom } from "../../../src/core/random.js";
-import { encodeNative } from "../../../src/wire/native.js";
+import { type Batch, NewBatch } from "../../../src/protocol/core/model/batch.js";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
+import { encodeNative } from "../../../src/protocol/wire/native.js";
 import type { Values } from "./broadcast.js";
 import { ReconcileWorld } from "./reconcile-world.js";
 import type { Goal } from "./rows.js";

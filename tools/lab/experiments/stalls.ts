@@ -7,8 +7,8 @@
  * go out after the stall. A Node.js process stalls as a whole (`frozen`): its timers are late, and come first
  * afterwards.
  */
-import { joinAddress } from "../../../src/core/model/address.js";
-import { type Random, sample, seededRandom } from "../../../src/core/random.js";
+import { joinAddress } from "../../../src/protocol/core/model/address.js";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
 import { VirtualNetwork } from "../../../src/sim/network.js";
 import type { VirtualProcess } from "../../../src/sim/process.js";
 import type { Progress, Values } from "./broadcast.js";

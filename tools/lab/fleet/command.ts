@@ -1,9 +1,9 @@
 /** `npm run lab -- fleet`: runs a simulated fleet, and prints its figures. */
 import { Command, InvalidArgumentError, Option } from "commander";
-import { coresValue, costValue } from "../../../src/cli/commands/sim/processor-options.js";
-import { exitFailed, exitFine } from "../../../src/cli/exit-codes.js";
-import { countValue, durationValue, latencyValue } from "../../../src/cli/options/values.js";
-import { type PeerTuning, peerConfig } from "../../../src/core/config.js";
+import { coresValue, costValue } from "../../../src/operate/cli/commands/sim/processor-options.js";
+import { exitFailed, exitFine } from "../../../src/operate/cli/exit-codes.js";
+import { countValue, durationValue, latencyValue } from "../../../src/operate/cli/options/values.js";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
 import type { ProcessorModel } from "../../../src/sim/processors/model.js";
 import { type FleetOptions, type FleetReport, runFleet } from "./fleet.js";
 import { type Kind, kinds } from "./load.js";

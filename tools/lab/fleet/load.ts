@@ -1,5 +1,5 @@
 /** Generates a fleet's load through the public API, and records the outcomes. */
-import type { Random } from "../../../src/core/random.js";
+import type { Random } from "../../../src/protocol/core/random.js";
 import type { VirtualPeer } from "../../../src/sim/virtual-peer.js";
 
 type Peer = VirtualPeer["peer"];

@@ -1,9 +1,9 @@
 /** The peers of a fleet on a virtual network with simulated CPUs, and the counts of their work. */
 
-import { type PeerTuning, peerConfig } from "../../../src/core/config.js";
-import { type Address, joinAddress } from "../../../src/core/model/address.js";
-import { parsePeerId } from "../../../src/core/model/identity.js";
-import { type Random, seededRandom } from "../../../src/core/random.js";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
 import { virtualClassicSide } from "../../../src/sim/classic-side.js";
 import { messageBytes } from "../../../src/sim/message-bytes.js";
 import { VirtualNetwork } from "../../../src/sim/network.js";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
 import { inQueues } from "../state.js";

@@ -1,4 +1,4 @@
-import type { JobAnswer } from "../../../src/http/schemas.js";
+import type { JobAnswer } from "../../../src/operate/http/schemas.js";
 import { handlerGoesOn, type JobAction } from "../action-client.js";
 import { printableText } from "../escapes.js";
 import type { QueueProps } from "./queue-state.js";

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { JobAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { JobAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
 import { purgeRemark } from "../action-client.js";
 import { printableText } from "../escapes.js";
 import { counted, formatNumber } from "../format.js";

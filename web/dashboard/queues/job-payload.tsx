@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { JobAnswer, JobPayloadAnswer } from "../../../src/http/schemas.js";
+import type { JobAnswer, JobPayloadAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { formOf, shownValue } from "../reader.js";
 import type { QueueProps } from "./queue-state.js";

@@ -1,4 +1,4 @@
-import type { JobAnswer } from "../../../src/http/schemas.js";
+import type { JobAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { startOf } from "../format.js";
 import { queueLink } from "../place.js";

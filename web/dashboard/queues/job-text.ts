@@ -1,5 +1,5 @@
 /** Formats a job's times and attempts. */
-import type { JobAnswer } from "../../../src/http/schemas.js";
+import type { JobAnswer } from "../../../src/operate/http/schemas.js";
 import { counted, formatDuration, formatLatency, formatNumber } from "../format.js";
 import { now } from "../now.js";
 

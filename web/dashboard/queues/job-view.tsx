@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { JobDetailsAnswer } from "../../../src/http/schemas.js";
+import type { JobDetailsAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
 import { queueLink } from "../place.js";
@@ -15,7 +15,7 @@ import { type QueueProps, queues } from "./queue-state.js";
 import { Troubles } from "./queue-troubles.js";
 import { useAnswer } from "./use-answer.js";
 
-/** As in src/queue/model/records.ts. */
+/** As in src/durable/queue/model/records.ts. */
 const storedErrorMax = 1_000;
 const restMs = 2_500;
 /** A whole log can have megabytes. */

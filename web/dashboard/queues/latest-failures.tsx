@@ -1,5 +1,5 @@
 import { useEffect } from "preact/hooks";
-import type { JobsAnswer, QueueAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { JobsAnswer, QueueAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
 import type { Endpoint } from "../endpoint.js";
 import { printableText } from "../escapes.js";
 import { queueLink } from "../place.js";

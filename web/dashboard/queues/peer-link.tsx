@@ -1,4 +1,4 @@
-import type { PeerRef } from "../../../src/http/schemas.js";
+import type { PeerRef } from "../../../src/operate/http/schemas.js";
 import { keyOf } from "../../graph/picture.js";
 import { open } from "../action-client.js";
 import { printableText } from "../escapes.js";

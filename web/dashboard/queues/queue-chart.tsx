@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { QueueHistoryAnswer } from "../../../src/http/schemas.js";
+import type { QueueHistoryAnswer } from "../../../src/operate/http/schemas.js";
 import { counted, formatNumber, formatTime } from "../format.js";
 import { queueLink } from "../place.js";
 import { inQueues } from "../state.js";

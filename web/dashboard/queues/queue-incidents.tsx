@@ -1,5 +1,5 @@
 import { computed } from "@preact/signals";
-import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
 import type { Endpoint } from "../endpoint.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";

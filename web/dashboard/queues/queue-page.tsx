@@ -1,5 +1,5 @@
 import { useRef, useState } from "preact/hooks";
-import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
 import { ActionButton } from "../actions-view.js";
 import { printableText } from "../escapes.js";
 import { formatDuration, formatNumber, formatRate } from "../format.js";

@@ -1,6 +1,6 @@
 /** The status of all queues. */
 import { signal } from "@preact/signals";
-import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
 import type { ActionClient } from "../action-client.js";
 import type { Endpoint } from "../endpoint.js";
 import { Survey, useSurvey } from "./surveyed.js";

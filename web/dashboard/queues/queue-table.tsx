@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import type { QueueAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { QueueAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
 import type { Endpoint } from "../endpoint.js";
 import { printableText } from "../escapes.js";
 import { counted, formatDuration, formatNumber, formatRate } from "../format.js";

@@ -1,4 +1,4 @@
-import type { ReplicationAnswer } from "../../../src/http/schemas.js";
+import type { ReplicationAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
 import { PeerLink } from "./peer-link.js";

@@ -1,4 +1,4 @@
-import type { QueueStatusAnswer, StoreStatusAnswer } from "../../../src/http/schemas.js";
+import type { QueueStatusAnswer, StoreStatusAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted } from "../format.js";
 import { missingVoterCount } from "./queue-voters.js";

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { ReplicationAnswer } from "../../../src/http/schemas.js";
+import type { ReplicationAnswer } from "../../../src/operate/http/schemas.js";
 import { keyOf } from "../../graph/picture.js";
 import { counted } from "../format.js";
 import { PeerLink } from "./peer-link.js";

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { SchedulesAnswer } from "../../../src/http/schemas.js";
+import type { SchedulesAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { relativeTime } from "./job-text.js";
 import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.js";

@@ -1,7 +1,7 @@
 /** Follows the status of all queues, or of all stores, for every view that shows some of it. */
 import { computed, type Signal, signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { PeerRef, QueueAnswer, ReplicationAnswer } from "../../../src/http/schemas.js";
+import type { PeerRef, QueueAnswer, ReplicationAnswer } from "../../../src/operate/http/schemas.js";
 import { isEnded, statusOf } from "../../graph/picture.js";
 import type { Endpoint } from "../endpoint.js";
 import { counted, formatNumber } from "../format.js";

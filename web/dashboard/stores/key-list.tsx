@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { StoreKeysAnswer, StoreValueAnswer } from "../../../src/http/schemas.js";
+import type { StoreKeysAnswer, StoreValueAnswer } from "../../../src/operate/http/schemas.js";
 import type { Endpoint } from "../endpoint.js";
 import { printableText } from "../escapes.js";
 import { formatBytes, formatDuration } from "../format.js";

@@ -1,5 +1,5 @@
 import { useRef } from "preact/hooks";
-import type { StoreStatusAnswer } from "../../../src/http/schemas.js";
+import type { StoreStatusAnswer } from "../../../src/operate/http/schemas.js";
 import type { Endpoint } from "../endpoint.js";
 import { printableText } from "../escapes.js";
 import { formatBytes, formatNumber } from "../format.js";

@@ -1,6 +1,6 @@
 /** The status of all key-value stores. */
 import { computed } from "@preact/signals";
-import type { StoreStatusAnswer } from "../../../src/http/schemas.js";
+import type { StoreStatusAnswer } from "../../../src/operate/http/schemas.js";
 import { missingVoterCount } from "../queues/queue-voters.js";
 import { Survey } from "../queues/surveyed.js";
 

@@ -1,4 +1,4 @@
-import type { StoreAnswer } from "../../../src/http/schemas.js";
+import type { StoreAnswer } from "../../../src/operate/http/schemas.js";
 import { printableText } from "../escapes.js";
 import { counted, formatBytes, formatNumber } from "../format.js";
 import { storeLink } from "../place.js";

@@ -1,6 +1,6 @@
 /** The classic network on the site's first page. It runs at the reader's pace, and keeps what a picture of it needs. */
-import type { ClassicPeerEvent } from "../../../src/classic/classic-peer-core.js";
-import type { ClassicMessage } from "../../../src/core/classic.js";
+import type { ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.js";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
 import { classicTextOf } from "../../../src/sim/classic-text.js";
 import { ClassicNetwork, type Knowledge } from "../story/classic/network.js";
 

@@ -145,7 +145,7 @@ export const steps: readonly StoryStep[] = [
           "broke down halfway, the rest would never hear.",
       },
     ],
-    code: "src/core/publish/publisher.ts",
+    code: "src/protocol/core/publish/publisher.ts",
     papers: [{ name: "Epidemic algorithms, 1987", address: "https://doi.org/10.1145/41840.41841" }],
   },
   {
@@ -169,7 +169,7 @@ export const steps: readonly StoryStep[] = [
           `But ${wasted} of the ${copies} copies were wasted: they came to peers that knew already.`,
       },
     ],
-    code: "src/core/membership/views.ts",
+    code: "src/protocol/core/membership/views.ts",
     papers: [hyParView],
   },
   {
@@ -194,7 +194,7 @@ export const steps: readonly StoryStep[] = [
           "Each peer hears the news from exactly one other.",
       },
     ],
-    code: "src/core/plumtree/trees.ts",
+    code: "src/protocol/core/plumtree/trees.ts",
     papers: [plumtree],
   },
   {
@@ -219,7 +219,7 @@ export const steps: readonly StoryStep[] = [
           `${choice} learned that they had missed some, and asked for it. All ${behind} of them got it after all, a moment later.`,
       },
     ],
-    code: "src/core/plumtree/plumtree.ts",
+    code: "src/protocol/core/plumtree/plumtree.ts",
     papers: [plumtree],
   },
   {
@@ -256,7 +256,7 @@ export const steps: readonly StoryStep[] = [
           "not. So all agree that it is dead.",
       },
     ],
-    code: "src/core/failure/suspicion.ts",
+    code: "src/protocol/core/failure/suspicion.ts",
     papers: [
       { name: "SWIM, 2002", address: "https://doi.org/10.1109/DSN.2002.1028914" },
       { name: "Lifeguard, 2017", address: "https://arxiv.org/abs/1707.00788" },
@@ -299,7 +299,7 @@ export const steps: readonly StoryStep[] = [
           "and gave each other what was missing. Each peer keeps news for ten minutes: a longer cut can lose some.",
       },
     ],
-    code: "src/core/anti-entropy/anti-entropy.ts",
+    code: "src/protocol/core/anti-entropy/anti-entropy.ts",
     papers: [{ name: "Range-based set reconciliation, 2022", address: "https://arxiv.org/abs/2212.13567" }],
   },
   {
@@ -337,7 +337,7 @@ export const steps: readonly StoryStep[] = [
           `Hearsay’s links work both ways, and its peers replace lost neighbors, so it is still at ${percent} %.`,
       },
     ],
-    code: "src/core/membership/overlay.ts",
+    code: "src/protocol/core/membership/overlay.ts",
     papers: [hyParView],
   },
 ];

@@ -1,17 +1,17 @@
 /** The checker itself: its plans, and for each guarantee a bug that it must report. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { DispatchedJob } from "../../../../src/api/calls/jobs/dispatched-job.js";
-import { Isolation } from "../../../../src/api/calls/jobs/isolation.js";
-import { WorkerSlots } from "../../../../src/api/calls/jobs/worker-slots.js";
-import { Request } from "../../../../src/api/calls/requester.js";
-import { CoreEventSink } from "../../../../src/api/core-event-sink.js";
-import { Presence } from "../../../../src/api/maps/views.js";
-import { Peer } from "../../../../src/api/peer.js";
-import { Absence } from "../../../../src/core/history/absence.js";
-import { FinalSync } from "../../../../src/core/history/final-sync.js";
-import { Sequencer } from "../../../../src/core/history/sequencer.js";
-import { broadcastLimits } from "../../../../src/core/session/lane.js";
+import { DispatchedJob } from "../../../../src/peer/api/calls/jobs/dispatched-job.js";
+import { Isolation } from "../../../../src/peer/api/calls/jobs/isolation.js";
+import { WorkerSlots } from "../../../../src/peer/api/calls/jobs/worker-slots.js";
+import { Request } from "../../../../src/peer/api/calls/requester.js";
+import { CoreEventSink } from "../../../../src/peer/api/core-event-sink.js";
+import { Presence } from "../../../../src/peer/api/maps/views.js";
+import { Peer } from "../../../../src/peer/api/peer.js";
+import { Absence } from "../../../../src/protocol/core/history/absence.js";
+import { FinalSync } from "../../../../src/protocol/core/history/final-sync.js";
+import { Sequencer } from "../../../../src/protocol/core/history/sequencer.js";
+import { broadcastLimits } from "../../../../src/protocol/core/session/lane.js";
 import { drawPlan } from "../../../../tools/checker/common/draw-plan.js";
 import { type Call, isSubscribed, type Plan } from "../../../../tools/checker/common/plan.js";
 import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";

@@ -5,7 +5,7 @@ import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.
 
 const planOf = (name) => JSON.parse(readFileSync(new URL(`limits/${name}.json`, import.meta.url), "utf8"));
 
-/** A publisher mistakes a delay for a slow link: see `src/core/timing/ack-delay.ts`. */
+/** A publisher mistakes a delay for a slow link: see `src/protocol/core/timing/ack-delay.ts`. */
 const plan = planOf("a-busy-relay");
 
 test("a busy relay delays messages, and violates no other guarantee", async () => {
@@ -18,7 +18,7 @@ test("the same plan delays no message if no peer needs a relay", async () => {
   expect((await simulatePeers({ ...plan, slots })).violations).toEqual([]);
 });
 
-/** Answers of up to 16 KiB bypass the uplink window: see `smallMaxBytes` in `src/core/session/reliable-sender.ts`. */
+/** Answers of up to 16 KiB bypass the uplink window: see `smallMaxBytes` in `src/protocol/core/session/reliable-sender.ts`. */
 const saved = planOf("small-answers-on-a-narrow-uplink");
 // A worker's pause would hide the silence.
 const burst = { ...saved, slots: saved.slots.map((slot) => ({ maxPauseMs: 0, ...slot })) };

@@ -1,7 +1,7 @@
 /** The checker's handoffs and shared addresses: the plans that have them, and the bugs that they must reveal. */
 import { afterEach, expect, test, vi } from "vitest";
-import { UnclaimedMessages } from "../../../../src/api/subscribe/unclaimed-messages.js";
-import { DuplicateAddresses } from "../../../../src/core/directory/duplicate-addresses.js";
+import { UnclaimedMessages } from "../../../../src/peer/api/subscribe/unclaimed-messages.js";
+import { DuplicateAddresses } from "../../../../src/protocol/core/directory/duplicate-addresses.js";
 import { drawPlan } from "../../../../tools/checker/common/draw-plan.js";
 import { withDrawnHandoffs } from "../../../../tools/checker/common/handoffs.js";
 import type { Plan, Slot } from "../../../../tools/checker/common/plan.js";

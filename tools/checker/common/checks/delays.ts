@@ -1,7 +1,7 @@
 /** Upper bounds for delays between healthy processes, derived from link speeds, latency, handler times and pauses. */
-import { sliceMs } from "../../../../src/api/scheduling/handler-slices.js";
-import { suspicionMaxMs } from "../../../../src/core/failure/suspicion.js";
-import { smallNetworkMax } from "../../../../src/core/model/members.js";
+import { sliceMs } from "../../../../src/peer/api/scheduling/handler-slices.js";
+import { suspicionMaxMs } from "../../../../src/protocol/core/failure/suspicion.js";
+import { smallNetworkMax } from "../../../../src/protocol/core/model/members.js";
 import { receiveBuffer } from "../../../../src/sim/receive-buffers.js";
 import type { CallRecord, HandlerRun, History, ProcessRecord } from "../history.js";
 import { isKind, isSubscribed } from "../plan.js";

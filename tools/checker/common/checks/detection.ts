@@ -1,5 +1,5 @@
 /** Checks that killed, frozen and cut-off processes are declared dead in the documented time. */
-import { smallNetworkMax } from "../../../../src/core/model/members.js";
+import { smallNetworkMax } from "../../../../src/protocol/core/model/members.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import type { Outage } from "../plan.js";
 import { detectionMs, hadOutage, listedSince } from "./conditions.js";

@@ -1,8 +1,8 @@
 /** Checks that each `gap` has a cause. */
 
-import { peerConfig } from "../../../../src/core/config.js";
-import { unretainedSeqMin } from "../../../../src/core/model/batch.js";
-import { smallNetworkMax } from "../../../../src/core/model/members.js";
+import { peerConfig } from "../../../../src/protocol/core/config.js";
+import { unretainedSeqMin } from "../../../../src/protocol/core/model/batch.js";
+import { smallNetworkMax } from "../../../../src/protocol/core/model/members.js";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { isKind, isSubscribed, tuningOf } from "../plan.js";
 import { detectionMs, gossipMs, listedSince } from "./conditions.js";

@@ -1,7 +1,7 @@
 /** Checks of messages: order, acknowledgements and losses. */
 
-import { partBytesOf } from "../../../../src/api/outbound/multipart.js";
-import { groupMax } from "../../../../src/api/scheduling/handler-queue.js";
+import { partBytesOf } from "../../../../src/peer/api/outbound/multipart.js";
+import { groupMax } from "../../../../src/peer/api/scheduling/handler-queue.js";
 import {
   type CallRecord,
   type HandlerRun,

@@ -1,5 +1,5 @@
 /** Elections: the candidates for one task stall, are cut off, end and join. Each step is observed until all is quiet. */
-import type { Peer } from "../../../../src/api/peer.js";
+import type { Peer } from "../../../../src/peer/api/peer.js";
 import { exactly, type Facts, fault, seconds } from "../facts.js";
 import { countOf, type Scene, type Step, type Subject } from "../subject.js";
 import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.js";

@@ -1,5 +1,5 @@
 /** The processes of an election or of shards, the faults that strike them, and the tasks that run in them. */
-import type { Peer } from "../../../../src/api/peer.js";
+import type { Peer } from "../../../../src/peer/api/peer.js";
 import type { Scene } from "../subject.js";
 
 /** The options of all hosts. */

@@ -2,8 +2,9 @@
  * Shards: their hosts join, drain, crash, stall and are cut off, while a client keeps calling a counter in each shard.
  * The same hosts run a second set of shards, which are tasks. Each step is observed until all is quiet.
  */
-import type { Peer } from "../../../../src/api/peer.js";
-import type { Shard, ShardContext, ShardQuestion, Shards } from "../../../../src/shards/index.js";
+
+import type { Shard, ShardContext, ShardQuestion, Shards } from "../../../../src/durable/shards/index.js";
+import type { Peer } from "../../../../src/peer/api/peer.js";
 import { exactly, type Facts, fault, seconds } from "../facts.js";
 import { countOf, type Scene, type Step, type Subject } from "../subject.js";
 import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.js";

@@ -4,7 +4,7 @@
  * The history does not show when a job is assigned, handed back or backed off. So a job that may be due counts as
  * waiting, delayed or running, whichever fits, while one that can't be due yet is exactly what its calls have made it.
  */
-import type { JobListState } from "../../../../src/queue/types.js";
+import type { JobListState } from "../../../../src/durable/queue/types.js";
 import type { CallRecord, HandlerRun } from "../../common/history.js";
 import type { Result, Sighting } from "../../common/lines.js";
 import type { Call } from "../../common/plan.js";

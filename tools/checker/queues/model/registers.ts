@@ -1,5 +1,5 @@
 /** The pause, the settings and each schedule, as registers: a read returns what the last write has stored. */
-import type { QueueSettings } from "../../../../src/queue/types.js";
+import type { QueueSettings } from "../../../../src/durable/queue/types.js";
 import type { CallRecord, History, LineOf } from "../../common/history.js";
 import type { Result } from "../../common/lines.js";
 import { callsOf } from "../jobs.js";

@@ -1,10 +1,10 @@
 /** Three seeds and some classic peers on the virtual network. They run the code of `npm run seed` and `npm run peer`. */
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../../../src/classic/classic-peer-core.js";
-import { type ClassicPeerConfig, classicPeerDefaults } from "../../../../src/core/classic.js";
-import type { Effects } from "../../../../src/core/effects.js";
-import { type Address, joinAddress } from "../../../../src/core/model/address.js";
-import { parsePeerId } from "../../../../src/core/model/identity.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../../../src/seed/seed-core.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../../../src/protocol/classic/classic-peer-core.js";
+import { type ClassicPeerConfig, classicPeerDefaults } from "../../../../src/protocol/core/classic.js";
+import type { Effects } from "../../../../src/protocol/core/effects.js";
+import { type Address, joinAddress } from "../../../../src/protocol/core/model/address.js";
+import { parsePeerId } from "../../../../src/protocol/core/model/identity.js";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../../../src/protocol/seed/seed-core.js";
 import { VirtualNetwork, type VirtualNetworkOptions } from "../../../../src/sim/network.js";
 import type { VirtualProcess } from "../../../../src/sim/process.js";
 import type { AnyMessage } from "../../../../src/sim/virtual-peer.js";

@@ -1,6 +1,6 @@
 /** A run of the classic network that the story advances one exchange at a time. */
-import type { ClassicPeerEvent } from "../../../../src/classic/classic-peer-core.js";
-import type { ClassicMessage } from "../../../../src/core/classic.js";
+import type { ClassicPeerEvent } from "../../../../src/protocol/classic/classic-peer-core.js";
+import type { ClassicMessage } from "../../../../src/protocol/core/classic.js";
 import { ClassicNetwork } from "./network.js";
 
 /** A text that has arrived, with the names of its sender and receiver. */

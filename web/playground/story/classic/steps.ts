@@ -10,7 +10,7 @@ export interface ClassicStep {
 
 /** All steps about the classic system. */
 export const classicSteps: readonly ClassicStep[] = [
-  { letter: "A", title: "Seeds introduce peers", code: "src/classic/registrations.ts" },
-  { letter: "B", title: "The Message List", code: "src/classic/message-list.ts" },
-  { letter: "C", title: "Three missed replies", code: "src/classic/neighbors.ts" },
+  { letter: "A", title: "Seeds introduce peers", code: "src/protocol/classic/registrations.ts" },
+  { letter: "B", title: "The Message List", code: "src/protocol/classic/message-list.ts" },
+  { letter: "C", title: "Three missed replies", code: "src/protocol/classic/neighbors.ts" },
 ];

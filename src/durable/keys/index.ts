@@ -1,0 +1,59 @@
+/** `hearsay/keys`: a small linearizable store of keys and locks, in the data directories. */
+import { keyStores } from "../../peer/api/data-directory.js";
+import type { Peer } from "../../peer/api/peer.js";
+import { KeysHandle } from "./handle.js";
+import { openStore } from "./open-store.js";
+import type { Keys, KeysOptions } from "./types.js";
+
+export type {
+  DeletionResult,
+  FoundingWait,
+  RecoveryOptions,
+  RecoveryResult,
+  ReplicaRole,
+  ReplicaStatus,
+  VoterStatus,
+  VotingStatus,
+} from "../queue/index.js";
+export { deleteStore, listStores, recoverStore } from "./operations.js";
+export type { LocalStore, StoreListing, StoreStatus } from "./store-status.js";
+export { localStores } from "./store-status.js";
+export type {
+  DeleteOptions,
+  IncrementOptions,
+  KeyCallOptions,
+  KeyEntry,
+  KeyState,
+  Keys,
+  KeysOptions,
+  ListOptions,
+  Lock,
+  LockOptions,
+  SetOptions,
+} from "./types.js";
+
+/**
+ * Opens a store of keys and locks.
+ *
+ * ```ts
+ * const peer = await createPeer({ dataDir: "/var/lib/shop" });
+ * const keys = await openKeys<number>(peer, "limits");
+ * const used = await keys.increment("calls/ann", { ttlMs: 60_000 });
+ * ```
+ *
+ * The data directories of the network keep the store, as they keep queues. A peer without a directory uses theirs.
+ *
+ * @typeParam Value - the type of the values, which nothing checks at run time. Default: `unknown`
+ * @param name - 1 to 180 bytes of UTF-8, without `*` at the end
+ * @throws HearsayError as a rejection: `bad-option`, also if the peer has neither a data directory nor peers to join;
+ *   `storage` if the store's file can't be used; `bad-topic`, `closed`
+ */
+export async function openKeys<Value = unknown>(
+  peer: Peer,
+  name: string,
+  options: KeysOptions = {},
+): Promise<Keys<Value>> {
+  return new KeysHandle<Value>(await openStore(peer, name, options));
+}
+
+keyStores.open = (peer, name) => openKeys(peer as Peer, name);

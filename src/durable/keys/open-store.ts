@@ -1,0 +1,52 @@
+/** Opens a store, for applications and for Hearsay's own modules. */
+
+import { closedError, HearsayError } from "../../peer/api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.js";
+import { checkNames } from "../../peer/api/options/option-names.js";
+import type { Peer } from "../../peer/api/peer.js";
+import {
+  checkName,
+  type Endpoint,
+  openOnDisk,
+  queueOfStore,
+  registryOf,
+  storeNameMaxBytes,
+} from "../queue/internal.js";
+import { StoreClient } from "./store-client.js";
+import type { KeysOptions } from "./types.js";
+
+/** @throws HearsayError `bad-topic` */
+export function checkStoreName(name: string): void {
+  checkName(name, "store", storeNameMaxBytes);
+}
+
+/** @throws HearsayError `bad-option` if the peer has no data directory, and no way to meet a peer that has one */
+export function checkCanStore(peer: Peer): void {
+  const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
+  if (hooks === undefined) throw new HearsayError("bad-option", "openKeys needs a peer from `await createPeer()`");
+  if (hooks.schedule.isEnded) throw closedError();
+  if (hooks.isUnconfigured && peer.isAlone)
+    throw new HearsayError(
+      "bad-option",
+      "stored state needs a data directory: set HEARSAY_DATA_DIR or the option dataDir, or join peers that have one",
+    );
+}
+
+/**
+ * Like `openKeys`, with a client for JSON texts.
+ *
+ * @param role - a `visitor` only uses a store that exists, and asks no directory to store it
+ */
+export async function openStore(
+  peer: Peer,
+  name: string,
+  options: KeysOptions = {},
+  role: "keys" | "visitor" = "keys",
+): Promise<StoreClient> {
+  // A visitor may be a command that reads a copied file, with neither a data directory nor peers.
+  if (role !== "visitor") checkCanStore(peer);
+  checkStoreName(name);
+  checkNames(options, { maxBytes: true, adoptFrom: true });
+  const queue = await openOnDisk(peer, queueOfStore(name), options, role);
+  return new StoreClient(queue, registryOf<Endpoint>(peer).byName.get(queue.name)!);
+}

@@ -1,0 +1,177 @@
+/**
+ * One use of a store by this process. It works on the JSON texts of values, so shards can compare them without parsing.
+ */
+
+import { HearsayError } from "../../peer/api/errors.js";
+import {
+  type ArgsOf,
+  badOption,
+  type CommandName,
+  checkedKey,
+  durationMaxMs,
+  type Endpoint,
+  integer,
+  lockPrefix,
+  queueClosedError,
+  type ResultOf,
+  storeOfQueue,
+  titleOf,
+  type ValueRecord,
+} from "../queue/internal.js";
+import type { Queue } from "../queue/types.js";
+import type { DeleteOptions, IncrementOptions, KeyCallOptions, ListOptions, SetOptions } from "./types.js";
+
+/** The part of a message that a value leaves for its key, and for the rest of its call. */
+const callBytes = 2_048;
+/** Upper bound for the JSON of a command's arguments besides a key, in which a character takes at most six bytes. */
+const argsBytes = 128;
+
+/** A key as it is stored. */
+export interface KeyText {
+  /** JSON. Undefined if the key is absent. */
+  readonly text: string | undefined;
+  /** 0 if the key is absent. */
+  readonly version: number;
+  readonly ttlMs?: number | undefined;
+}
+
+/** A key of {@link StoreClient.list}. */
+export interface ListedText extends KeyText {
+  readonly key: string;
+  readonly text: string;
+}
+
+/** @throws HearsayError `bad-option` unless an application can have this key */
+export function checkedStoreKey(key: string): string {
+  if (checkedKey("the key", key).startsWith(lockPrefix))
+    throw new HearsayError("bad-option", "a key can't begin with the character U+0000");
+  return key;
+}
+
+function checkedVersion({ ifVersion }: DeleteOptions): number | undefined {
+  return integer("ifVersion", ifVersion, 0, Number.MAX_SAFE_INTEGER);
+}
+
+function checkedTtl({ ttlMs }: SetOptions): number | undefined {
+  if (ttlMs === undefined) return undefined;
+  if (typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= durationMaxMs) return Math.ceil(ttlMs);
+  throw badOption("ttlMs", "a number of milliseconds above 0, and up to 100 years", ttlMs);
+}
+
+/** Checks the calls of a store, and sends them to its leader. Errors are those of `Keys`. */
+export class StoreClient {
+  readonly name: string;
+  /** The queue that holds the store, for its status and its recovery. */
+  readonly queue: Queue;
+  readonly endpoint: Endpoint;
+  #isClosed = false;
+
+  constructor(queue: Queue, endpoint: Endpoint) {
+    this.name = storeOfQueue(queue.name)!;
+    this.queue = queue;
+    this.endpoint = endpoint;
+  }
+
+  /**
+   * The limit for the JSON of a value, in bytes of UTF-8. It follows from the smallest `maxPayloadBytes` of the
+   * replicas.
+   */
+  get valueMaxBytes(): number {
+    return this.endpoint.group.jobMaxBytes - callBytes;
+  }
+
+  async read(key: string, options: KeyCallOptions = {}): Promise<KeyText> {
+    const { value, records } = await this.#sendKey("getKey", { key: checkedStoreKey(key) }, options);
+    const record = records?.[0] as ValueRecord | undefined;
+    return { text: record?.value, version: record?.version ?? 0, ttlMs: record && value };
+  }
+
+  /** Like {@link read}, without the value. */
+  async versionOf(key: string, options: KeyCallOptions = {}): Promise<number> {
+    return (await this.#sendKey("getKey", { key: checkedStoreKey(key), isBare: true }, options)).value!;
+  }
+
+  /**
+   * @param text - JSON, or undefined to delete the key
+   * @returns the new version, which is 0 after a deletion. Undefined if `ifVersion` did not match
+   */
+  async write(key: string, text: string | undefined, options: SetOptions = {}): Promise<number | undefined> {
+    if (text === undefined) return (await this.delete(key, options)) === undefined ? undefined : 0;
+    const record: ValueRecord = { type: "value", key: checkedStoreKey(key), version: 0, expiresAt: 0, value: text };
+    const args = { ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
+    this.checkSize(record);
+    return this.#valueOf(await this.send("setKey", args, options, argsBytes, [record]));
+  }
+
+  /** @returns whether the key existed. Undefined if `ifVersion` did not match */
+  async delete(key: string, options: DeleteOptions = {}): Promise<boolean | undefined> {
+    const args = { key: checkedStoreKey(key), ifVersion: checkedVersion(options) };
+    return this.#valueOf(await this.#sendKey("deleteKey", args, options));
+  }
+
+  async increment(key: string, options: IncrementOptions = {}): Promise<number | undefined> {
+    const by = integer("by", options.by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER) ?? 1;
+    const args = { key: checkedStoreKey(key), by, ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
+    return this.#valueOf(await this.#sendKey("incrementKey", args, options));
+  }
+
+  async *list(options: ListOptions = {}): AsyncGenerator<ListedText, void, void> {
+    const { prefix = "" } = options;
+    let { after } = options;
+    if (prefix !== "") checkedKey("prefix", prefix);
+    if (after !== undefined && after !== "") checkedKey("after", after);
+    do {
+      const { value, records = [] } = await this.send("listKeys", { prefix, after }, options);
+      for (const { key, value: text, version, expiresAt } of records as ValueRecord[]) {
+        // Without this, a test network would consider the peer idle during a long loop, and advance its virtual time.
+        this.endpoint.group.schedule.slices.markActive();
+        yield { key, text, version, ttlMs: expiresAt === 0 ? undefined : Math.max(1, expiresAt - value!.now) };
+      }
+      after = value!.after;
+    } while (after !== undefined);
+  }
+
+  /** Sends a command. @param boundBytes - an upper bound for the JSON of `args`, which saves encoding them twice */
+  send<Name extends CommandName>(
+    name: Name,
+    args: ArgsOf<Name>,
+    { waitMs, signal }: KeyCallOptions,
+    boundBytes?: number,
+    records?: readonly ValueRecord[],
+  ): Promise<ResultOf<Name>> {
+    const { endpoint } = this;
+    if (this.#isClosed) return Promise.reject(queueClosedError(this.queue.name));
+    return endpoint.track(endpoint.client.command(this.queue, name, args, { waitMs, signal, records, boundBytes }));
+  }
+
+  /** Waits for the open calls. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.queue.close();
+  }
+
+  #sendKey<Name extends "getKey" | "deleteKey" | "incrementKey">(
+    name: Name,
+    args: ArgsOf<Name>,
+    options: KeyCallOptions,
+  ): Promise<ResultOf<Name>> {
+    return this.send(name, args, options, argsBytes + 6 * args.key.length);
+  }
+
+  /** @throws HearsayError `too-large` */
+  checkSize({ key, value }: Pick<ValueRecord, "key" | "value">): void {
+    const { valueMaxBytes } = this;
+    const bytes = 3 * value.length <= valueMaxBytes ? 0 : Buffer.byteLength(value);
+    if (bytes > valueMaxBytes)
+      throw new HearsayError(
+        "too-large",
+        `the value of the key ${JSON.stringify(key)} has ${bytes} bytes of JSON, and the limit is ${valueMaxBytes}. Split it, or raise maxPayloadBytes on all peers`,
+      );
+  }
+
+  /** A result without a value is that of a resend whose first result the replicas no longer have. */
+  #valueOf<Value>({ value }: { readonly value?: Value | null | undefined }): Value | undefined {
+    if (value !== undefined) return value ?? undefined;
+    throw new HearsayError("timeout", `${titleOf(this.queue.name)} no longer knows whether the call has taken effect`);
+  }
+}

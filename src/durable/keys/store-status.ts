@@ -1,0 +1,57 @@
+/** What operators see of stores. The admin endpoint reads it without loading the rest of `hearsay/keys`. */
+
+import type { Peer } from "../../peer/api/peer.js";
+import type { LocalQueue, QueueStatus } from "../queue/index.js";
+import { registryOf, storeOfQueue } from "../queue/internal.js";
+
+/** A store of `listStores`. */
+export interface StoreListing {
+  /** The name of the store. */
+  readonly name: string;
+  /** Number of its running replicas. */
+  readonly replicas: number;
+}
+
+/** A store as its leader sees it. Its replicas and voters are like those of a queue. */
+export interface StoreStatus
+  extends Pick<QueueStatus, "leader" | "copies" | "missingCopies" | "replicas" | "voting" | "founding"> {
+  /** The name of the store. */
+  readonly name: string;
+  /** The number of keys, including those that have expired in the last moments. */
+  readonly keys: number;
+  /** The number of held locks. */
+  readonly locks: number;
+  /** What the keys take of `maxBytes`. */
+  readonly bytes: number;
+  /** The budget in force. If stores share a part of the heap, it is what the others leave at present. */
+  readonly maxBytes: number;
+  /** The used share of the budget, including what other stores take of a shared one. At 1, writes fail with `busy`. */
+  readonly usage: number;
+}
+
+/** A store of `localStores`. */
+export interface LocalStore extends Pick<LocalQueue, "role" | "leader" | "fileError"> {
+  /** The name of the store. */
+  readonly name: string;
+  /** Undefined unless this process is the leader. */
+  readonly status: StoreStatus | undefined;
+}
+
+/** The status of a store, from that of the queue that holds it. */
+export function storeStatusOf(status: QueueStatus): StoreStatus {
+  const { leader, keys = 0, locks = 0, bytes, maxBytes, usage, copies, missingCopies, replicas } = status;
+  const { voting, founding } = status;
+  const name = storeOfQueue(status.name)!;
+  const optional = { ...(voting && { voting }), ...(founding && { founding }) };
+  return { name, leader, keys, locks, bytes, maxBytes, usage, copies, missingCopies, replicas, ...optional };
+}
+
+/** What this process knows of each store that it has open or keeps. It sends nothing, so it suits metrics scrapes. */
+export function localStores(peer: Peer): LocalStore[] {
+  return [...registryOf(peer).byName].flatMap(([queue, entry]) => {
+    const name = storeOfQueue(queue);
+    if (name === undefined) return [];
+    const { role, leader, fileError, status } = entry.snapshot();
+    return { name, role, leader, fileError, status: status && storeStatusOf(status) };
+  });
+}

@@ -1,0 +1,59 @@
+/** An operator's actions on a queue and its jobs. */
+import type { Peer } from "../../peer/api/peer.js";
+import { openQueue, type Queue, type QueueCallOptions } from "../queue/index.js";
+import { attributeRecords, checkedJob, DirectoryStorage, jobOf } from "../queue/internal.js";
+import { endpointOf, senderOf, stateOf } from "./pages.js";
+import { knownQueues } from "./survey.js";
+
+/** Maximum number of retries in flight together. */
+const retriesMax = 1_000;
+
+/**
+ * Creates a queue in the peer's data directory, for a backup or a first job that comes before the application has opened
+ * it. Resolves with its handle, or with undefined if there is no directory, or a replica stores the queue already.
+ */
+export async function createMissingQueue(peer: Peer, name: string, waitMs: number): Promise<Queue | undefined> {
+  if (DirectoryStorage.of(peer)?.hasFile(name) !== false) return undefined;
+  const queues = await knownQueues(peer, waitMs);
+  return queues.some((known) => known.name === name && known.replicas > 0) ? undefined : openQueue(peer, name);
+}
+
+/**
+ * Retries the jobs that are failed now, and resolves with their number. A listing ends at the job that was last when it
+ * began, so jobs that fail again are not retried twice.
+ */
+export async function retryAllFailed(queue: Queue, waitMs: number): Promise<number> {
+  const ids: string[] = [];
+  let retried = 0;
+  const flush = async (): Promise<void> => {
+    const results = await Promise.all(ids.splice(0).map((id) => queue.retry({ id }, { waitMs })));
+    retried += results.filter(Boolean).length;
+  };
+  for await (const { id } of queue.list("failed", { waitMs })) if (ids.push(id) === retriesMax) await flush();
+  await flush();
+  return retried;
+}
+
+/**
+ * Like `queue.update` with a payload, but only if an attempt is still to start. A running or completed job would show a
+ * payload that never ran.
+ */
+export async function replacePayload(
+  peer: Peer,
+  queue: Queue,
+  job: string,
+  payload: string | Uint8Array,
+  call: QueueCallOptions,
+): Promise<"replaced" | "missing" | "running" | "completed"> {
+  const records = attributeRecords({
+    payload: jobOf("", payload, {}, endpointOf(peer, queue).group.jobMaxBytes).payload,
+  });
+  for (;;) {
+    const from = await stateOf(peer, queue, job, call);
+    if (from === undefined || from === "running" || from === "completed") return from ?? "missing";
+    // The leader refuses the change if the job has left that state meanwhile.
+    const { refusal } = await senderOf(peer, queue, call)("update", { ...checkedJob(job), from }, records);
+    if (refusal === undefined) return "replaced";
+    if (refusal !== "wrong-state") return "missing";
+  }
+}

@@ -1,0 +1,58 @@
+/** `retireDirectory`, with which an operator says that a machine is going away. */
+import { closedError, HearsayError } from "../../../peer/api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.js";
+import { checkNames } from "../../../peer/api/options/option-names.js";
+import type { Peer } from "../../../peer/api/peer.js";
+import { DirectoryStorage } from "../host/directory-storage.js";
+import type { Retirement, RetirementResult } from "../host/retirement.js";
+import { optionsOf, waitMsOf } from "../options.js";
+import type { QueueCallOptions } from "../types.js";
+import { storeDirectory } from "./file-storage.js";
+
+export type { RetirementResult };
+
+/** Long enough to copy full queues to new machines. */
+const retirementWaitMs = 300_000;
+
+/**
+ * Moves the seats of a peer's data directory to other machines, in all its queues and stores. Any process of the
+ * directory may call it, before its drain. Once it resolves, the directory's processes may end in any way. Until then they keep
+ * working, and the directory keeps its files.
+ *
+ * ```ts
+ * await retireDirectory(peer);
+ * await peer.drain();
+ * ```
+ *
+ * The directory stays retiring across restarts, and takes no seat until {@link reinstateDirectory}.
+ *
+ * @param options - `waitMs` limits the whole call. Default: five minutes
+ * @throws HearsayError as a rejection: `failed` if a queue has had no machine to take its seat for 10 s, which leaves
+ *   the directory as it was; `timeout`, `aborted` and `closed`, which leave it retiring; `storage`; `bad-option` if the
+ *   peer has no data directory
+ */
+export async function retireDirectory(peer: Peer, options: QueueCallOptions = {}): Promise<RetirementResult> {
+  checkNames(options, optionsOf.call);
+  const { waitMs = retirementWaitMs, signal } = options;
+  const call = { waitMs: waitMsOf({ waitMs, signal }), signal };
+  return await retirementOf(peer, "retireDirectory").retire(call);
+}
+
+/**
+ * Undoes {@link retireDirectory}, so that the directory competes for seats like any other.
+ *
+ * @returns false if the directory was not retiring
+ * @throws HearsayError as a rejection: `storage`, `closed`; `bad-option` if the peer has no data directory
+ */
+export async function reinstateDirectory(peer: Peer): Promise<boolean> {
+  return await retirementOf(peer, "reinstateDirectory").undo();
+}
+
+function retirementOf(peer: Peer, call: string): Retirement {
+  const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
+  if (hooks?.dataDirectory === undefined)
+    throw new HearsayError("bad-option", `${call} needs a peer from \`await createPeer()\` with a data directory`);
+  if (hooks.schedule.isEnded) throw closedError();
+  storeDirectory(peer);
+  return DirectoryStorage.of(peer)!.retirement;
+}

@@ -1,0 +1,27 @@
+/** A queue file that is only looked at. */
+import { damagedCopiesOf, siblingsOf, targetOf } from "../../../peer/storage/whole-file.js";
+import { DiskBytes } from "./disk-bytes.js";
+import { wholeOf } from "./file-bytes.js";
+import type { OwnStorage } from "./locked-storage.js";
+import type { StoredFile } from "./queue-folder.js";
+
+/** Takes no lock, and discards all writes. */
+export function readOnlyFile(path: string): StoredFile & OwnStorage {
+  let copies: string[] = [];
+  return {
+    path,
+    isReadOnly: true,
+    open: () => DiskBytes.open(path).then(wholeOf),
+    async openInPieces() {
+      const target = targetOf(path);
+      copies = damagedCopiesOf(target, await siblingsOf(target));
+      return await DiskBytes.open(path);
+    },
+    damagedCopies: () => copies,
+    async append() {},
+    async replace() {},
+    setAside: async () => path,
+    async close() {},
+    deleteOnClose() {},
+  };
+}

@@ -1,0 +1,446 @@
+/** One process's view of a queue's members, and its calls to them. */
+import { unconfiguredText } from "../../../peer/api/errors.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.js";
+import type { Presence } from "../../../peer/api/maps/shared-maps.js";
+import { type Bytes, json } from "../../../peer/api/messages/payload.js";
+import type { Peer } from "../../../peer/api/peer.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
+import type { Address } from "../../../protocol/core/model/address.js";
+import type { Writable } from "../../../protocol/core/writable.js";
+import { pageMaxBytes } from "../model/pages.js";
+import { latestFormat, processOf } from "../model/records.js";
+import { contentOf, isStore, titleOf } from "../model/store-name.js";
+import {
+  decodeMessage,
+  encodeMessage,
+  isStallRequest,
+  type Op,
+  type Reply,
+  type Request,
+  refusal,
+  type StallRequest,
+} from "../protocol/messages.js";
+import { Condition, repeatDelayMs } from "./condition.js";
+import { describeFoundingWait } from "./founding.js";
+import {
+  type Announcement,
+  entryValueOf,
+  type Member,
+  memberOf,
+  queuePrefix,
+  type ReplicaMember,
+  type ReplicaTraits,
+  replicasOf,
+  reservedBytes,
+  rulesVersion,
+} from "./members.js";
+import { StallDetector } from "./stall-detector.js";
+import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
+import { describeShortage, ownServicesOf, runningReplicasOf } from "./voter-shortage.js";
+
+/** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
+const callTimeoutMs = 30_000;
+const presenceKey = "member";
+
+const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply);
+const decodeAnswer = <Message extends object>(answer: Bytes | undefined): Message | undefined =>
+  answer && decodeMessage<Message>(answer);
+
+/** Gets the requests and the membership changes of a group, for the roles that this process has in it. */
+export interface GroupListener {
+  respond(request: Request, from: string): Reply | Promise<Reply>;
+  membersChanged(hasNewLeader: boolean): void;
+  statusChanged(): void;
+}
+
+/** The members of one queue, and the calls of this process to them. */
+export class Group {
+  readonly #writable: Writable<Group> = this;
+  readonly queue: string;
+  /** The name of this process as a member and producer. */
+  readonly self: string;
+  readonly hooks: ExtensionHooks;
+  readonly schedule: Schedule;
+  /** Notified when the members change. It ends when the queue is closed. */
+  readonly changes: Condition;
+  /** The largest job that this peer can send. */
+  readonly ownJobMaxBytes: number;
+  /** The largest job that every member can receive. A larger one would block all that follow it. */
+  readonly jobMaxBytes: number;
+  /** Whether this peer has learned of the members that joined before it started. */
+  readonly isReady: boolean = false;
+  /** When a member that listens for events was last declared dead, by `schedule.now`. */
+  readonly listenerLostAt: number = Number.NEGATIVE_INFINITY;
+  readonly members: readonly Member[] = [];
+  /** In order of succession, without the {@link stalled} ones. */
+  readonly replicas: readonly ReplicaMember[] = [];
+  /** The replicas that the queue continues without. They are still members, and keep their running jobs. */
+  readonly stalled: readonly ReplicaMember[] = [];
+  readonly #peer: Peer;
+  readonly #topic: string;
+  readonly #presence: Presence;
+  readonly #listener: GroupListener;
+  readonly #stop: () => void;
+  readonly #stallDetector: StallDetector;
+  /** The open calls to leaders. */
+  readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
+  #announcement: Announcement | undefined;
+  /**
+   * The lowest rank that this replica announces. It is raised after each stall, or a later announcement would restore
+   * the replica's first rank.
+   */
+  #rankMin = Number.NEGATIVE_INFINITY;
+  #greetings = 0;
+  #sessions = 0;
+  #producers = 0;
+  #copyIds = 0;
+
+  constructor(peer: Peer, hooks: ExtensionHooks, names: { queue: string; self: string }, listener: GroupListener) {
+    this.queue = names.queue;
+    this.self = names.self;
+    this.hooks = hooks;
+    this.schedule = hooks.schedule;
+    this.changes = new Condition(hooks.schedule);
+    this.ownJobMaxBytes = this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
+    this.#topic = queuePrefix + names.queue;
+    this.#presence = peer.presence(this.#topic);
+    this.#peer = peer;
+    this.#listener = listener;
+    this.#stallDetector = new StallDetector(peer, {
+      self: names.self,
+      hooks,
+      send: async (to, request) => (await this.#ask(to, request)) !== undefined,
+      onReport: () => this.#refresh(),
+    });
+    const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
+      const request = decodeMessage<Request | StallRequest>(payload);
+      const reply = request === undefined ? refusal : this.#respond(request, origin);
+      return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
+    });
+    const updates = this.#presence.changes();
+    const announceAgain = (): void => {
+      const replica = this.#announcement?.replica;
+      if (replica !== undefined) this.announce({ replica });
+    };
+    const stopFollowing = hooks.dataDirectory?.onProfileChange(announceAgain);
+    // The process may begin to work later, also on another queue. The others must then not wait for it when it stalls.
+    const stopAwaitingPause = hooks.pause.onDeclared(announceAgain);
+    this.#stop = () => {
+      stopFollowing?.();
+      stopAwaitingPause();
+      stopAnswering();
+      this.#stallDetector.end();
+      void updates.return?.();
+    };
+    // `ready` rejects only if the peer closes, which ends the queue too.
+    this.#presence.ready().then(
+      () => this.#watch(updates),
+      () => {},
+    );
+  }
+
+  get network(): string {
+    return this.#peer.network;
+  }
+
+  get leader(): ReplicaMember | undefined {
+    return this.replicas[0];
+  }
+
+  /** Whether this process has been a member: a replica, a worker or a listener. */
+  get hasAnnounced(): boolean {
+    return this.#announcement !== undefined;
+  }
+
+  get pageBytes(): number {
+    return Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
+  }
+
+  /** Whether some running peer is not a replica of the queue. It may be about to become one. */
+  get mayGrow(): boolean {
+    return (
+      this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }).length > this.replicas.length
+    );
+  }
+
+  /** The leader calls this when its status may have changed. */
+  statusChanged(): void {
+    this.#listener.statusChanged();
+  }
+
+  /**
+   * Whether a new replica could find this peer: it has contacts, or has met another peer that could tell the new
+   * replica about it.
+   */
+  get mayBeJoined(): boolean {
+    const { id } = this.#peer;
+    // An observer that has left, such as the CLI, can't tell a new replica about this peer.
+    return (
+      this.hooks.hasContacts ||
+      this.#peer.peers().some((peer) => peer.id !== id && (peer.status !== "left" || !peer.isObserver))
+    );
+  }
+
+  /** A unique name for a session. */
+  newSession(): string {
+    return `${this.self}/${++this.#sessions}`;
+  }
+
+  /** A unique ID for a copy. Its random part is that of the peer's ID. */
+  newCopyId(): string {
+    return `${this.self}-${(++this.#copyIds).toString(36)}`;
+  }
+
+  /** A unique producer name, for jobs that this process creates as a leader. */
+  newProducer(): string {
+    return `${this.self}-${(++this.#producers).toString(36)}`;
+  }
+
+  /** Whether a member's process has crashed or become unreachable, as opposed to running or having left gracefully. */
+  isDead(member: string): boolean {
+    const { id, epoch } = processOf(member);
+    const peer = this.hooks.peer(id);
+    return peer?.epoch !== epoch || peer.status === "dead";
+  }
+
+  /** Whether a member's process has left the network gracefully. */
+  hasLeft(member: string): boolean {
+    const { id, epoch } = processOf(member);
+    const peer = this.hooks.peer(id);
+    return peer?.epoch === epoch && peer.status === "left";
+  }
+
+  /** Whether a member is one of the {@link stalled} replicas. */
+  isStalled(member: string): boolean {
+    return this.stalled.some(({ name }) => name === member);
+  }
+
+  /** Changes this process's presence entry. */
+  announce(change: Omit<Announcement, "name">): void {
+    if (this.changes.isEnded) return;
+    this.#announcement = {
+      ...this.#announcement,
+      ...change,
+      ...(change.replica && { replica: this.#completed(change.replica) }),
+      name: this.self,
+      format: latestFormat,
+      rules: rulesVersion,
+      maxPayloadBytes: this.hooks.maxPayloadBytes,
+    };
+    this.#track(0);
+  }
+
+  /** @returns undefined if there is no reply, so that the outcome is unknown */
+  async call<Name extends Op>(
+    to: Member | undefined,
+    typed: Request<Name> & { readonly op: Name },
+  ): Promise<Reply<Name> | undefined> {
+    if (to === undefined || this.changes.isEnded) return refusal;
+    const request = typed as unknown as Request;
+    if (to.name === this.self) {
+      // A loop of local calls must not starve the event loop.
+      await this.schedule.slices.turnIfOver();
+      return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
+    }
+    const isWatched = to.replica?.mayPause || to.name === this.leader?.name;
+    return isWatched ? this.#askUnlessReplaced(to, request) : this.#ask(to, request);
+  }
+
+  /** Sends `wake` to the process with this name. @returns whether it has arrived */
+  async wake(name: string): Promise<boolean> {
+    const to: Member = { name, id: processOf(name).id, address: "" as Address };
+    return (await this.call(to, { op: "wake" }))?.ok === true;
+  }
+
+  /** Waits before the next try after a call to this leader has failed, or until there is another leader. */
+  backOff(
+    tried: Member | undefined,
+    earlierFailures: number,
+    maxMs: number = Number.POSITIVE_INFINITY,
+  ): Promise<boolean> {
+    return this.changes.until(() => this.leader?.name !== tried?.name, Math.min(maxMs, repeatDelayMs(earlierFailures)));
+  }
+
+  /** Asks the leader to call this member. An idle leader would not notice that this member's session has ended. */
+  async greet(): Promise<void> {
+    const greeting = ++this.#greetings;
+    for (let failures = 0; this.#announcement !== undefined && greeting === this.#greetings; failures++) {
+      const { leader } = this;
+      if ((await this.call(leader, { op: "hello", member: this.self })) !== undefined) return;
+      await this.backOff(leader, failures);
+    }
+  }
+
+  /** Whether the replicas that a write needs are there, as far as the leader has announced. */
+  get hasEnoughReplicas(): boolean {
+    if (this.leader === undefined) return false;
+    const { copies, shortage, founding } = this.leader.replica;
+    return founding === undefined && shortage === undefined && this.replicas.length >= copies;
+  }
+
+  /**
+   * Explains in an error message why a call has not succeeded. @param reason - the reason for the leader's last refusal
+   */
+  explain(reason: string | undefined): string {
+    const directory = this.hooks.dataDirectory?.path;
+    if (this.leader === undefined && isStore(this.queue))
+      return directory === undefined
+        ? "no data directory stores it. Start the service that has one, or give this peer a dataDir"
+        : `no process has opened its file in ${directory}. Check the storage events, and stop any process of release 1.2 there`;
+    if (this.leader === undefined && directory !== undefined)
+      return `no process has opened its file in ${directory}. Check the storage events, and that store is not false`;
+    if (this.leader === undefined && this.hooks.isUnconfigured)
+      return `it has no replica, because ${unconfiguredText}. To keep the jobs only in memory, pass store: true and copies: 1`;
+    if (this.leader === undefined)
+      return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
+    const { copies, shortage, founding } = this.leader.replica;
+    if (founding !== undefined) {
+      const { text, remedy } = describeFoundingWait(this.queue, founding);
+      return `it ${text}: ${remedy}`;
+    }
+    if (shortage !== undefined) {
+      const replicas = runningReplicasOf(this.replicas);
+      const { text, remedy } = describeShortage(this.queue, shortage, replicas, ownServicesOf(this.hooks));
+      return `it ${text}: ${shortage.failing.length > 0 && reason !== undefined ? `${reason}; ` : ""}${remedy}`;
+    }
+    const missing = copies - this.replicas.length;
+    if (missing <= 0) return reason ?? "its replicas have not answered";
+    const remedy =
+      directory === undefined && !isStore(this.queue)
+        ? "Open it in more processes with store: true, or pass copies: 1 for development"
+        : `Each data directory is one replica: start the other machines. Remove the seeds and peers only if there have never been others, because they may have ${contentOf(this.queue)} that this one lacks`;
+    return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. ${remedy}`;
+  }
+
+  end(): void {
+    this.changes.end();
+    this.#stop();
+    if (this.#announcement !== undefined && !this.schedule.isEnded) this.#presence.untrack(presenceKey);
+  }
+
+  async #ask<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
+    return decodeAnswer(await this.#send(to, request));
+  }
+
+  #send(to: Member, request: object): Promise<Bytes | undefined> {
+    return this.hooks.ask(to.id, this.#topic, encodeMessage(request), callTimeoutMs);
+  }
+
+  /**
+   * Asks the leader, or a replica that may stall. A call to a leader is given up when that leader is replaced, because
+   * neither a stalled nor a closing process answers it. The outcome is unknown, as if that process had died.
+   */
+  #askUnlessReplaced<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
+    return new Promise((resolve) => {
+      const answering = this.#send(to, request);
+      const stopWatching = to.replica?.mayPause ? this.#stallDetector.watchCall(to) : undefined;
+      const end = (answer?: Bytes): void => {
+        stopWatching?.();
+        this.#leaderCalls.delete(call);
+        resolve(decodeAnswer(answer));
+      };
+      const call = { leader: to.name, giveUp: end };
+      if (to.name === this.leader?.name) this.#leaderCalls.add(call);
+      void answering.then(end);
+    });
+  }
+
+  #respond(request: Request | StallRequest, from: string): Reply | Promise<Reply> {
+    if (!isStallRequest(request)) return this.#listener.respond(request, from);
+    if (request.op === "check") this.#stallDetector.check();
+    return { ok: true };
+  }
+
+  #completed(replica: ReplicaTraits): ReplicaTraits {
+    const mayPause = this.hooks.pause.mayPause || undefined;
+    const { dataDirectory, serviceNames } = this.hooks;
+    const createdAt = replica.kind === "directory" ? dataDirectory?.profile.createdAt : undefined;
+    const services = serviceNames.length > 0 ? serviceNames : undefined;
+    return { ...replica, rank: Math.max(replica.rank, this.#rankMin), mayPause, createdAt, services };
+  }
+
+  /**
+   * Reports the replicas that stall. If this replica was reported, it goes to the end of the order of succession: that
+   * ends the reports, and leaves the lead with a replica that has kept running.
+   *
+   * @returns whether the announcement has changed, which also refreshes the members
+   */
+  #announceStalls(members: readonly Member[]): boolean {
+    const { replica, stalled: reported } = this.#announcement ?? {};
+    if (replica !== undefined && isReportedStalled({ name: this.self, replica }, members)) {
+      this.#rankMin = Math.max(replica.rank, ...replicasOf(members).map((one) => one.replica.rank)) + 1;
+      this.announce({ replica });
+      return true;
+    }
+    const stalled = this.#stallDetector.review(members);
+    if (JSON.stringify(stalled) === JSON.stringify(reported)) return false;
+    this.announce({ stalled });
+    return true;
+  }
+
+  /**
+   * Publishes the announcement. Full shared maps refuse it, and most callers could not pass on an error, so a failure
+   * is reported and retried.
+   */
+  #track(earlierFailures: number): void {
+    const announcement = this.#announcement;
+    try {
+      this.#presence.track(presenceKey, json(entryValueOf(this.queue, announcement!)));
+    } catch (error) {
+      if (this.schedule.isEnded) return;
+      const message = `cannot join ${titleOf(this.queue)} yet: ${(error as Error).message}`;
+      if (earlierFailures === 0) this.hooks.emit({ type: "storage", code: "queue-not-joined", path: "", message });
+      this.schedule.after(repeatDelayMs(earlierFailures), () => {
+        if (!this.changes.isEnded && announcement === this.#announcement) this.#track(earlierFailures + 1);
+      });
+    }
+    this.#refresh();
+  }
+
+  async #watch(updates: AsyncIterable<unknown>): Promise<void> {
+    this.#writable.isReady = true;
+    this.#refresh();
+    for await (const _ of updates) {
+      // Calls from a process that is no member are refused. So before a departed member is removed, its last calls are
+      // read, such as a worker's last result or a leader's last events.
+      const lastCalls = this.hooks.lastCallsOf(this.#departed());
+      if (lastCalls !== undefined) await lastCalls;
+      this.#refresh();
+    }
+  }
+
+  /** The peers of the {@link members} that no longer have a presence entry. */
+  #departed(): string[] {
+    if (this.hooks.dataDirectory === undefined || this.changes.isEnded) return [];
+    const present = new Set(this.#presence.list().map((entry) => memberOf(entry)?.name));
+    return this.members.filter(({ name }) => !present.has(name)).map(({ id }) => id);
+  }
+
+  /**
+   * Whether another replica has taken this leader's place. Until then, calls to a leader that has left stay open,
+   * because no other process could answer them.
+   */
+  #isReplaced(leader: string): boolean {
+    return this.isStalled(leader) || (this.leader !== undefined && !this.members.some(({ name }) => name === leader));
+  }
+
+  #refresh(): void {
+    if (!this.isReady || this.changes.isEnded) return;
+    const members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
+    if (this.#announceStalls(members)) return;
+    const before = this.leader?.name;
+    if (this.members.some(({ name, listens }) => listens && this.isDead(name)))
+      this.#writable.listenerLostAt = this.schedule.now;
+    this.#writable.members = members;
+    this.#writable.stalled = stalledReplicasOf(members);
+    this.#writable.replicas = replicasOf(members).filter((one) => !this.isStalled(one.name));
+    for (const { leader, giveUp } of this.#leaderCalls) if (this.#isReplaced(leader)) giveUp();
+    const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
+    this.#writable.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
+    const hasNewLeader = this.leader?.name !== before;
+    // The loops that start here must not inherit the async context of whoever has called the queue.
+    this.schedule.runner.isolated(() => this.#listener.membersChanged(hasNewLeader));
+    if (hasNewLeader) void this.greet();
+    this.changes.notify();
+  }
+}

@@ -1,0 +1,181 @@
+/** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
+import type { QueueTroubleCause } from "../../../peer/api/events/queue-trouble-event.js";
+import { describeFoundingWait } from "../group/founding.js";
+import type { ReplicaMember } from "../group/members.js";
+import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.js";
+import { settingOf } from "../model/memory-limit.js";
+import { shellWord } from "../model/shell-word.js";
+import { isStore } from "../model/store-name.js";
+import type { QueueStatus } from "../types.js";
+
+/** The same threshold as in the alert HearsayQueueAlmostFull. */
+const nearlyFull = 0.8;
+
+/**
+ * Something that is wrong with a queue. Its text has no figures that change with each job, so it need not be published
+ * again.
+ */
+export interface Trouble<Cause extends string = QueueTroubleCause> {
+  readonly cause: Cause;
+  /** The rest of a sentence that begins with "the queue" or "the store". */
+  readonly text: string;
+  readonly remedy: string;
+  /** Set if all queues that share a heap with this one have the same trouble. */
+  readonly isShared?: boolean;
+}
+
+/** The jobs that count toward `maxJobs`, apart from completed ones, which give way to new jobs. */
+export function storedJobsOf({ counts, doubtfulJobs }: QueueStatus): number {
+  return counts.waiting + counts.delayed + counts.running + counts.failed + doubtfulJobs;
+}
+
+/**
+ * Finds what is wrong with a queue.
+ *
+ * @param hasTopicWorker - whether a peer has called `peer.work` with the queue's name
+ * @param own - the reader's services: see `ownServicesOf`
+ */
+export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, own?: readonly string[]): Trouble[] {
+  const { name, copies, missingCopies, replicas, isPaused, counts, workers } = status;
+  const troubles: Trouble[] = [];
+  const shortage = voterShortageOf(status.voting);
+  if (status.founding !== undefined)
+    troubles.push({ cause: "missing-copies", ...describeFoundingWait(name, status.founding) });
+  else if (shortage !== undefined)
+    troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage, runningReplicasIn(status), own) });
+  else if (missingCopies > 0) troubles.push(shortageOf(name, replicas.length, copies) ?? unsynced(status));
+  if (isStore(name)) return status.usage < nearlyFull ? troubles : [...troubles, fullnessOfStore(status)];
+  if (isPaused) {
+    const remedy = `call queue.resume(), or run: hearsay queue resume ${shellWord(name)}`;
+    troubles.push({ cause: "paused", text: "is paused, so no job starts", remedy });
+  }
+  // A missing worker is reported only if there is no other trouble, because a worker would not help while that holds
+  // the jobs back.
+  if (troubles.length === 0 && (counts.waiting > 0 || status.oldestWaitingMs > 0) && workers === 0)
+    troubles.push(lackOfWorkers(status, hasTopicWorker));
+  if (status.usage >= nearlyFull) troubles.push(fullness(status));
+  return troubles;
+}
+
+/** The trouble of a queue whose replicas have found their files damaged. */
+export function damageOf({ name, replicas }: QueueStatus): Trouble<"damaged-file"> | undefined {
+  return damageAt(
+    name,
+    replicas.flatMap(({ address, damagedFiles = [] }) => damagedFiles.map((path) => `${path} at ${address}`)),
+  );
+}
+
+/** Like {@link damageOf}, given the paths of the copies that were set aside. */
+export function damageAt(queue: string, places: readonly string[]): Trouble<"damaged-file"> | undefined {
+  if (places.length === 0) return undefined;
+  const [risk, step] = isStore(queue)
+    ? ["writes that no other replica had may be lost", "import any missing keys from a backup"]
+    : ["jobs that no other replica had may be lost or repeated", "add any missing jobs again"];
+  return {
+    cause: "damaged-file",
+    text: `has had a damaged file (${places.join(", ")}), so ${risk}`,
+    remedy: `check the disk, and ${step}. Then move or delete the .damaged copy, which ends this report`,
+  };
+}
+
+/** The trouble of a queue with too few replicas, which any process can tell without a leader. */
+export function shortageOf(queue: string, replicas: number, copies: number): Trouble | undefined {
+  if (replicas >= copies) return undefined;
+  const has = replicas === 0 ? "no replica" : `only ${replicas} of the ${copies} replicas that it needs`;
+  if (isStore(queue)) {
+    const remedy = "start more machines with a dataDir. On one machine, use a dataDir without seeds or peers";
+    return { cause: "missing-copies", text: `has ${has}, so its calls wait`, remedy };
+  }
+  return {
+    cause: "missing-copies",
+    text: `has ${has}, so no job is added or started`,
+    remedy:
+      "start more processes that open it with store: true, or more machines with a dataDir. On one machine, use a dataDir without seeds or peers",
+  };
+}
+
+/**
+ * The trouble of replicas that disagree about `copies`, which any process can tell without a leader. Only one value
+ * applies, and a failover may change which. Draining replicas are ignored, because they are
+ * about to leave.
+ */
+export function disagreementOf(replicas: readonly ReplicaMember[]): Trouble<"differing-copies"> | undefined {
+  const wishOf = ({ replica }: ReplicaMember): number => replica.wantedCopies ?? replica.copies;
+  // A directory without seeds or peers defaults to one copy. Under a binding list, that default can never apply.
+  const isBinding = replicas.some(({ replica }) => replica.isVoter);
+  const isUnusedDefault = (one: ReplicaMember): boolean => isBinding && wishOf(one) === 1 && !one.replica.asksForCopies;
+  const staying = replicas.filter((one) => !one.replica.isDraining && !isUnusedDefault(one));
+  const values = [...new Set(staying.map(wishOf))].sort((one, other) => one - other);
+  if (values.length < 2) return undefined;
+  const examples = values.map((copies) => `${copies} at ${staying.find((one) => wishOf(one) === copies)!.address}`);
+  return {
+    cause: "differing-copies",
+    text: `has replicas that disagree about copies (${examples.join(", ")}), so not all of them get what they ask for`,
+    remedy: "open it with the same value of copies in every process that stores it, and restart those that differ",
+  };
+}
+
+/**
+ * A worker that is closing or paused does not count as a worker, but its running jobs show that the queue's name is
+ * right. The trouble is still reported, because a job that never ends would otherwise hide the backlog forever.
+ */
+function lackOfWorkers({ counts }: QueueStatus, hasTopicWorker: () => boolean): Trouble {
+  if (counts.running > 0) {
+    return {
+      cause: "no-worker",
+      text: "has due jobs that wait while its last workers finish their running jobs",
+      remedy: "that is normal during a shutdown; to avoid the wait, start a new worker before you stop the old one",
+    };
+  }
+  const remedy = hasTopicWorker()
+    ? "call queue.work() instead of peer.work(), which uses this name but gets only jobs from peer.dispatch()"
+    : "start a process that calls queue.work() or has a Worker of BullMQ, and check that it opens the queue with this name";
+  return { cause: "no-worker", text: "has due jobs, but no worker", remedy };
+}
+
+function unsynced({ name, copies, missingCopies }: QueueStatus): Trouble {
+  return {
+    cause: "missing-copies",
+    text: `lacks ${missingCopies} of its ${copies} copies although enough replicas run, so ${isStore(name) ? "its calls wait" : "no job is added"}`,
+    remedy: "unless a replica is still catching up, look for full disks and unreachable peers in the replicas' logs",
+  };
+}
+
+function fullness(status: QueueStatus): Trouble {
+  const { name, counts, maxJobs, maxBytes, sharesHeap, limitedBy, ownUsage } = status;
+  const tenths = Math.floor(10 * status.usage);
+  if (ownUsage < nearlyFull) {
+    return {
+      cause: "nearly-full",
+      text: `shares its capacity with other queues, and together they ${tenths >= 10 ? "have filled it, so add rejects with busy" : `take at least ${10 * tenths}% of it`}`,
+      remedy: `work off or remove the jobs of the largest (hearsay queue list), or raise ${settingOf(limitedBy)} on all replicas`,
+      isShared: true,
+    };
+  }
+  const limits = sharesHeap
+    ? "(its capacity is a share of the heap, or maxJobs if that is set)"
+    : `(maxJobs is ${maxJobs}, and maxBytes is ${maxBytes})`;
+  const failed =
+    counts.failed === 0 ? "" : `retry or remove its failed jobs (hearsay queue failed ${shellWord(name)}), `;
+  return {
+    cause: "nearly-full",
+    text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
+    remedy: `${failed}add workers, or raise ${sharesHeap ? `maxJobs if that is the limit, and otherwise ${settingOf(limitedBy)},` : "the limits"} on all replicas`,
+  };
+}
+
+function fullnessOfStore({ usage, ownUsage, maxBytes, sharesHeap, limitedBy }: QueueStatus): Trouble {
+  const tenths = Math.floor(10 * usage);
+  const state = tenths >= 10 ? "full, so writes reject with busy" : `at least ${10 * tenths}% full`;
+  const raise = `raise ${sharesHeap ? settingOf(limitedBy) : "maxBytes"} on all replicas`;
+  if (ownUsage < nearlyFull) {
+    const remedy = `delete keys of the largest (hearsay keys list), or ${raise}`;
+    return { cause: "nearly-full", text: `shares a budget with other stores that is ${state}`, remedy, isShared: true };
+  }
+  const budget = sharesHeap ? "its budget is a share of the heap" : `maxBytes is ${maxBytes}`;
+  return {
+    cause: "nearly-full",
+    text: `is ${state} (${budget})`,
+    remedy: `delete keys, write them with ttlMs, or ${raise}`,
+  };
+}

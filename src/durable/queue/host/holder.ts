@@ -1,0 +1,345 @@
+/**
+ * Several processes can share a data directory, but only one of them, the *holder*, may open its queue files. This file
+ * decides which one. A process is the holder exactly while the directory's lock names it. Gossip can be outdated, so it
+ * only tells a process whether to let another try for the lock first, and whether to ask the holder for it.
+ *
+ * If the directory is deleted while it is in use, its lock goes too. A process that starts then takes a new lock, and
+ * serves empty queues until the earlier holder's next check takes the lock back. As in a partition, no job is lost
+ * meanwhile, but one may run twice, and a read or a `remove` may miss it.
+ *
+ * Specification: docs/internals/protocol/formats.md, "The directory's lock".
+ */
+import type { DataDirectory, DirectoryLock } from "../../../peer/api/data-directory.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.js";
+import type { Peer } from "../../../peer/api/peer.js";
+import { fileTrouble } from "../../../peer/storage/file-trouble.js";
+import type { Writable } from "../../../protocol/core/writable.js";
+import { Condition, repeatDelayMs } from "../group/condition.js";
+import type { ProcessTraits, Published, Requests } from "../group/storage-requests.js";
+import type { StoredQueues } from "./stored-queues.js";
+
+/**
+ * How long a process waits for a more suitable process to take a free lock. The wait is short, because that process may
+ * be stalled.
+ */
+const precedenceMs = 250;
+/**
+ * The minimum time for which a stalled holder keeps the lock, even if its `maxPauseMs` is shorter. A takeover is
+ * expensive, because it reads all files.
+ */
+const pauseMinMs = 5_000;
+
+/**
+ * - `starting`: the process has not read the lock yet, or is about to take it.
+ * - `waiting`: another process holds the files, or this one has opted out.
+ * - `holding`: this process holds the files.
+ * - `failing`: the lock can't be used.
+ */
+export type HolderState = "starting" | "waiting" | "holding" | "failing";
+
+/**
+ * How suitable a process is as the holder. From best (0) to worst: a long-running process without workers, a
+ * long-running process with workers, a new process that may be a script, and a process that is leaving.
+ */
+function rankOf({ hasWorked, isSettled, isLeaving }: ProcessTraits): number {
+  if (isLeaving) return 3;
+  return isSettled ? Number(hasWorked) : 2;
+}
+
+/** What a {@link Holder} needs of its process. */
+export interface HolderParts {
+  readonly peer: Peer;
+  readonly hooks: ExtensionHooks;
+  readonly requests: Requests;
+  readonly directory: DataDirectory;
+  readonly queues: StoredQueues;
+  traits(): ProcessTraits;
+  /** Whether this process would take a free lock. */
+  isWilling(): boolean;
+  /** The other processes of the directory. */
+  siblings(): Published<ProcessTraits>[];
+}
+
+/** One process's part in holding a directory. */
+export class Holder {
+  readonly #writable: Writable<Holder> = this;
+  readonly state: HolderState = "starting";
+  /** Why the state is `failing`. */
+  readonly failure: string | undefined;
+  /** See `ProcessTraits.replaced`. */
+  readonly replaced: string | undefined;
+  /** Notified when the state or the requests change, and at each check of the directory. It ends with the peer. */
+  readonly changes: Condition;
+  readonly #parts: HolderParts;
+  /** The lock as this process has taken it. Set until its files are closed. */
+  #held: DirectoryLock | undefined;
+  /**
+   * The last lock that this process has read. The new lock of a deleted directory does not count while the earlier
+   * holder may still take it back.
+   */
+  #known: DirectoryLock | undefined;
+  #checks = 0;
+  /** The value of `DataDirectory.restores` when this process last checked its lock. */
+  #restores = 0;
+
+  constructor(parts: HolderParts) {
+    const { hooks, requests, directory } = parts;
+    this.#parts = parts;
+    this.changes = new Condition(hooks.schedule);
+    requests.onChange(() => this.changes.notify());
+    directory.onCheck(() => {
+      this.#checks++;
+      this.changes.notify();
+    });
+    directory.onAsk(() => this.changes.notify());
+    hooks.onClose(() => this.#close());
+    hooks.schedule.whenEnded(() => this.changes.end());
+    // The start waits for one turn, because the code that has awaited `createPeer` may be about to opt out, or to open
+    // a queue with options.
+    void hooks.schedule.runner.nextTurn().then(() => hooks.schedule.runner.isolated(() => void this.#run()));
+  }
+
+  /** Whether the lock names this process now. `state` follows it only at the next check. */
+  get hasLock(): boolean {
+    const { directory } = this.#parts;
+    try {
+      return directory.readLock().holder === directory.self;
+    } catch {
+      // A failing disk says nothing about the lock.
+      return true;
+    }
+  }
+
+  /** Whether a listed process has the lock. It may be this one. */
+  get isTaken(): boolean {
+    const { directory } = this.#parts;
+    try {
+      const { holder } = directory.readLock();
+      return holder !== undefined && directory.maxPauseMsOf(holder) !== undefined;
+    } catch {
+      // Nobody can take a lock that can't be read.
+      return false;
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { directory, hooks } = this.#parts;
+    let before: string | undefined;
+    for (let repeats = 0; !this.changes.isEnded;) {
+      try {
+        const lock = directory.readLock();
+        // A connection to a live holder can fail too, if this process has too many open files. So back off when the
+        // lock names the same holder twice in a row.
+        repeats = lock.holder === before ? repeats + 1 : 0;
+        before = lock.holder;
+        if (!this.#awaitsRestore(lock)) this.#known = lock;
+        if (lock.holder === directory.self) await this.#hold(lock);
+        else if (!this.#parts.isWilling()) await this.#abstain(lock);
+        else if (this.#awaitsRestore(lock)) await this.#waitForRestore(lock);
+        else if (lock.holder === undefined || (await this.#outlasts(lock.holder))) await this.#take(lock);
+        else if (repeats > 0) await this.#pause(repeatDelayMs(repeats - 1));
+      } catch (error) {
+        const message = `cannot use the data directory ${directory.path}: ${fileTrouble(error as Error)}`;
+        if (message !== this.failure)
+          hooks.emit({ type: "storage", code: "directory-unusable", path: directory.path, message });
+        this.#enter("failing", message);
+        await this.#pause(repeatDelayMs(++repeats));
+      }
+    }
+  }
+
+  #enter(state: HolderState, failure?: string): void {
+    this.#writable.state = state;
+    this.#writable.failure = failure;
+    this.changes.notify();
+  }
+
+  #pause(forMs: number): Promise<boolean> {
+    return this.changes.until(() => false, forMs);
+  }
+
+  async #abstain(lock: DirectoryLock): Promise<void> {
+    const checks = this.#checks;
+    this.#enter("waiting");
+    // This process may have asked for the lock earlier, and may still get it. The next check finds that.
+    await this.changes.until(() => this.#parts.isWilling() || (lock.holder !== undefined && checks !== this.#checks));
+  }
+
+  /**
+   * Whether a lock must be left to the earlier holder. A deleted directory has a free lock and no files, so whoever
+   * took it would serve empty queues. The jobs are in the memory of the earlier holder. So the lock is left to that
+   * holder for as long as gossip shows its replicas.
+   */
+  #awaitsRestore(lock: DirectoryLock): boolean {
+    const { requests, directory } = this.#parts;
+    const { generation, holder } = this.#known ?? lock;
+    if (generation === lock.generation || holder === lock.holder || holder === directory.self) return false;
+    return [...requests.byQueue.values()].flat().some(({ process, stored }) => stored && process === holder);
+  }
+
+  async #waitForRestore(lock: DirectoryLock): Promise<void> {
+    const checks = this.#checks;
+    this.#enter("waiting");
+    await this.changes.until(() => checks !== this.#checks || !this.#awaitsRestore(lock));
+  }
+
+  async #take(lock: DirectoryLock): Promise<void> {
+    const { directory, requests, traits, siblings, isWilling } = this.#parts;
+    const own = traits();
+    const hasBetter = siblings().some((other) => other.process !== lock.holder && rankOf(other) < rankOf(own));
+    // A draining process waits too. It has usually finished after the wait, and then need not read the files at all.
+    if (hasBetter || own.isLeaving) await this.#pause(precedenceMs);
+    // In a rolling restart that changes the secret, the old processes can't connect to this one. They get the first
+    // chance at the lock, because they have no other access to their queues.
+    for (let waitedMs = 0; directory.hasUnreachableElders && waitedMs < pauseMinMs; waitedMs += precedenceMs)
+      await this.#pause(precedenceMs);
+    if (this.changes.isEnded || !isWilling() || !directory.passLock(lock, directory.self)) return;
+    this.#writable.replaced = lock.holder ?? this.replaced;
+    requests.setTraits(traits());
+  }
+
+  /**
+   * Waits while another process holds the lock.
+   *
+   * @returns true if that process has ended or stalls, false if the lock may have changed
+   */
+  async #outlasts(holder: string): Promise<boolean> {
+    const { directory, hooks } = this.#parts;
+    const maxPauseMs = directory.maxPauseMsOf(holder);
+    if (maxPauseMs !== undefined) this.#enter("waiting");
+    let outcome: boolean | undefined;
+    const finish = (isOver: boolean): void => {
+      outcome ??= isOver;
+      this.changes.notify();
+    };
+    const disconnect = directory.connect(holder, { onClose: finish });
+    let stopProbe: (() => void) | undefined;
+    let withdraw: (() => void) | undefined;
+    const holderNow = (): Published<ProcessTraits> | undefined =>
+      this.#parts.siblings().find(({ process }) => process === holder);
+    const shouldAsk = (): boolean => rankOf(this.#parts.traits()) === 0 && holderNow()?.hasWorked === true;
+    try {
+      for (let checks = this.#checks; ; checks = this.#checks) {
+        if (!shouldAsk()) withdraw?.();
+        withdraw = shouldAsk() ? (withdraw ?? directory.askForLock(holder)) : undefined;
+        const isOpen = await this.changes.until(
+          () => outcome !== undefined || checks !== this.#checks || shouldAsk() !== (withdraw !== undefined),
+        );
+        if (!isOpen || outcome !== undefined) return isOpen && outcome!;
+        if (directory.readLock().holder !== holder) return false;
+        this.#enter("waiting");
+        const other = holderNow();
+        if (other === undefined || hooks.peer(other.id)?.status !== "alive") {
+          stopProbe ??= this.#probe(holder, Math.max(pauseMinMs, maxPauseMs ?? 0), (hasAnswered) => {
+            stopProbe = undefined;
+            if (!hasAnswered) finish(true);
+          });
+        }
+      }
+    } finally {
+      stopProbe?.();
+      withdraw?.();
+      disconnect();
+    }
+  }
+
+  /**
+   * Checks whether the holder answers. Gossip can't tell a stalled holder from one that this process merely can't
+   * reach, and two such processes would take the lock from each other for ever. So the holder must also fail to answer
+   * through the directory.
+   */
+  #probe(holder: string, timeoutMs: number, onEnd: (hasAnswered: boolean) => void): () => void {
+    const { directory, hooks } = this.#parts;
+    const end = (hasAnswered: boolean): void => {
+      stop();
+      onEnd(hasAnswered);
+    };
+    const disconnect = directory.connect(holder, { onAnswer: () => end(true), onClose: () => end(true) });
+    const cancel = hooks.schedule.after(timeoutMs, () => end(false));
+    const stop = (): void => {
+      disconnect();
+      cancel();
+    };
+    return stop;
+  }
+
+  async #hold(lock: DirectoryLock): Promise<void> {
+    const { directory, queues, isWilling } = this.#parts;
+    this.#held = lock;
+    this.#restores = this.#parts.directory.restores;
+    // The lock that this process asked for may arrive when it is already leaving.
+    if (!isWilling()) return this.#unlock(undefined);
+    queues.start();
+    this.#enter("holding");
+    for (let checks = this.#checks; ; checks = this.#checks) {
+      const hasOptedOut = (): boolean => !isWilling() && !this.#parts.peer.isDraining && !queues.hasUnsavedJobs;
+      const isAsked = (): boolean => directory.askers.length > 0 && !queues.hasUnsavedJobs;
+      const isDue = (): boolean => checks !== this.#checks || isAsked() || hasOptedOut();
+      if (!(await this.changes.until(isDue))) return;
+      if (!this.#keepsLock()) return this.#release(undefined);
+      queues.checkFiles();
+      queues.openNewFiles();
+      if (isAsked()) return this.#release(directory.askers[0]);
+      if (!hasOptedOut()) continue;
+      await queues.handOver();
+      return this.#release(undefined);
+    }
+  }
+
+  /**
+   * Whether this process is still the holder. If another process has taken the lock, the files are the truth, and the
+   * copy in memory is outdated. If the directory was deleted, that copy is the only one. So the lock is then taken
+   * back, even from a process that has started since.
+   */
+  #keepsLock(): boolean {
+    const { directory } = this.#parts;
+    try {
+      const lock = directory.readLock();
+      // If the sockets and the queue files were deleted but the lock was not, its generation is unchanged. Another
+      // process may then have taken the lock because this one seemed to have exited.
+      const wasListed = directory.isListed && directory.restores === this.#restores;
+      this.#restores = directory.restores;
+      if (lock.generation === this.#held!.generation && wasListed) return lock.holder === directory.self;
+      // A holder without a socket counts as ended, and would lose the lock again before it has written its jobs.
+      void directory.restore();
+      if (lock.holder === directory.self || directory.passLock(lock, directory.self))
+        this.#held = { ...lock, holder: directory.self };
+    } catch {
+      // A failing disk says nothing about the lock, and the files report it.
+    }
+    return true;
+  }
+
+  async #release(to: string | undefined): Promise<void> {
+    this.#enter("waiting");
+    await this.#parts.queues.stop();
+    this.#unlock(to);
+  }
+
+  #unlock(to: string | undefined): void {
+    const { directory } = this.#parts;
+    const held = this.#held;
+    this.#held = undefined;
+    try {
+      if (held !== undefined) directory.passLock(held, to);
+    } finally {
+      directory.disconnectAll();
+    }
+  }
+
+  /**
+   * Closes the files and frees the lock. That does not wait for the rest of the peer's close, which a stalled peer may
+   * delay.
+   */
+  async #close(): Promise<void> {
+    this.changes.end();
+    if (this.#held === undefined) return;
+    this.#keepsLock();
+    await Promise.all([this.#parts.directory.restore(), this.#parts.queues.close()]);
+    try {
+      this.#unlock(undefined);
+    } catch {
+      // The others take the lock when this peer has ended.
+    }
+  }
+}

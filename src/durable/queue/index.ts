@@ -1,0 +1,78 @@
+/** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
+import type { Peer } from "../../peer/api/peer.js";
+import { openOnDisk } from "./entry/file-storage.js";
+import type { Queue, QueueOptions } from "./types.js";
+
+export { type DeletionResult, deleteQueue } from "./entry/delete-queue.js";
+export { listQueues } from "./entry/open-queue.js";
+export { recoverQueue } from "./entry/recover-queue.js";
+export { type RetirementResult, reinstateDirectory, retireDirectory } from "./entry/retire-directory.js";
+export { localQueues } from "./local-queues.js";
+export type {
+  AddDefaults,
+  AddOptions,
+  EvictedJobs,
+  FailedJob,
+  FailedOptions,
+  FoundingWait,
+  Job,
+  JobChanges,
+  JobDefaults,
+  JobHandler,
+  JobInfo,
+  JobListState,
+  JobName,
+  LocalQueue,
+  PurgeOptions,
+  Queue,
+  QueueCallOptions,
+  QueueCounts,
+  QueueEvent,
+  QueueJob,
+  QueueListing,
+  QueueOptions,
+  QueueSettings,
+  QueueSettingsChanges,
+  QueueStatus,
+  QueueTotals,
+  RateLimit,
+  RecoveryOptions,
+  RecoveryResult,
+  ReplicaRole,
+  ReplicaStatus,
+  Retention,
+  ScheduleDefinition,
+  ScheduleInfo,
+  ScheduleOptions,
+  VoterStatus,
+  VotingStatus,
+} from "./types.js";
+
+/**
+ * Opens a queue whose jobs outlive the process that adds them. It reads the file, but waits for no other process.
+ *
+ * ```ts
+ * const peer = await createPeer({ dataDir: "/var/lib/shop" });
+ * const mail = await openQueue<{ to: string }>(peer, "mail");
+ * mail.work((job) => send(job.data.to), { concurrency: 4 });
+ * await mail.addJson({ to: "ann@example.com" });
+ * ```
+ *
+ * A process or data directory that stores the queue is a replica, and one replica is the leader. A data directory is a
+ * replica of every queue in its network. A peer can open a queue several times, but has at most one replica and one
+ * worker for it. An observer can be a replica, but not a worker.
+ *
+ * @typeParam Value - the type of the payloads, which nothing checks at run time. Default: `unknown`
+ * @typeParam Result - the type of what handlers return. Default: `unknown`
+ * @param name - 1 to 200 bytes of UTF-8, without `*` at the end
+ * @throws HearsayError as a rejection: `storage` if the file is inaccessible or in use, belongs to another queue or
+ *   network, has a newer format, or has an oversized job, all of which leave it unchanged; `bad-topic`, `bad-option`,
+ *   `closed`
+ */
+export function openQueue<Value = unknown, Result = unknown>(
+  peer: Peer,
+  name: string,
+  options: QueueOptions = {},
+): Promise<Queue<Value, Result>> {
+  return openOnDisk(peer, name, options);
+}

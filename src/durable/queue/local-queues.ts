@@ -1,0 +1,47 @@
+/** The queues that a peer has open. The admin endpoint reads them without loading the rest of `hearsay/queue`. */
+
+import type { Peer } from "../../peer/api/peer.js";
+import { isCatalog } from "./model/catalog-entry.js";
+import { isStore } from "./model/store-name.js";
+import type { LocalQueue } from "./types.js";
+
+/** The symbol is global, because the admin endpoint may be in another bundle. */
+const registryKey = Symbol.for("hearsay.queues");
+
+/** The open queues of one peer. */
+export interface Registry<Entry> {
+  readonly byName: Map<string, Entry>;
+  /** How many endpoints the peer has created, which gives each a unique member name. */
+  opened: number;
+  /** Whether this process has ever run jobs, or offered to. */
+  hasWorked: boolean;
+  onFirstWorker?: () => void;
+  /** Set if the peer stores the queues of a data directory: see `DirectoryStorage.awaitSeats`. */
+  awaitSeats?: () => Promise<void> | undefined;
+  /** Set in the same case: what its queues wait for while its deployment has not been founded. */
+  explainFirstStart?: () => string | undefined;
+  /** Set in the same case: whether the directory has a queue's file, and a holder that will read it. */
+  hasHeldFile?: (queue: string) => boolean;
+}
+
+/** The open queues of a peer. The first call creates the registry. */
+export function registryOf<Entry extends { snapshot(): LocalQueue }>(peer: Peer): Registry<Entry> {
+  if (!(registryKey in peer))
+    Object.defineProperty(peer, registryKey, { value: { byName: new Map(), opened: 0, hasWorked: false } });
+  return Reflect.get(peer, registryKey);
+}
+
+/** Records that this process runs jobs, which may keep it busy. */
+export function noteWorker(peer: Peer): void {
+  const registry = registryOf(peer);
+  if (registry.hasWorked) return;
+  registry.hasWorked = true;
+  registry.onFirstWorker?.();
+}
+
+/** What this process knows of each queue that it has open. It sends nothing, so it suits metrics scrapes. */
+export function localQueues(peer: Peer): LocalQueue[] {
+  return [...registryOf(peer).byName].flatMap(([name, entry]) =>
+    isCatalog(name) || isStore(name) ? [] : entry.snapshot(),
+  );
+}

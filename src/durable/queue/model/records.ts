@@ -1,0 +1,514 @@
+/**
+ * The records of which messages and files consist. Times are on the queue's clock.
+ *
+ * Specification: docs/internals/protocol/formats.md, "Records".
+ */
+import type { MessageHeaders } from "../../../peer/api/messages/message-note.js";
+import type { Backoff } from "../../../peer/api/options/retry-backoff.js";
+import type { PeerId } from "../../../protocol/core/model/identity.js";
+import type { VoterList } from "../consensus/voter-list.js";
+import type { KeysRecord, ValueRecord } from "./key-records.js";
+
+/** Identifies a job: the name of its producer, and a number from 1. */
+export interface JobKey {
+  readonly producer: string;
+  readonly seq: number;
+}
+
+/** The part of a job that never changes. Until the leader has admitted the job, `dueAt` holds its delay. */
+export interface JobRecord extends JobKey {
+  readonly type: "job";
+  readonly addedAt: number;
+  readonly dueAt: number;
+  readonly priority: number;
+  /** Empty if the job has none. */
+  readonly dedupeKey: string;
+  /** {@link JobSettings} as JSON, or empty. */
+  readonly settings: string;
+  /** One character per byte. A typed array would take about 250 bytes more. */
+  readonly payload: string;
+  /**
+   * The application's key for the job. A job without a key has an empty string here if it uses settings that format 1
+   * lacks (those after `keepResultMs` in {@link JobSettings}), and otherwise undefined.
+   */
+  readonly key?: string;
+}
+
+/**
+ * BullMQ's modes of deduplication. They say what happens to a new job whose `dedupeKey` is taken (a *duplicate*), and
+ * to the job that has the key (the *holder*).
+ */
+export interface DedupeMode {
+  /** The key is held for this long, instead of until the job has finished. */
+  readonly windowMs?: number | undefined;
+  /** A duplicate restarts that window. */
+  readonly extends?: boolean | undefined;
+  /** A duplicate takes the place of a delayed holder. */
+  readonly replaces?: boolean | undefined;
+  /** A duplicate gives its delay to a delayed holder. */
+  readonly reschedules?: boolean | undefined;
+  /** The last duplicate of a running holder is parked, and runs after it. */
+  readonly follows?: boolean | undefined;
+}
+
+/** The options of a job that are stored as JSON, because no index needs them. */
+export interface JobSettings {
+  readonly attempts?: number | undefined;
+  readonly maxCrashes?: number | undefined;
+  readonly backoff?: Backoff | undefined;
+  readonly timeoutMs?: number | undefined;
+  readonly headers?: MessageHeaders | undefined;
+  /** How long the job is kept once it is completed. */
+  readonly keepResultMs?: number | undefined;
+  /** The job takes the place of one with the same key. */
+  readonly replace?: boolean | undefined;
+  readonly dedupe?: DedupeMode | undefined;
+  /** The job starts before the waiting jobs of its priority. */
+  readonly isFirst?: boolean | undefined;
+  /** The name of the schedule whose run the job is. */
+  readonly schedule?: string | undefined;
+  /** The kind of job, which is BullMQ's job name. The `added` event includes it. */
+  readonly label?: string | undefined;
+  /** When the job was created, by its producer's clock. */
+  readonly createdAt?: number | undefined;
+  /** When the job is due, in milliseconds since 1970. It replaces the delay. */
+  readonly dueAt?: number | undefined;
+  /** Whatever else an adapter must remember. */
+  readonly adapter?: unknown;
+}
+
+/** With {@link defaultBackoff}, the 19 pauses add up to more than ten minutes, whatever the jitter. */
+export const defaultAttempts = 20;
+/**
+ * The limit for attempts is high so that retries outlast an outage. A job that kills its process must be given up much
+ * sooner, so crashes have their own limit.
+ */
+export const defaultMaxCrashes = 5;
+/** The backoff of jobs whose settings have none. */
+export const defaultBackoff: Backoff = { initialMs: 1_000, maxMs: 60_000 };
+/** The longest delay: a hundred years, which keeps all times exact integers. */
+export const durationMaxMs = 3_155_760_000_000;
+
+/** Limit for the error in a state. */
+export const errorCharactersMax = 1_000;
+
+/** The values of {@link StateRecord.phase}. The index of a phase is its code, and `job-life-cycle.ts` explains them. */
+export const phases = ["waiting", "running", "failed", "completed", "doubtful", "detached"] as const;
+
+/** The error that applications see in a doubtful job. Formats 1 and 2 mark such a job by it, so it must never change. */
+export const doubtfulError = "restored from an outdated replica, and may already have run: retry or remove it";
+
+/**
+ * Marks a job of BullMQ that was delayed by no time at all, and so is overdue from the start.
+ */
+export const overdueDetail = "overdue";
+
+/** Whether this state has the {@link overdueDetail}. */
+export function isMarkedOverdue(state: StateRecord | undefined): boolean {
+  return state?.phase === "waiting" && state.detail === overdueDetail;
+}
+
+/** Whether this is the state of a doubtful job. */
+export function isDoubtful(state: StateRecord | undefined): boolean {
+  return state?.phase === "doubtful";
+}
+
+/** Whether this is the state of a job that stays as it is until it is retried or removed. */
+export function isFinished(state: StateRecord | undefined): boolean {
+  return state?.phase === "completed" || state?.phase === "failed" || state?.phase === "doubtful";
+}
+
+/** Why a failed or doubtful job does not run. Undefined for any other job. */
+export function failureOf(state: StateRecord | undefined): string | undefined {
+  return state?.phase === "failed" ? state.detail : isDoubtful(state) ? doubtfulError : undefined;
+}
+
+/** Where a state puts its job among those of the same priority. The index of a placement is its code. */
+export const placements = ["kept", "last", "first"] as const;
+
+/** How a job relates to its `dedupeKey`. A `parked` job waits for the holder. The index of a role is its code. */
+export const dedupeRoles = ["holder", "none", "parked"] as const;
+
+/** The optional fields of a state, which ordinary jobs don't need. */
+export interface StateExtension {
+  readonly priority: number;
+  readonly placement: (typeof placements)[number];
+  readonly dedupeRole: (typeof dedupeRoles)[number];
+  /** The last delay that the job was given. */
+  readonly delayMs: number;
+  /** How often the job was claimed, including the claims that used no attempt. */
+  readonly claims: number;
+  /**
+   * When the job was last claimed, by the worker's clock, or -1. `finishedAt` is the same for its end. If a finished
+   * job was assigned instead of claimed, the two may hold the start and end of that attempt, by the clock of the
+   * leader's machine.
+   */
+  readonly claimedAt: number;
+  readonly finishedAt: number;
+  /**
+   * The token and the claimer of the last claim. The token is empty if there is no open claim, or if the leader has not
+   * seen it.
+   */
+  readonly token: string;
+  readonly claimer: string;
+  /** The lease of the last attempt. 0 unless that attempt was claimed. */
+  readonly leaseMs: number;
+  /**
+   * Attempts that began at this version or earlier have ended. The leader ignores a worker that still reports one as
+   * running.
+   */
+  readonly endedVersion: number;
+  /** Whether its last claim was lost, by a crash or an expired lease. */
+  readonly isStalled: boolean;
+}
+
+/** The part of a job that changes. `versions.ts` explains its version. */
+export interface StateRecord extends JobKey {
+  readonly type: "state";
+  readonly version: number;
+  readonly phase: (typeof phases)[number];
+  /** Attempts that have started, and those of them whose worker crashed. */
+  readonly attempts: number;
+  readonly crashes: number;
+  /** When the job is due, or when it finished. */
+  readonly at: number;
+  /**
+   * The worker's name while the job runs, and its last error once it has failed. For a doubtful job, its due time if
+   * that has changed since it was added. For a waiting job, {@link overdueDetail} or nothing.
+   */
+  readonly detail: string;
+  /** The version at which a call has last retried the job. */
+  readonly retriedVersion?: number;
+  /** The version of the last payload that a call has changed together with the state. */
+  readonly payloadVersion?: number;
+  readonly extension?: StateExtension;
+}
+
+/** A named value of a job, such as its progress or a line of its log. The highest version wins, and then the value. */
+export interface AttributeRecord extends JobKey {
+  readonly type: "attribute";
+  readonly name: string;
+  readonly version: number;
+  /** Empty if it was deleted. */
+  readonly value: string;
+}
+
+/** A named value of the queue, such as a limit or a schedule. The highest `at` wins, then `step`, then `term`. */
+export interface EntryRecord {
+  readonly type: "entry";
+  readonly name: string;
+  readonly at: number;
+  readonly step: number;
+  /** The term in which a call has set it. */
+  readonly term?: number;
+  /** 0 if it never expires. */
+  readonly expiresAt: number;
+  /** JSON, or empty if it was deleted. */
+  readonly value: string;
+}
+
+/** An event for listeners. Replicas keep the latest ones in memory, so that a new leader can still deliver them. */
+export interface EventRecord {
+  readonly type: "event";
+  readonly id: number;
+  /** The ID of the event before it, by which a listener notices a gap. 0 if there is none. */
+  readonly previousId: number;
+  /** JSON. */
+  readonly head: string;
+  /** A result, error or progress. It can be as large as a job, so it is not escaped as part of the head. */
+  readonly data: string;
+}
+
+/** The jobs from `seq` to `last` were completed or removed, no later than `at`. */
+export interface DoneRecord extends JobKey {
+  readonly type: "done";
+  readonly last: number;
+  readonly at: number;
+}
+
+/**
+ * Hides a job that is to be deleted. A merge can discard an unconfirmed removal, but can't take back a completion
+ * record. So that record follows only once the removal is confirmed.
+ */
+export interface RemovalRecord extends JobKey {
+  readonly type: "removal";
+  readonly at: number;
+  /**
+   * Whether the job is deleted because an attempt has completed or failed it, and not because of a call or a retention
+   * limit.
+   */
+  readonly isOutcome: boolean;
+}
+
+/** The results of the latest commands in one lane of a process. They keep a resent command from running again. */
+export interface CallsRecord {
+  readonly type: "calls";
+  readonly sender: string;
+  /** All commands up to this number have run, or have been given up. */
+  readonly last: number;
+  /** JSON: the results of the last batch by number, apart from the empty ones. */
+  readonly results: string;
+}
+
+/** How much of one leader's log a copy contains. */
+export interface TermSpan {
+  readonly term: number;
+  /** The leader's member name. The two sides of a partition may choose the same term. */
+  readonly leader: string;
+  readonly position: number;
+  /** The position up to which `copies` replicas are known to have had the log. */
+  readonly confirmed: number;
+}
+
+/**
+ * A *founding* is the creation of a queue without any earlier state. It is identified by its first term. See
+ * `recovery/foundings.ts`.
+ */
+export interface Founding extends Pick<TermSpan, "term" | "leader"> {
+  /** No job of this founding was added before this time. */
+  readonly at: number;
+  /**
+   * When the merge of this founding's jobs began. It is set while the copy has only some of them. If the merge was
+   * interrupted, the founding counts as seen once the horizon has passed this time, since the copy may then have
+   * forgotten those jobs.
+   */
+  readonly partialAt?: number;
+}
+
+/** What a replica must remember of elections, even if it holds no copy. */
+export interface VoteRecord {
+  readonly type: "vote";
+  /** The highest term that the replica has voted for, and that term's leader. */
+  readonly term: number;
+  readonly leader: string;
+  /** The ID of this copy. Empty if it needs a new one. Undefined in a file of release 0.7. */
+  readonly copyId?: string | undefined;
+}
+
+/**
+ * How an attempt can end. The index of an outcome is its code.
+ *
+ * - `fatal`: no further attempt may follow.
+ * - `returned`: the job is handed back, and the attempt does not count.
+ * - `postponed`: like `returned`, and the job is delayed.
+ * - `crashed`: the worker's peer has been closed without a drain.
+ */
+export const outcomes = ["running", "completed", "error", "fatal", "returned", "postponed", "crashed"] as const;
+
+/** How an attempt has ended, or that it goes on. */
+export type Outcome =
+  | { readonly outcome: "returned" | "crashed" }
+  /** The start time of a running attempt is not stored, so its worker reports it to each new leader. */
+  | { readonly outcome: "running"; readonly startedAt?: number }
+  /**
+   * `value`: what the handler has returned, as JSON. Empty if the queue does not keep it. `detail`: why the value could
+   * not be stored.
+   */
+  | { readonly outcome: "completed"; readonly value: string; readonly detail?: string | undefined }
+  /** `detail`: the code and data of an `AnswerError`, as JSON. */
+  | {
+      readonly outcome: "error" | "fatal";
+      readonly error: string;
+      readonly stack?: string | undefined;
+      readonly detail?: string | undefined;
+    }
+  | { readonly outcome: "postponed"; readonly delayMs: number };
+
+/** What a worker says about the attempt that began with this version of a job's state. */
+export type ResultRecord = JobKey &
+  Outcome & { readonly type: "result"; readonly version: number; readonly attempts: number };
+
+/** The error of a job whose last attempt has the outcome `crashed`. Formats 1 and 2 mark that outcome by it. */
+export const closedWorkerError = "its worker crashed or was closed without a drain";
+
+/** Whether the queue is paused. The highest version wins, and a pause wins a tie. */
+export interface PauseRecord {
+  readonly type: "pause";
+  readonly version: number;
+  readonly isPaused: boolean;
+}
+
+/** Any record that a message or a file can contain. */
+export type QueueRecord =
+  | JobRecord
+  | StateRecord
+  | DoneRecord
+  | RemovalRecord
+  | CallsRecord
+  | VoteRecord
+  | PauseRecord
+  | ResultRecord
+  | AttributeRecord
+  | EntryRecord
+  | EventRecord
+  | ValueRecord
+  | KeysRecord
+  /** Drops the completion records of a producer. */
+  | { readonly type: "forget"; readonly producer: string }
+  /** Completion records up to this time may have been dropped. */
+  | { readonly type: "horizon"; readonly at: number }
+  /** How far the queue's clock is ahead of the machine's. Only in files. */
+  | { readonly type: "clock"; readonly skewMs: number }
+  /** The replica has become a standby. */
+  | { readonly type: "clear" }
+  /** Replaces the list of voters. */
+  | { readonly type: "voters"; readonly list: VoterList }
+  /** Replaces the foundings whose jobs the copy has. */
+  | { readonly type: "foundings"; readonly list: readonly Founding[] }
+  /** See `replica-count.ts`. */
+  | { readonly type: "replicaCount"; readonly count: number }
+  /** Replaces the history of the copy. */
+  | { readonly type: "history"; readonly spans: readonly TermSpan[] }
+  /** Extends the last span of the history, if that has this term. */
+  | ({ readonly type: "mark" } & Omit<TermSpan, "leader">)
+  /**
+   * Drops the state, the attributes and the removal of a job. The following records replace them with another copy's.
+   */
+  | (JobKey & { readonly type: "reset" })
+  /**
+   * Drops the pause, the entries and the results of commands. The following records replace them with another copy's.
+   */
+  | { readonly type: "resetValues" }
+  /** `key`: a replica has or wants the job. `cancel`: its handler should stop. */
+  | (JobKey & { readonly type: "key" | "cancel" })
+  /** The worker may forget this result or claim. */
+  | (JobKey & { readonly type: "settled"; readonly version: number });
+
+/** Upper bound for the encoded numbers of a record and the name of its producer. */
+export const recordOverheadBytes = 128;
+
+/** Upper bound for the encoded numbers of a {@link StateExtension}. */
+const extensionBytes = 64;
+
+/** Upper bound for the encoded numbers of a {@link TermSpan}. */
+const spanBytes = 32;
+
+/** The newest format of records and files. Release 0.5 has format 1, and 0.6 has format 2. */
+export const latestFormat = 3;
+
+/** The encoding of an attribute's value. A payload has one character per byte, as in its job. */
+export function encodingOf(attribute: string): "latin1" | "utf8" {
+  return attribute === "payload" ? "latin1" : "utf8";
+}
+
+/** The bytes of a record that {@link recordOverheadBytes} does not cover. */
+export function contentBytes(record: QueueRecord): number {
+  switch (record.type) {
+    case "job":
+      return (
+        record.payload.length + utf8Bytes(record.settings) + utf8Bytes(record.dedupeKey) + utf8Bytes(record.key ?? "")
+      );
+    case "state": {
+      const { detail, extension } = record;
+      if (extension === undefined) return utf8Bytes(detail);
+      return utf8Bytes(detail) + extensionBytes + utf8Bytes(extension.token) + utf8Bytes(extension.claimer);
+    }
+    case "result":
+      return (
+        utf8Bytes(textOf(record)) +
+        ("stack" in record ? utf8Bytes(record.stack ?? "") : 0) +
+        ("detail" in record ? utf8Bytes(record.detail ?? "") : 0)
+      );
+    case "calls":
+      return utf8Bytes(record.sender) + utf8Bytes(record.results);
+    case "vote":
+      return utf8Bytes(record.leader) + utf8Bytes(record.copyId ?? "");
+    case "value":
+    case "storedValue":
+    case "stagedValue":
+      return utf8Bytes(record.key) + utf8Bytes(record.value);
+    case "keys":
+    case "voters":
+    case "foundings":
+      return utf8Bytes(JSON.stringify(record));
+    case "history":
+      return record.spans.reduce((sum, { leader }) => sum + spanBytes + utf8Bytes(leader), 0);
+    case "attribute":
+      return utf8Bytes(record.name) + Buffer.byteLength(record.value, encodingOf(record.name));
+    case "entry":
+      return utf8Bytes(record.name) + utf8Bytes(record.value);
+    case "event":
+      return utf8Bytes(record.head) + utf8Bytes(record.data);
+    default:
+      return 0;
+  }
+}
+
+/** Upper bound for the encoded size. */
+export function recordBytes(record: QueueRecord): number {
+  return recordOverheadBytes + contentBytes(record);
+}
+
+function utf8Bytes(text: string): number {
+  return text === "" ? 0 : Buffer.byteLength(text);
+}
+
+/** The value, the error or the start time of a result. Empty if it has none of them. */
+export function textOf(result: Outcome): string {
+  if ("value" in result) return result.value;
+  return "error" in result ? result.error : "startedAt" in result ? String(result.startedAt) : "";
+}
+
+/** The result of the attempt that began with this state. */
+export function resultOf(
+  { producer, seq, version, attempts }: JobKey & Pick<StateRecord, "version" | "attempts">,
+  outcome: Outcome,
+): ResultRecord {
+  // Nearly every attempt ends as completed, and a spread would take several times as long as this literal.
+  if (outcome.outcome === "completed" && outcome.detail === undefined)
+    return { type: "result", producer, seq, version, attempts, outcome: "completed", value: outcome.value };
+  return { type: "result", producer, seq, version, attempts, ...outcome };
+}
+
+/** Parses a job's settings. Each call parses them again. */
+export function settingsOf({ settings }: JobRecord): JobSettings {
+  return settings === "" ? {} : JSON.parse(settings);
+}
+
+/** A job's option `keepResultMs`. Most jobs lack it, and need no parsing. */
+export function keepResultMsOf(job: JobRecord): number | undefined {
+  return job.settings.includes('"keepResultMs":') ? settingsOf(job).keepResultMs : undefined;
+}
+
+/**
+ * Whether a job was added through BullMQ. A substring test is enough: header values are strings, so a header named
+ * `adapter` can't match.
+ */
+export function isOfBullmq({ settings }: JobRecord): boolean {
+  return settings.includes('"adapter":{');
+}
+
+/** Parses the peer ID and the epoch from the beginning of a producer's or member's name. */
+export function processOf(name: string): { id: PeerId; epoch: number } {
+  const [id, epoch] = name.split("-") as [PeerId, string];
+  return { id, epoch: Number.parseInt(epoch, 36) };
+}
+
+/** The id that applications see. */
+export function idOf({ producer, seq }: JobKey): string {
+  return `${producer}.${seq}`;
+}
+
+/** What the application calls a job: its key, or else its ID. */
+export function nameOf(job: JobRecord): string {
+  return job.key || idOf(job);
+}
+
+/** The key prefix of the runs of schedules. BullMQ's IDs have the same form. */
+export const runKeyPrefix = "repeat:";
+
+/** The key of a schedule's run. */
+export function runKeyOf(schedule: string, dueAt: number): string {
+  return `${runKeyPrefix}${schedule}:${dueAt}`;
+}
+
+/** The name of the schedule whose run a job is, if any. */
+export function scheduleOf(job: JobRecord): string | undefined {
+  return job.key?.startsWith(runKeyPrefix) ? settingsOf(job).schedule : undefined;
+}
+
+/** The reverse of {@link idOf}. Any other string gives a key that no job has. */
+export function keyOf(id: string): JobKey {
+  const [, producer = "", seq = "0"] = /^([\w-]{1,64})\.([1-9]\d{0,14})$/.exec(id) ?? [];
+  return { producer, seq: Number(seq) };
+}

@@ -1,0 +1,316 @@
+/** Checks the arguments of a queue's calls, and fills in their defaults. All functions throw `HearsayError`. */
+
+import { HearsayError } from "../../peer/api/errors.js";
+import { noteOf } from "../../peer/api/messages/message-note.js";
+import { checkPayload, json } from "../../peer/api/messages/payload.js";
+import { checkedCount } from "../../peer/api/options/limits.js";
+import { checkNames, choice, type Known } from "../../peer/api/options/option-names.js";
+import { checkedBackoff } from "../../peer/api/options/retry-backoff.js";
+import { checkTopic, isBroad } from "../../peer/api/topics/topic.js";
+import type { VoterList } from "./consensus/voter-list.js";
+import type { QueueStorage } from "./file/queue-folder.js";
+import type { Deployment } from "./group/founding.js";
+import type { Standing } from "./group/members.js";
+import type { Deletion } from "./model/deletion.js";
+import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.js";
+import { asBuffer } from "./protocol/codec.js";
+import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOptions } from "./types.js";
+
+const nameMaxBytes = 200;
+const keyMaxBytes = 1_024;
+const attemptsMax = 1_000_000;
+/**
+ * The upper bounds for `maxJobs` and `maxBytes`. They keep a file below 4 GiB, the maximum size of a buffer in Node.js
+ * 20.
+ */
+const jobsMax = 5_000_000;
+const bytesMax = 1_073_741_824;
+
+/** The default limits of a replica that was opened with `store`, and keeps its jobs in memory. */
+export const defaultLimits = { maxJobs: 100_000, maxBytes: 67_108_864 } as const;
+/** What a job takes of the heap at most, apart from the bytes that count toward `maxBytes`. */
+const jobOverheadBytes = 1_024;
+
+/** What a replica needs of the data directory that has its file. */
+export interface ReplicaDirectory {
+  /** The `copies` that the directory remembers for new queues. */
+  readonly copies: number | undefined;
+  /** Called with a queue's stored voter list when its file has been read, and whenever that list has changed. */
+  votersChanged(queue: string, list: VoterList): void;
+}
+
+/** The options of a replica. */
+export interface ReplicaSettings {
+  /** The number of copies that this replica asks for. The leader decides which value applies. */
+  readonly copies: number;
+  /** Whether the application of this process has chosen `copies`. Default: it has. */
+  readonly asksForCopies?: boolean | undefined;
+  readonly directory?: ReplicaDirectory | undefined;
+  /** Set together with `directory`. */
+  readonly deployment?: Deployment | undefined;
+  /** Reads the queue's deletions from the tombstones of its folder, oldest first. */
+  readonly deletions?: (() => readonly Deletion[]) | undefined;
+  /** The deletions that its folder already knew of when it found the queue's file. */
+  readonly deletionsBeforeFile?: readonly Deletion[] | undefined;
+  /**
+   * The queue may have been deleted while this replica's data directory was offline, and the replica would then run the
+   * deleted jobs. So it first calls this, which waits briefly for the records of deletions (tombstones) that other
+   * directories have. Returns undefined if there are none to fetch.
+   */
+  readonly fetchDeletions?: (() => Promise<unknown> | undefined) | undefined;
+  /**
+   * Whether a deleted queue's name is in use again: a process has it open, or this leader's copy is not erased. Default:
+   * it is, because the replica's own handle has it open.
+   */
+  readonly isReused?: ((leaderId: string | undefined) => boolean) | undefined;
+  /**
+   * Whether a CLI command has started this replica only to read a stopped replica's file. The command itself then
+   * reports what may be missing.
+   */
+  readonly isInspected?: boolean | undefined;
+  readonly maxJobs: number;
+  readonly maxBytes: number;
+  /** Whether its capacity is also limited by the share of the heap that all queues have in common. */
+  readonly sharesHeap: boolean;
+  readonly storage: QueueStorage | undefined;
+  readonly adoptFrom: string | undefined;
+  /**
+   * Whether the replica must hand its jobs over before it leaves. It need not if another process continues with its
+   * file. Default: it must.
+   */
+  readonly needsHandover?: (() => boolean) | undefined;
+  /** Whether its data directory is going away. */
+  readonly isRetiring?: (() => boolean) | undefined;
+  /** Whether an application waits for the queue, so that its file is read before others. Default: true. */
+  readonly isAwaited?: (() => boolean) | undefined;
+  /** Whether another process has a closed file of the queue: see `QueueRequest.dormantIn`. Default: none has. */
+  readonly hasDormantCopy?: (() => boolean) | undefined;
+  /** Default: `opened`. */
+  readonly standing?: Standing | undefined;
+  /** See `ReplicaTraits.isDedicated`. */
+  readonly isDedicated?: boolean | undefined;
+  /** See `ReplicaTraits.openedBy`. */
+  readonly openedBy?: readonly string[] | undefined;
+}
+
+/** All states in which a job can be listed. */
+export const jobListStates: readonly JobListState[] = [
+  "waiting",
+  "delayed",
+  "running",
+  "completed",
+  "failed",
+  "doubtful",
+];
+
+const jobOptions = {
+  priority: true,
+  attempts: true,
+  maxCrashes: true,
+  backoff: true,
+  timeoutMs: true,
+  headers: true,
+  keepResultMs: true,
+} as const;
+
+/** The names of the options of each call. */
+export const optionsOf = {
+  open: {
+    store: true,
+    copies: true,
+    adoptFrom: true,
+    maxJobs: true,
+    maxBytes: true,
+    defaults: true,
+  } satisfies Known<QueueOptions>,
+  call: { waitMs: true, signal: true } satisfies Known<QueueCallOptions>,
+  job: jobOptions,
+  defaults: { ...jobOptions, delayMs: true } satisfies Known<AddDefaults>,
+  add: {
+    delayMs: true,
+    key: true,
+    replace: true,
+    dedupeKey: true,
+    ...jobOptions,
+    waitMs: true,
+    signal: true,
+  } satisfies Known<AddOptions>,
+} as const;
+
+/** The error for a value that an option does not allow. */
+export function badOption(name: string, expected: string, value: unknown): HearsayError {
+  const given = typeof value === "number" || value === null ? value : `this ${typeof value}`;
+  return new HearsayError("bad-option", `${name} must be ${expected}, not ${given}`);
+}
+
+/** Checks an optional integer. */
+export function integer(name: string, value: number | undefined, least: number, most: number): number | undefined {
+  if (value === undefined || (Number.isInteger(value) && value >= least && value <= most)) return value;
+  throw badOption(name, `an integer from ${least} to ${most}`, value);
+}
+
+/**
+ * Checks `delayMs`. A delay that is computed from a due date is negative once that date has passed, so a negative one
+ * means 0.
+ */
+export function delayOf({ delayMs = 0 }: AddOptions): number {
+  if (typeof delayMs === "number" && delayMs <= durationMaxMs) return Math.max(0, Math.ceil(delayMs));
+  throw badOption("delayMs", "a number of milliseconds up to 100 years", delayMs);
+}
+
+function timeout(name: string, value: number): number {
+  if (typeof value === "number" && value > 0) return value;
+  throw badOption(name, "a number above 0", value);
+}
+
+/** Checks that the name of a queue or store is a topic without a wildcard, of at most `maxBytes`. */
+export function checkName(name: string, of = "queue", maxBytes: number = nameMaxBytes): void {
+  checkTopic(name, "name");
+  if (isBroad(name)) throw new HearsayError("bad-topic", `the name of a ${of} can't end with *`);
+  const bytes = Buffer.byteLength(name);
+  if (bytes > maxBytes)
+    throw new HearsayError("bad-topic", `the name has ${bytes} bytes of UTF-8, and the limit is ${maxBytes}`);
+}
+
+/** Checks the options of a call. @returns its timeout */
+export function waitMsOf({ waitMs = 30_000, signal }: QueueCallOptions): number {
+  if (signal !== undefined && typeof signal?.addEventListener !== "function")
+    throw badOption("signal", "an AbortSignal", signal);
+  return timeout("waitMs", waitMs);
+}
+
+/**
+ * Checks the options of `openQueue`.
+ *
+ * @param storage - the replica's file. Default: it keeps its jobs only in memory
+ * @returns undefined if the process is not a replica
+ */
+export function replicaSettingsOf(options: QueueOptions, storage?: QueueStorage): ReplicaSettings | undefined {
+  checkNames(options, optionsOf.open);
+  const { adoptFrom, store = false, copies = 2 } = options;
+  const { maxJobs = defaultLimits.maxJobs, maxBytes = defaultLimits.maxBytes } = options;
+  checkedCount("copies", copies);
+  integer("maxJobs", maxJobs, 1, jobsMax);
+  integer("maxBytes", maxBytes, 1, bytesMax);
+  if (adoptFrom !== undefined && (typeof adoptFrom !== "string" || adoptFrom === ""))
+    throw badOption("adoptFrom", "the name of a network", adoptFrom);
+  if (!choice("store", store, [true, false])) return undefined;
+  return { copies, maxJobs, maxBytes, sharesHeap: false, adoptFrom, storage };
+}
+
+/**
+ * The limits of a replica in a data directory or for BullMQ. The heap must not refuse what a given `maxBytes` allows,
+ * so with that option the heap limits only the number of jobs.
+ *
+ * @param shareBytes - see `HeapShare.ownBytes`
+ */
+export function sharedLimitsOf(
+  { maxJobs, maxBytes }: Pick<QueueOptions, "maxJobs" | "maxBytes">,
+  shareBytes: number,
+): Pick<ReplicaSettings, "maxJobs" | "maxBytes" | "sharesHeap"> {
+  if (maxBytes === undefined) return { maxJobs: maxJobs ?? jobsMax, maxBytes: bytesMax, sharesHeap: true };
+  const fitting = Math.min(jobsMax, Math.max(defaultLimits.maxJobs, Math.floor(shareBytes / jobOverheadBytes)));
+  return { maxJobs: maxJobs ?? fitting, maxBytes, sharesHeap: false };
+}
+
+function settingsTextOf(options: AddOptions, more: JobSettings | undefined): string {
+  const { attempts, maxCrashes, backoff, timeoutMs = Number.POSITIVE_INFINITY, headers } = options;
+  const settings: JobSettings = {
+    attempts: integer("attempts", attempts, 1, attemptsMax),
+    maxCrashes: integer("maxCrashes", maxCrashes, 1, attemptsMax),
+    backoff: backoff === undefined ? undefined : checkedBackoff(backoff, defaultBackoff),
+    timeoutMs: Number.isFinite(timeout("timeoutMs", timeoutMs)) ? timeoutMs : undefined,
+    headers: noteOf({ headers }, () => 0)?.headers,
+    keepResultMs: integer("keepResultMs", options.keepResultMs, 0, durationMaxMs) || undefined,
+    replace: options.replace || undefined,
+  };
+  const text = JSON.stringify(more === undefined ? settings : Object.assign(settings, more));
+  return text === "{}" ? "" : text;
+}
+
+/** Whether a value can be a key: a string that is not empty, is valid Unicode, and has at most `maxBytes`. */
+export function isKey(key: unknown, maxBytes: number = keyMaxBytes): key is string {
+  return typeof key === "string" && key !== "" && Buffer.byteLength(key) <= maxBytes && !/\p{Surrogate}/u.test(key);
+}
+
+/** Checks a key, or a name with the same rules. */
+export function checkedKey(name: string, key: unknown, maxBytes: number = keyMaxBytes): string {
+  if (isKey(key, maxBytes)) return key;
+  throw badOption(name, `a string of 1 to ${maxBytes} bytes of UTF-8`, key);
+}
+
+/** Checks that a priority, if one is given, is a 32-bit integer. */
+export function checkedPriority(priority: number | undefined): number | undefined {
+  return integer("priority", priority, -(2 ** 31), 2 ** 31 - 1);
+}
+
+/** The payload for a job's `data`. Undefined gives an empty one. */
+export function payloadOfData(data: unknown): Uint8Array | string {
+  // JSON would turn them into an object with a member for each byte.
+  if (ArrayBuffer.isView(data))
+    throw new HearsayError("bad-payload", "a job's data can't be bytes: pass the value itself, without json()");
+  return data === undefined ? "" : json(data);
+}
+
+/** Checks the option `defaults` as if it were passed to `add`. @returns a copy */
+export function defaultsOf({ defaults }: QueueOptions): AddDefaults | undefined {
+  if (defaults === undefined) return undefined;
+  checkNames(defaults, optionsOf.defaults);
+  jobOf("", "", defaults, Number.POSITIVE_INFINITY);
+  return { ...defaults };
+}
+
+/**
+ * Fills in the defaults of a job, also for options that are set to undefined. Headers are merged, because interceptors
+ * add their own.
+ */
+export function withDefaults(options: AddOptions, defaults: AddDefaults | undefined): AddOptions {
+  if (defaults === undefined) return options;
+  const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+  return {
+    ...defaults,
+    ...given,
+    ...(defaults.headers && options.headers && { headers: { ...defaults.headers, ...options.headers } }),
+  };
+}
+
+/**
+ * Checks a job, and makes its record, which has no sequence number yet. The payload is copied.
+ *
+ * @param more - settings of format 2 that are not options of `add`
+ */
+export function jobOf(
+  producer: string,
+  payload: unknown,
+  options: AddOptions,
+  maxBytes: number,
+  more?: JobSettings,
+): JobRecord {
+  const { key, dedupeKey, replace } = options;
+  if (replace !== undefined && choice("replace", replace, [true, false]) && key === undefined)
+    throw new HearsayError("bad-option", "replace needs the key of the job to replace");
+  checkPayload(payload);
+  const mustFit = (bytes: number): void => {
+    if (bytes <= maxBytes) return;
+    throw new HearsayError(
+      "too-large",
+      `the job has ${bytes} bytes, and the limit is ${maxBytes}: store the data elsewhere and pass its address`,
+    );
+  };
+  mustFit(payload.length);
+  const job: JobRecord = {
+    type: "job",
+    producer,
+    seq: 0,
+    addedAt: 0,
+    dueAt: delayOf(options),
+    priority: checkedPriority(options.priority) ?? 0,
+    dedupeKey: dedupeKey === undefined ? "" : checkedKey("dedupeKey", dedupeKey),
+    settings: settingsTextOf(options, more),
+    payload: (typeof payload === "string" ? Buffer.from(payload) : asBuffer(payload)).toString("latin1"),
+  };
+  if (key !== undefined || more !== undefined)
+    Object.assign(job, { key: key === undefined ? "" : checkedKey("key", key) });
+  mustFit(contentBytes(job));
+  return job;
+}

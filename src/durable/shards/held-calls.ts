@@ -1,0 +1,62 @@
+/** The calls that wait at a host until their shard opens there. */
+import type { Reply } from "../../peer/api/calls/inbound-call.js";
+import type { Result } from "./copy.js";
+import { refusedHeader } from "./protocol.js";
+import type { ShardQuestion } from "./types.js";
+
+/** Limits for the held calls of one host. Further ones are refused, and wait at their callers. */
+const callsMax = 10_000;
+const callsMaxBytes = 67_108_864;
+
+/** Whether a host has so many waiting calls that it must refuse the next. */
+export function isBacklogFull({ calls, bytes }: { readonly calls: number; readonly bytes: number }): boolean {
+  return calls >= callsMax || bytes >= callsMaxBytes;
+}
+
+/** The reply to a call that has not started, so that its caller sends it again. */
+export function refusal(reason: string): Reply {
+  return { payload: "", headers: { [refusedHeader]: reason } };
+}
+
+/** Holds calls by shard, in their order of arrival. */
+export class HeldCalls {
+  readonly #byShard = new Map<number, Set<() => void>>();
+  readonly #backlog = { calls: 0, bytes: 0 };
+
+  /** The shards that calls wait for. */
+  get shards(): number[] {
+    return [...this.#byShard.keys()];
+  }
+
+  has(shard: number): boolean {
+    return this.#byShard.has(shard);
+  }
+
+  /** @param resume - handles the call when it is released, its caller has given up, or the peer shuts down */
+  hold(shard: number, question: ShardQuestion, resume: () => Result): Result {
+    const { signal, drainSignal, payload } = question;
+    if (isBacklogFull(this.#backlog)) return refusal("too many calls wait at its host");
+    const held = this.#byShard.get(shard) ?? new Set();
+    this.#byShard.set(shard, held);
+    this.#backlog.calls++;
+    this.#backlog.bytes += payload.length;
+    return new Promise((resolve) => {
+      const release = (): void => {
+        signal.removeEventListener("abort", release);
+        drainSignal.removeEventListener("abort", release);
+        held.delete(release);
+        if (held.size === 0) this.#byShard.delete(shard);
+        this.#backlog.calls--;
+        this.#backlog.bytes -= payload.length;
+        resolve(resume());
+      };
+      held.add(release);
+      signal.addEventListener("abort", release);
+      drainSignal.addEventListener("abort", release);
+    });
+  }
+
+  release(shard: number): void {
+    for (const release of [...(this.#byShard.get(shard) ?? [])]) release();
+  }
+}

@@ -1,0 +1,112 @@
+/** Calls the handler of `serve`, and records what it has done, without letting any of it take effect. */
+import { Buffer } from "node:buffer";
+import type { Reply } from "../../peer/api/calls/inbound-call.js";
+import { HearsayError } from "../../peer/api/errors.js";
+import { noteOf } from "../../peer/api/messages/message-note.js";
+import { jsonText, PayloadCopies } from "../../peer/api/messages/payload.js";
+import { type Result, reasonOf } from "./copy.js";
+import type { Reporter } from "./reporter.js";
+import type { Runtime } from "./runtime.js";
+import type { StateStore } from "./state-store.js";
+import type { Outcome } from "./stored-key.js";
+import type { KeyHandler, ShardQuestion, StatefulCall } from "./types.js";
+
+/** What a {@link HandlerRunner} needs from its host. */
+export interface HandlerSources {
+  readonly runtime: Runtime;
+  readonly reporter: Reporter;
+  readonly store: StateStore;
+  readonly name: string;
+  readonly handler: KeyHandler;
+  readonly timeoutMs: number;
+}
+
+/** Turns calls into their outcomes. */
+export class HandlerRunner {
+  readonly #sources: HandlerSources;
+  readonly #copies: PayloadCopies;
+
+  constructor(sources: HandlerSources) {
+    this.#sources = sources;
+    this.#copies = new PayloadCopies(sources.runtime.maxPayloadBytes);
+  }
+
+  /** Each call parses the state anew. So a throw undoes its changes, and a move changes nothing about what it sees. */
+  run(question: ShardQuestion, before: string | undefined): Outcome | Promise<Outcome> {
+    const { runtime, handler, timeoutMs } = this.#sources;
+    const call = question as { -readonly [Name in keyof StatefulCall]: StatefulCall[Name] };
+    const effects: (() => unknown)[] = [];
+    let isOver = false;
+    const fail = (error: unknown): Outcome => {
+      isOver = true;
+      return {
+        text: before,
+        reveal() {
+          throw error;
+        },
+      };
+    };
+    const succeed = (result: Awaited<Result>): Outcome => {
+      isOver = true;
+      const [reply, text] = [this.#checkedReply(result), this.#checkedState(call.state)];
+      const reveal = (): Awaited<Result> => {
+        for (const effect of effects) Promise.try(effect).catch((cause) => this.#reportEffect(cause));
+        return reply;
+      };
+      return { text, reveal };
+    };
+    call.whenStored = (effect) => {
+      if (typeof effect !== "function") throw new HearsayError("bad-option", "whenStored needs a function");
+      if (isOver) throw new HearsayError("closed", "whenStored was called after the handler had ended");
+      effects.push(effect);
+    };
+    try {
+      call.state = before === undefined ? undefined : JSON.parse(before);
+      const result = handler(call);
+      if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function")
+        return succeed(result as Awaited<Result>);
+      const running = Promise.resolve(result);
+      return runtime
+        .within(timeoutMs, running)
+        .then(async (isInTime) => {
+          if (isInTime) return succeed(await running);
+          const error = this.#error("timeout", `has not finished within ${timeoutMs} ms, so the state is unchanged`);
+          this.#sources.reporter.report(error);
+          throw error;
+        })
+        .catch(fail);
+    } catch (error) {
+      return fail(error);
+    }
+  }
+
+  /**
+   * A reply that can't be sent must fail its call before the state is stored. It is copied, because the handler may
+   * reuse its buffer for the next call.
+   */
+  #checkedReply(result: Awaited<Result>): Awaited<Result> {
+    if (result === undefined || result === null) return undefined;
+    if (typeof result !== "object" || !("payload" in result)) return this.#copies.copy(result);
+    const { payload, expiresInMs }: Reply = result;
+    return { payload: this.#copies.copy(payload), headers: noteOf(result, () => 0)?.headers, expiresInMs };
+  }
+
+  #checkedState(state: unknown): string | undefined {
+    if (state === undefined) return undefined;
+    const { store } = this.#sources;
+    const text = jsonText(state);
+    // The store would refuse it too, but that would also fail the calls that share its write.
+    const bytes = Buffer.byteLength(text);
+    if (bytes <= store.stateMaxBytes) return text;
+    const what = `has left a state of ${bytes} bytes, and the limit is ${store.stateMaxBytes}, so the state is unchanged`;
+    throw store.failure("too-large", this.#error("too-large", what).message);
+  }
+
+  #reportEffect(cause: unknown): void {
+    this.#sources.reporter.report(this.#error("failed", `has failed in whenStored: ${reasonOf(cause)}`, { cause }));
+  }
+
+  #error(code: HearsayError["code"], what: string, options?: ErrorOptions): HearsayError {
+    return new HearsayError(code, `the handler of the shards ${JSON.stringify(this.#sources.name)} ${what}`, options);
+  }
+}

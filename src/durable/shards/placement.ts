@@ -1,0 +1,79 @@
+/** Shows where the shards are, for `Shards.placement` and the dashboard. Safety never depends on it. */
+import type { Peer } from "../../peer/api/peer.js";
+import { countMax, publicName } from "./protocol.js";
+import type { Runtime } from "./runtime.js";
+import type { ShardHost } from "./types.js";
+
+const key = "shards";
+/** Each change of the placement goes to all peers, so those of one move are written together. */
+const writeDelayMs = 100;
+
+/** What a {@link PlacementWriter} needs from its host. */
+export interface PlacementSources {
+  readonly runtime: Runtime;
+  readonly name: string;
+  readonly count: number;
+  readonly copies: ReadonlyMap<number, { readonly isRunning: boolean }>;
+  /** See `Reporter.tryWrite`. */
+  tryWrite(write: () => void): void;
+}
+
+/** Writes numbers as ranges: `0-3,7`. */
+export function rangesOf(shards: Iterable<number>): string {
+  const ranges: [first: number, last: number][] = [];
+  for (const shard of [...shards].sort((one, other) => one - other)) {
+    const range = ranges.at(-1);
+    if (range?.[1] === shard - 1) range[1] = shard;
+    else ranges.push([shard, shard]);
+  }
+  return ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(",");
+}
+
+/** Publishes the shards that run at one host. */
+export class PlacementWriter {
+  readonly #sources: PlacementSources;
+  #written = "";
+  #cancel: (() => void) | undefined;
+
+  constructor(sources: PlacementSources) {
+    this.#sources = sources;
+  }
+
+  /** Writes the entry, if it has changed. */
+  writeSoon(): void {
+    const { runtime, name, tryWrite } = this.#sources;
+    if (this.#cancel !== undefined || this.#entry() === this.#written) return;
+    this.#cancel = runtime.after(writeDelayMs, () => {
+      this.#cancel = undefined;
+      this.#written = this.#entry();
+      tryWrite(() => runtime.peer.presence(publicName(name)).track(key, this.#written));
+    });
+  }
+
+  remove(): void {
+    const { runtime, name, tryWrite } = this.#sources;
+    this.#cancel?.();
+    tryWrite(() => runtime.peer.presence(publicName(name)).untrack(key));
+  }
+
+  #entry(): string {
+    const { count, copies } = this.#sources;
+    const running = [...copies].flatMap(([shard, { isRunning }]) => (isRunning ? shard : []));
+    return JSON.stringify({ count, shards: rangesOf(running) });
+  }
+}
+
+/** Implements `Shards.placement`. */
+export function readPlacement(peer: Peer, name: string): ShardHost[] {
+  return peer
+    .presence(publicName(name))
+    .list()
+    .filter((entry) => entry.key === key)
+    .map((entry) => {
+      const shards: number[] = [];
+      for (const [, first, last = first] of entry.json<{ shards: string }>().shards.matchAll(/(\d+)(?:-(\d+))?/g)) {
+        for (let shard = Number(first); shard <= Math.min(Number(last), countMax); shard++) shards.push(shard);
+      }
+      return { peer: entry.peer, shards };
+    });
+}

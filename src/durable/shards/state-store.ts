@@ -1,0 +1,89 @@
+/** The store that has the states of `serve`, and what callers are told when it fails. */
+import { HearsayError } from "../../peer/api/errors.js";
+import { openStore, type StoreClient } from "../keys/internal.js";
+import { callFailure } from "./protocol.js";
+import type { Reporter } from "./reporter.js";
+import type { Runtime, ShardCounts } from "./runtime.js";
+
+/** A call that has waited this long for its state goes back to its caller, whose timeout can then name the cause. */
+const readMaxMs = 5_000;
+const replaced = "another host has changed the state meanwhile, so this call has changed nothing";
+
+/** Reads and writes states as JSON texts. Each write names the version that it replaces. */
+export class StateStore {
+  readonly #runtime: Runtime;
+  readonly #reporter: Reporter;
+  readonly #counts: ShardCounts;
+  readonly #name: string;
+  readonly #opening: Promise<void>;
+  #client: StoreClient | undefined;
+
+  constructor(runtime: Runtime, reporter: Reporter, name: string) {
+    this.#runtime = runtime;
+    this.#reporter = reporter;
+    this.#counts = runtime.countsOf(name);
+    const storeName = `shards/${name}`;
+    this.#name = JSON.stringify(storeName);
+    this.#opening = openStore(runtime.peer, storeName).then((client) => {
+      this.#client = client;
+    });
+    // Each read reports the error.
+    this.#opening.catch(() => {});
+  }
+
+  /** The largest state in bytes. It is known once a state has been read. */
+  get stateMaxBytes(): number {
+    return this.#client!.valueMaxBytes;
+  }
+
+  /** @throws an `AnswerError` for the caller if no further try can succeed, and otherwise the reason for the wait */
+  async read(key: string): Promise<{ readonly text: string | undefined; readonly version: number }> {
+    try {
+      if (this.#client === undefined && !(await this.#runtime.within(readMaxMs, this.#opening)))
+        throw new HearsayError("timeout", "it has not opened yet");
+      return await this.#client!.read(key, { waitMs: readMaxMs });
+    } catch (cause) {
+      const { code, message } = cause as HearsayError;
+      if (code === "bad-option") throw callFailure(code, message);
+      throw this.#report("timeout", `the store ${this.#name} can't be read`, cause);
+    }
+  }
+
+  /** @returns the new version. @throws an error for the caller */
+  write(key: string, text: string | undefined, ifVersion: number): Promise<number> {
+    return this.#client!.write(key, text, { ifVersion }).then(this.#confirmed, this.#failed);
+  }
+
+  /** Like {@link write}, for a state that has not changed. */
+  check(key: string, version: number): Promise<number> {
+    return this.#client!.versionOf(key).then((now) => this.#confirmed(now === version ? now : undefined), this.#failed);
+  }
+
+  /** Counts and reports a write that has failed. @returns the error for its callers */
+  failure(code: "gone" | "busy" | "too-large", what: string, cause?: unknown): Error {
+    this.#counts.failedWrites++;
+    return callFailure(code, this.#report(code, what, cause).message);
+  }
+
+  async close(): Promise<void> {
+    await this.#opening.then(() => this.#client!.close()).catch(() => {});
+  }
+
+  readonly #confirmed = (version: number | undefined): number => {
+    if (version === undefined) throw this.failure("gone", `in the store ${this.#name}, ${replaced}`);
+    return version;
+  };
+
+  readonly #failed = (cause: HearsayError): never => {
+    if (cause.code === "busy" || cause.code === "too-large")
+      throw this.failure(cause.code, `the store ${this.#name} has refused the state, so it is unchanged`, cause);
+    throw this.failure("gone", `the store ${this.#name} has not confirmed the call, which may take effect`, cause);
+  };
+
+  #report(code: HearsayError["code"], what: string, cause: unknown): HearsayError {
+    const message = cause === undefined ? what : `${what}: ${(cause as Error).message}`;
+    const error = new HearsayError(code, message, cause === undefined ? {} : { cause });
+    if (!this.#runtime.isEnded) this.#reporter.report(error);
+    return error;
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * One key of `serve` at one host: runs its calls one at a time, and holds their outcomes until the store has the state.
+ *
+ * Specification, with the safety argument: docs/internals/protocol/shards.md, "Stored states".
+ */
+
+import { AnswerError } from "../../peer/api/errors.js";
+import { Queue } from "../../protocol/core/collections/queue.js";
+import type { Result } from "./copy.js";
+import { refusal } from "./held-calls.js";
+import type { Runtime } from "./runtime.js";
+import type { StateStore } from "./state-store.js";
+import type { ShardQuestion } from "./types.js";
+
+/**
+ * How long a state in memory is used without asking the store. It is too short for a host to be declared dead in, so a
+ * host that resumes runs no handler on a state that its successor has changed.
+ */
+export const freshMs = 2_000;
+
+/** What a handler has done. Nothing of it may show before the store has confirmed the state. */
+export interface Outcome {
+  /** The state as JSON. */
+  readonly text: string | undefined;
+  /** Runs the functions of `whenStored`, and returns the reply, or throws the handler's error. */
+  reveal(): Awaited<Result>;
+}
+
+/** What a key needs from its host. */
+export interface KeySources {
+  readonly runtime: Runtime;
+  readonly store: StateStore;
+  /** Calls the handler. Never throws or rejects. */
+  run(question: ShardQuestion, text: string | undefined): Outcome | Promise<Outcome>;
+}
+
+interface Call {
+  readonly question: ShardQuestion;
+  /** Its position among the calls of this key. */
+  readonly number: number;
+  readonly reply: PromiseWithResolvers<Awaited<Result>>;
+}
+
+/** A state from its loading on. After a failure, it may differ from the store, so the key is loaded anew. */
+interface Loaded {
+  /** What the last handler has left. */
+  text: string | undefined;
+  storedText: string | undefined;
+  version: number;
+  /** When the last confirmed read or write began, and how many calls had arrived by then. */
+  checkedAt: number;
+  checkedCalls: number;
+  /** The calls that have run, and wait for the next write. */
+  readonly finished: [Call, Outcome][];
+  failure?: unknown;
+}
+
+/** The calls and the state of one key. */
+export class StoredKey {
+  readonly #key: string;
+  readonly #sources: KeySources;
+  readonly #waiting = new Queue<Call>();
+  #calls = 0;
+  #loaded: Loaded | undefined;
+  /** Whether a load or a handler is under way, or the next call waits for its time slice. */
+  #isBusy = false;
+  #isWriting = false;
+
+  constructor(key: string, sources: KeySources) {
+    this.#key = key;
+    this.#sources = sources;
+  }
+
+  /** Whether the key has no calls, and its next one would load it again. */
+  get isIdle(): boolean {
+    return !this.#isBusy && !this.#isWriting && this.#waiting.size === 0 && !this.#isFresh;
+  }
+
+  get #isFresh(): boolean {
+    return this.#loaded !== undefined && this.#sources.runtime.peer.now() < this.#loaded.checkedAt + freshMs;
+  }
+
+  answer(question: ShardQuestion): Promise<Awaited<Result>> {
+    const reply = Promise.withResolvers<Awaited<Result>>();
+    this.#waiting.push({ question, number: ++this.#calls, reply });
+    if (!this.#isBusy) this.#next();
+    return reply.promise;
+  }
+
+  /** Sends the calls that have not started back to their callers. */
+  refuseWaiting(reason: string): void {
+    while (this.#waiting.size > 0) this.#waiting.shift()!.reply.resolve(refusal(reason));
+  }
+
+  #next(): void {
+    // A call whose caller has given up must not start. Unlike `signal`, this getter allocates nothing.
+    while ((this.#waiting.first?.question as { isAborted?: boolean } | undefined)?.isAborted)
+      this.#waiting.shift()!.reply.resolve(refusal("it was canceled"));
+    const call = this.#waiting.first;
+    const loaded = this.#loaded;
+    this.#isBusy = false;
+    if (call === undefined) return;
+    // A load can take longer than a state stays fresh, so it is good for the calls that it was made for.
+    if (loaded !== undefined && (call.number <= loaded.checkedCalls || this.#isFresh)) this.#run(loaded);
+    else if (!this.#isWriting) void this.#load();
+  }
+
+  #continue(): void {
+    this.#isBusy = this.#waiting.size > 0;
+    if (this.#isBusy) void this.#sources.runtime.inTurn(() => this.#next());
+  }
+
+  async #load(): Promise<void> {
+    const { runtime, store } = this.#sources;
+    const check = { checkedAt: runtime.peer.now(), checkedCalls: this.#calls };
+    this.#isBusy = true;
+    try {
+      const { text, version } = await store.read(this.#key);
+      this.#loaded = { text, storedText: text, version, finished: [], ...check };
+    } catch (error) {
+      if (error instanceof AnswerError) while (this.#waiting.size > 0) this.#waiting.shift()!.reply.reject(error);
+      else this.refuseWaiting((error as Error).message);
+    }
+    this.#continue();
+  }
+
+  #run(loaded: Loaded): void {
+    const call = this.#waiting.shift()!;
+    const finish = (outcome: Outcome): void => {
+      loaded.text = outcome.text;
+      if (loaded.failure === undefined) loaded.finished.push([call, outcome]);
+      else call.reply.reject(loaded.failure);
+      if (loaded.failure === undefined && !this.#isWriting) void this.#write(loaded);
+      this.#continue();
+    };
+    this.#isBusy = true;
+    const outcome = this.#sources.run(call.question, loaded.text);
+    if (outcome instanceof Promise) void outcome.then(finish);
+    else finish(outcome);
+  }
+
+  /** The calls that finish during one write share the next. Reads and errors wait too, because they reveal the state. */
+  async #write(loaded: Loaded): Promise<void> {
+    const { runtime, store } = this.#sources;
+    this.#isWriting = true;
+    while (loaded.finished.length > 0) {
+      const batch = loaded.finished.splice(0);
+      const { text, version } = loaded;
+      const [startedAt, calls] = [runtime.peer.now(), this.#calls];
+      try {
+        const isChanged = text !== loaded.storedText;
+        // A check that began after these calls had arrived has already shown that they saw the latest state.
+        if (isChanged || batch.at(-1)![0].number > loaded.checkedCalls) {
+          loaded.version = await (isChanged ? store.write(this.#key, text, version) : store.check(this.#key, version));
+          [loaded.storedText, loaded.checkedAt, loaded.checkedCalls] = [text, startedAt, calls];
+        }
+      } catch (error) {
+        [loaded.failure, this.#loaded] = [error, undefined];
+        for (const [{ reply }] of [...batch, ...loaded.finished.splice(0)]) reply.reject(error);
+        break;
+      }
+      for (const [{ reply }, outcome] of batch) {
+        try {
+          reply.resolve(outcome.reveal());
+        } catch (error) {
+          reply.reject(error);
+        }
+      }
+    }
+    this.#isWriting = false;
+    if (!this.#isBusy) this.#continue();
+  }
+}

@@ -1,0 +1,97 @@
+/** Adapter for `qified`, which `cacheable` uses: caches in several processes stay the same, without Redis. */
+
+import { inspect } from "node:util";
+import type { Message, MessageProvider, TopicHandler } from "qified";
+import type { Peer, ReceivedMessage } from "../../index.js";
+import { redactPayload } from "../../peer/api/messages/redaction.js";
+import { checkNames } from "../../peer/api/options/option-names.js";
+import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.js";
+import { whileHolding } from "./drain.js";
+import { Messenger } from "./messenger.js";
+import { CacheWrites } from "./qified/cache-writes.js";
+
+/** Options of {@link HearsayMessageProvider}. */
+export interface HearsayMessageProviderOptions {
+  /** Name of this provider, if there are several. Default: `hearsay`. */
+  readonly id?: string;
+  /** Prefix of each topic. It keeps these messages apart from others in the network. Default: `qified/`. */
+  readonly prefix?: string;
+}
+
+/** Carries qified's messages over a peer. The peer stays open when the provider disconnects. */
+export class HearsayMessageProvider implements MessageProvider {
+  /** The option `id`, which messages carry as `providerId`. */
+  id: string;
+  /** The subscribers of each topic. */
+  readonly subscriptions = new Map<string, TopicHandler[]>();
+  readonly #peer: Peer;
+  readonly #messenger: Messenger;
+  readonly #prefix: string;
+  readonly #writes = new CacheWrites();
+  /** Ends the listener of each topic. */
+  readonly #stops = new Map<string, AbortController>();
+
+  constructor(peer: Peer, options: HearsayMessageProviderOptions = {}) {
+    checkNames(options, { id: true, prefix: true });
+    const { id = "hearsay", prefix = "qified/" } = options;
+    this.#peer = peer;
+    this.#messenger = new Messenger(peer);
+    this.#prefix = prefix;
+    this.id = id;
+  }
+
+  /** Resolves when another peer has the message, or after 100 ms in the queue. */
+  async publish(topic: string, message: Omit<Message, "providerId">): Promise<void> {
+    const json = JSON.stringify(message);
+    const headers = this.#writes.stamp(topic, message.data, this.#peer.id);
+    await this.#messenger.publish(this.#prefix + topic, json, { headers });
+  }
+
+  /** Adds a subscriber to a topic. */
+  async subscribe(topic: string, subscriber: TopicHandler): Promise<void> {
+    this.subscriptions.set(topic, [...(this.subscriptions.get(topic) ?? []), subscriber]);
+    if (this.#stops.has(topic)) return;
+    const { signal } = this.#stops.set(topic, new AbortController()).get(topic)!;
+    const read = (json: Buffer, received: ReceivedMessage) => {
+      const message = JSON.parse(json.toString()) as Omit<Message, "providerId">;
+      return this.#writes.accept(topic, message.data, received) ? () => this.#tell(topic, message) : undefined;
+    };
+    const gaps = { [handlesOwnGaps]: true };
+    signal.addEventListener("abort", this.#messenger.listen(this.#prefix + topic, read, gaps));
+    // The lost messages may have changed any key.
+    const forget = () => {
+      for (const key of this.#writes.keysDeletedBy(topic)) void this.#tell(topic, { id: `gap:${key}`, data: { key } });
+    };
+    this.#peer.on("gap", forget, { signal, ...gaps });
+  }
+
+  /** Removes one subscriber, or all subscribers of the topic if `id` is missing. */
+  async unsubscribe(topic: string, id?: string): Promise<void> {
+    const others = this.subscriptions.get(topic)?.filter((one) => id !== undefined && one.id !== id) ?? [];
+    if (others.length > 0) return void this.subscriptions.set(topic, others);
+    this.subscriptions.delete(topic);
+    this.#stops.get(topic)?.abort();
+    this.#stops.delete(topic);
+  }
+
+  /** Ends all subscriptions after the messages that have arrived, and sends queued ones. The peer stays open. */
+  async disconnect(): Promise<void> {
+    await this.#messenger.delivered();
+    for (const topic of this.#stops.keys()) void this.unsubscribe(topic);
+    await this.#messenger.close();
+  }
+
+  /** Errors of subscribers become warnings and never end the process, as with qified's other providers. */
+  #tell(topic: string, message: Omit<Message, "providerId">): Promise<unknown> {
+    const warn = (error: unknown) => {
+      // Not `JSON.stringify`, which throws if a subscriber has made the data circular.
+      const data = inspect(message.data, { depth: null, maxArrayLength: null, maxStringLength: null });
+      process.emitWarning(`a subscriber of qified failed: ${redactPayload(String(error), data)}`, "HearsayWarning");
+    };
+    const call = (subscriber: TopicHandler): Promise<void> =>
+      whileHolding(this.#peer, `a Qified handler of ${topic}`, () =>
+        subscriber.handler({ ...message, providerId: this.id }),
+      );
+    return Promise.all((this.subscriptions.get(topic) ?? []).map((subscriber) => call(subscriber).catch(warn)));
+  }
+}

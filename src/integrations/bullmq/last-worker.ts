@@ -1,0 +1,25 @@
+/**
+ * BullMQ's usual shutdown is `await worker.close()`, and an exit with a `Queue` still open. The peer then does not
+ * drain, and its data directory would leave without passing on its seats. So the close of the last `Worker` offers them.
+ */
+
+import { DirectoryStorage } from "../../durable/queue/internal.js";
+import type { Peer } from "../../peer/api/peer.js";
+import type { Connection } from "./connection.js";
+
+const openWorkers = new WeakMap<Peer, Set<Connection>>();
+
+/** Counts a `Worker` once its peer runs. @returns a function to call when it has closed */
+export function countWorker(connection: Connection): () => Promise<void> {
+  let peer: Peer | undefined;
+  connection.onStart((queues) => {
+    peer = queues.peer;
+    openWorkers.set(peer, (openWorkers.get(peer) ?? new Set()).add(connection));
+    DirectoryStorage.of(peer)?.withdrawOffers();
+  });
+  return async () => {
+    const workers = peer && openWorkers.get(peer);
+    if (workers?.delete(connection) && workers.size === 0 && !peer!.isDraining)
+      await DirectoryStorage.of(peer!)?.offerSeats();
+  };
+}

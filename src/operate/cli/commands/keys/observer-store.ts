@@ -1,0 +1,37 @@
+/** Joins the network for a moment to use one store. */
+
+import {
+  checkStoreName,
+  listStoresWithin,
+  openStore,
+  type StoreClient,
+  visitStore,
+} from "../../../../durable/keys/internal.js";
+import { DirectoryStorage, queueOfStore } from "../../../../durable/queue/internal.js";
+import type { Peer } from "../../../../peer/api/peer.js";
+import type { ObserverOptions } from "../../observer.js";
+import type { Output } from "../../terminal/output.js";
+import { type CommandKind, withObserverVisit } from "../queue/observer-queue.js";
+
+/** Like `withObserverQueue`, for a store. */
+export function withObserverStore(
+  name: string,
+  options: ObserverOptions,
+  work: (store: StoreClient, output: Output, peer: Peer) => Promise<number>,
+  command?: CommandKind,
+): Promise<number> {
+  checkStoreName(name);
+  const { timeout: waitMs } = options;
+  return withObserverVisit(queueOfStore(name), options, command, {
+    create: (peer, output) => createStore(peer, name, waitMs, output),
+    run: (peer, output) => visitStore(peer, name, { waitMs }, (store) => work(store, output, peer)),
+  });
+}
+
+/** Only a command with a data directory creates a store. Its handle stays open until the peer closes. */
+async function createStore(peer: Peer, name: string, waitMs: number, output: Output): Promise<void> {
+  if (DirectoryStorage.of(peer)?.hasFile(queueOfStore(name)) !== false) return;
+  if ((await listStoresWithin(peer, { waitMs })).some((known) => known.name === name)) return;
+  await (await openStore(peer, name)).queue.status({ waitMs });
+  output.note(`Created the store ${name}`);
+}

@@ -1,0 +1,81 @@
+/** The commands of `hearsay keys` for whole stores: their list, `status` and `drop`. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { deleteStore } from "../../../../durable/keys/index.js";
+import { type StoreClient, storeStatusOf } from "../../../../durable/keys/internal.js";
+import type { Queue, QueueStatus } from "../../../../durable/queue/index.js";
+import { checkDeletable, titleOf } from "../../../../durable/queue/internal.js";
+import type { Peer } from "../../../../peer/api/peer.js";
+import { counted } from "../../../../peer/observe/format.js";
+import { exitFine } from "../../exit-codes.js";
+import type { ObserverOptions } from "../../observer.js";
+import { type Output, withProgress } from "../../terminal/output.js";
+import { StandardInput } from "../../terminal/standard-input.js";
+import { confirmDeletion } from "../queue/confirm.js";
+import { type ListLayout, printList, printReplicas, warnOfVoters } from "../queue/status-print.js";
+import { withObserverStore } from "./observer-store.js";
+
+/** A leader looks for expired locks at this interval, so the wait for them is this much longer than the timeout. */
+const sweepMs = 10_000;
+const pollMs = 250;
+
+const columns: ListLayout["columns"] = {
+  state: ({ missingCopies }) => (missingCopies > 0 ? "unavailable" : "active"),
+  keys: ({ keys }) => keys!,
+  locks: ({ locks }) => locks!,
+  bytes: ({ bytes }) => bytes,
+  usage: ({ usage }) => `${Math.floor(100 * usage)}%`,
+  replicas: ({ replicas }) => replicas.length,
+};
+
+/** Prints one row for each store. Resolves with the exit code. */
+export function runStoreList(options: ObserverOptions): Promise<number> {
+  return printList(options, { kind: "store", columns, fieldsOf: storeStatusOf });
+}
+
+/** Prints the status of one store. Resolves with the exit code. */
+export function runStatus(name: string, options: ObserverOptions): Promise<number> {
+  const work = async ({ queue }: StoreClient, output: Output, peer: Peer): Promise<number> => {
+    const status = await queue.status({ waitMs: options.timeout });
+    const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
+    for (const [label, read] of Object.entries(columns)) field(label, read(status));
+    printReplicas(status, field);
+    field("copies", `${status.copies} required, ${status.missingCopies} missing`);
+    output.jsonLine(storeStatusOf(status));
+    warnOfVoters(status, peer, output);
+    return exitFine;
+  };
+  return withObserverStore(name, options, work, "read");
+}
+
+/** Says what a store holds, asks for confirmation, and deletes it. Resolves with the exit code. */
+export function runDrop(name: string, options: ObserverOptions & { readonly yes?: boolean }): Promise<number> {
+  const { timeout: waitMs } = options;
+  const input = new StandardInput();
+  const work = async ({ queue }: StoreClient, output: Output, peer: Peer): Promise<number> => {
+    let status = await withProgress(output, "waiting for the store", queue.status({ waitMs }));
+    if (status.locks! > 0 && status.leader === peer.id)
+      status = await withProgress(output, "waiting for its locks to expire", statusAfterLeases(queue, waitMs));
+    checkDeletable(status);
+    const what = `${titleOf(queue.name)} with ${counted(status.keys!, "key")}`;
+    if (!options.yes) await confirmDeletion(input, what);
+    const { isGone } = await withProgress(output, "deleting the store", deleteStore(peer, name, { waitMs }));
+    output.note(`Deleted ${what}`);
+    if (!isGone) output.warning("the empty store stays listed while a process has it open, or a replica is down");
+    output.jsonLine({ name, keys: status.keys, isGone });
+    return exitFine;
+  };
+  return withObserverStore(name, options, work, "deletion").finally(() => input.close());
+}
+
+/**
+ * While the application is stopped, the command leads the store itself, and a new leader gives each lock a whole lease.
+ * So the lock of a killed process would outlast every run of the command, unless one waits for it.
+ */
+async function statusAfterLeases(queue: Queue, waitMs: number): Promise<QueueStatus> {
+  const limit = AbortSignal.timeout(waitMs + sweepMs);
+  for (;;) {
+    const status = await queue.status({ waitMs });
+    if (status.locks === 0 || limit.aborted) return status;
+    await sleep(pollMs);
+  }
+}

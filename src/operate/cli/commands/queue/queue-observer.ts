@@ -1,0 +1,86 @@
+/** Decides how a command reaches queues and stores: through a data directory, through the network, or in copied files. */
+
+import { DiskFolder, isLocked, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.js";
+import { HearsayError } from "../../../../peer/api/errors.js";
+import type { Peer } from "../../../../peer/api/peer.js";
+import { directoryError, isDataDirectory, mustOwn } from "../../../../peer/storage/data-directory/layout.js";
+import { usageFailure } from "../../failure.js";
+import { type ObserverOptions, observe } from "../../observer.js";
+import { hasAddresses, readSomeContacts } from "../../options/contacts.js";
+import { networkFor } from "../../options/visitor-contacts.js";
+import type { Output } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
+import { readFolder } from "./copied-files.js";
+
+/** What a command does to queues. */
+export interface QueueUse {
+  /** With `create`, neither the queue nor the data directory need exist. */
+  readonly access: "read" | "change" | "create";
+  /** Default: all queues and stores. */
+  readonly name?: string;
+  /** The error's text if the user ends the command first. */
+  readonly unfinished: string;
+}
+
+/** Joins, does the work, and leaves. Resolves with the exit code of the work. */
+export async function withQueueObserver(
+  options: ObserverOptions,
+  use: QueueUse,
+  work: (peer: Peer, output: Output) => Promise<number>,
+): Promise<number> {
+  const { access, name, unfinished } = use;
+  const run = { ...takeTerminal(options), options, unfinished };
+  const alone = { ...run, needsNeighbor: false };
+  const contacts = await readSomeContacts(options, access === "create");
+  const { dataDir, ...addresses } = contacts;
+  if (dataDir === undefined) return observe(contacts, run, work);
+  const folder = new DiskFolder(dataDir, { report() {} });
+  const stored = folder.queues();
+  const asHolder = (peer: Peer, output: Output): Promise<number> => {
+    storeDirectory(peer);
+    return work(peer, output);
+  };
+  if (isDataDirectory(dataDir)) return observe(contacts, alone, asHolder);
+  if (stored.some((queue) => isLocked(folder.pathOf(queue)))) {
+    throw usageFailure(
+      `${dataDir} is not a data directory, and a running process has its files open: stop that process, or replace --data-dir with its --peer or --seed`,
+    );
+  }
+  const network = await networkFor(folder, options);
+  const names = name === undefined ? stored : stored.includes(name) ? [name] : [];
+  // Only a change makes the folder a data directory. It may be a backup, or may await an application of another network.
+  if (access === "create" || (access === "change" && names.length > 0)) {
+    mustOwnFiles(dataDir, folder);
+    return observe({ ...contacts, network }, alone, asHolder);
+  }
+  if (hasAddresses(addresses)) {
+    // Running replicas have newer jobs than a copied file.
+    const exitCode = await observe({ ...addresses, network }, alone, async (peer, output) => {
+      const known = await listQueuesAndStoresWithin(peer, { waitMs: options.timeout });
+      const hasReplica = known.some((queue) => queue.replicas > 0 && names.includes(queue.name));
+      return hasReplica || names.length === 0 ? work(peer, output) : undefined;
+    });
+    if (exitCode !== undefined) return exitCode;
+  }
+  return observe({ seeds: [], peers: [], network }, alone, async (peer, output) => {
+    const queues = readFolder(peer, folder);
+    for (const queue of names) {
+      try {
+        await queues.store(queue);
+      } catch (error) {
+        // One unusable file must not hide the others from a listing.
+        if (name !== undefined || !(error instanceof HearsayError) || error.code !== "storage") throw error;
+        output.warning(error.message);
+      }
+    }
+    return work(peer, output);
+  });
+}
+
+function mustOwnFiles(path: string, folder: DiskFolder): void {
+  try {
+    for (const file of folder.queues().map((queue) => folder.pathOf(queue))) mustOwn(file, file, false);
+  } catch (error) {
+    throw directoryError(path, error);
+  }
+}

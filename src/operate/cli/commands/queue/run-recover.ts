@@ -1,0 +1,220 @@
+/** `hearsay queue recover` and `hearsay keys recover`: give up the missing voters of queues and stores that wait for them. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../../durable/queue/index.js";
+import {
+  checkHasReplica,
+  DirectoryStorage,
+  describeFoundingWait,
+  isStore,
+  listQueuesAndStoresWithin,
+  storeOfQueue,
+  titleOf,
+  withVisitor,
+} from "../../../../durable/queue/internal.js";
+import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.js";
+import { addressesOf, lostMajorityText } from "../../../../durable/queue-admin/voters.js";
+import { HearsayError } from "../../../../peer/api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../../../../peer/api/extension.js";
+import type { Peer } from "../../../../peer/api/peer.js";
+import { counted, printable } from "../../../../peer/observe/format.js";
+import { exitAlone, exitFailed, exitFine } from "../../exit-codes.js";
+import { Failure, failureOf } from "../../failure.js";
+import type { ObserverOptions } from "../../observer.js";
+import { type Output, withProgress } from "../../terminal/output.js";
+import { StandardInput } from "../../terminal/standard-input.js";
+import { withObserverStore } from "../keys/observer-store.js";
+import { isConfirmed } from "./confirm.js";
+import { countedQueues } from "./counted-queues.js";
+import { withObserverQueue } from "./observer-queue.js";
+import { withQueueObserver } from "./queue-observer.js";
+
+/** The flags of `hearsay queue recover`. */
+export interface RecoverOptions extends ObserverOptions {
+  readonly copies?: number;
+  readonly yes?: boolean;
+}
+
+/**
+ * How long to wait for missing voters before giving them up. A replica that has just started, possibly in this command,
+ * has not met the others yet, and a machine has no replica while its files pass to another process. Neither case means
+ * that a voter is lost.
+ */
+const searchMs = 5_000;
+
+/** Recovers one queue, or all queues and stores that lack replicas. Resolves with the exit code. */
+export function runRecover(name: string | undefined, options: RecoverOptions): Promise<number> {
+  if (name === undefined) return recoverAll(options, "queue or store");
+  return withInput((input) =>
+    withObserverQueue(
+      name,
+      options,
+      (_queue, output, peer) => new Recovery(peer, output, options).run([name], input),
+      "recovery",
+    ),
+  );
+}
+
+/** Like {@link runRecover}, for `hearsay keys recover`, which leaves queues alone. */
+export function runStoreRecover(name: string | undefined, options: RecoverOptions): Promise<number> {
+  if (name === undefined) return recoverAll(options, "store");
+  return withInput((input) =>
+    withObserverStore(
+      name,
+      options,
+      ({ queue }, output, peer) => new Recovery(peer, output, options).run([queue.name], input),
+      "recovery",
+    ),
+  );
+}
+
+function recoverAll(options: RecoverOptions, kind: "store" | "queue or store"): Promise<number> {
+  const use = { access: "change", unfinished: "stopped before the recovery was complete" } as const;
+  return withInput((input) =>
+    withQueueObserver(options, use, async (peer, output) => {
+      const all = await withProgress(output, "waiting for the queues", storedNames(peer, options.timeout));
+      const names = kind === "store" ? all.filter(isStore) : all;
+      if (names.length === 0)
+        throw new Failure(kind === "store" ? "no store was found" : "no stored queue was found", exitAlone);
+      return new Recovery(peer, output, options).run(names, input);
+    }),
+  );
+}
+
+function withInput(work: (input: StandardInput) => Promise<number>): Promise<number> {
+  const input = new StandardInput();
+  return work(input).finally(() => input.close());
+}
+
+/** The queues and stores of the data directory, or of the network if there is no data directory. */
+async function storedNames(peer: Peer, waitMs: number): Promise<string[]> {
+  const directory = DirectoryStorage.of(peer);
+  const known = await listQueuesAndStoresWithin(peer, { waitMs });
+  const stored = known.filter(({ name, replicas }) => directory?.hasFile(name) ?? replicas > 0);
+  return [...new Set([...stored.map(({ name }) => name), ...unopenedQueues(peer).keys()])];
+}
+
+/** What identifies a queue or store in a line of JSON. */
+function identityOf(name: string): object {
+  return isStore(name) ? { name: storeOfQueue(name), isStore: true } : { name };
+}
+
+/** One run of the command. A queue that fails does not keep the others from being recovered. */
+class Recovery {
+  readonly #peer: Peer;
+  readonly #output: Output;
+  readonly #options: RecoverOptions;
+  #failure: Failure | undefined;
+
+  constructor(peer: Peer, output: Output, options: RecoverOptions) {
+    this.#peer = peer;
+    this.#output = output;
+    this.#options = options;
+  }
+
+  async run(names: readonly string[], input: StandardInput): Promise<number> {
+    let waiting = await this.#waitingAmong(names);
+    if (waiting.length > 0) {
+      await this.#search();
+      waiting = await this.#waitingAmong(waiting.map((status) => status.name));
+    }
+    if (waiting.length === 0) throw this.#failure ?? new Failure("nothing was recovered", exitFailed);
+    for (const status of waiting) this.#output.warning(riskText(status));
+    const question = `Recover ${countedQueues(waiting.map(({ name }) => name))}?`;
+    if (process.stdin.isTTY && !this.#options.yes && !(await isConfirmed(input, question)))
+      throw new Failure("nothing was recovered", exitFailed);
+    await withProgress(this.#output, "recovering", Promise.all(waiting.map((status) => this.#recover(status.name))));
+    await this.#warnOfOtherStores(names);
+    if (this.#failure !== undefined) throw this.#failure;
+    return exitFine;
+  }
+
+  async #visit<Result>(name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
+    await checkHasReplica(this.#peer, name, { waitMs: this.#options.timeout });
+    return withVisitor(this.#peer, name, use);
+  }
+
+  /** Shards and elections create stores by themselves, so an operator who names each queue may not know of them. */
+  async #warnOfOtherStores(handled: readonly string[]): Promise<void> {
+    const { timeout: waitMs } = this.#options;
+    const others = (await storedNames(this.#peer, waitMs)).filter((name) => isStore(name) && !handled.includes(name));
+    const surveys = others.map((name) => surveyQueue(this.#peer, { name, replicas: 1, workers: 0 }, waitMs));
+    for (const { status } of await withProgress(this.#output, "checking the stores", Promise.all(surveys))) {
+      const text = status && lostMajorityText(status, this.#peer);
+      if (text) this.#output.warning(text);
+    }
+  }
+
+  async #waitingAmong(names: readonly string[]): Promise<QueueStatus[]> {
+    const { timeout: waitMs } = this.#options;
+    const read = (name: string): Promise<QueueStatus | undefined> =>
+      this.#visit(name, (queue) => queue.status({ waitMs })).catch((error) => this.#fail(name, error));
+    const waiting: QueueStatus[] = [];
+    for (const status of await withProgress(this.#output, "waiting for the queues", Promise.all(names.map(read)))) {
+      if (status === undefined) continue;
+      const { name, voting, replicas, copies } = status;
+      // A voter that has been given the last votes is a majority by itself, but still needs its copies.
+      const needsOnlyMajority = voting?.needsMajority && voting.voters.length >= copies;
+      const lacksMajority = voting?.needsMajority && !voting.hasMajority;
+      if (status.founding !== undefined || lacksMajority || (!needsOnlyMajority && replicas.length < copies)) {
+        waiting.push(status);
+        continue;
+      }
+      const reason = voting?.needsMajority ? "a majority of its voters is in reach" : "it has enough replicas";
+      const message = `${titleOf(name)} needs no recovery, because ${reason}`;
+      this.#output.warning(message);
+      this.#output.jsonLine({ ...identityOf(name), isRecovered: false, message });
+    }
+    return waiting;
+  }
+
+  async #search(): Promise<void> {
+    const { hasContacts }: ExtensionHooks = Reflect.get(this.#peer, extensionKey);
+    if (!hasContacts)
+      this.#output.warning(
+        "this command has no seeds or peers, so it can't tell whether the other machines still run, unless a running process of the directory sees them. If they may run, stop it now, and repeat it with the application's HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and secret",
+      );
+    this.#output.note(`Waiting ${searchMs / 1_000}s for the missing voters …`);
+    await sleep(searchMs, undefined, { ref: false });
+  }
+
+  async #recover(name: string): Promise<void> {
+    const { timeout: waitMs, copies } = this.#options;
+    try {
+      this.#print(name, await this.#visit(name, (queue) => recoverQueue(queue, { copies, waitMs })));
+    } catch (error) {
+      this.#fail(name, error);
+    }
+  }
+
+  #print(name: string, result: RecoveryResult): void {
+    const { voters, copies, missingReplicas } = result;
+    const what = isStore(name) ? `the store ${storeOfQueue(name)}` : name;
+    this.#output.line(printable(`Recovered ${what} with ${counted(voters.length, "voter")} and copies: ${copies}`));
+    this.#output.jsonLine({ ...identityOf(name), isRecovered: true, ...result });
+    if (missingReplicas > 0)
+      this.#output.warning(
+        `${titleOf(name)} waits for ${counted(missingReplicas, "more replica")}. Start new machines with empty data directories, or repeat this command with --copies ${copies - missingReplicas}`,
+      );
+  }
+
+  #fail(name: string, error: unknown): undefined {
+    if (!(error instanceof HearsayError) || error.code === "closed") throw error;
+    this.#output.warning(error.message);
+    this.#output.jsonLine({ ...identityOf(name), isRecovered: false, error: error.code, message: error.message });
+    this.#failure ??= new Failure(`${titleOf(name)} was not recovered`, failureOf(error).exitCode, error);
+  }
+}
+
+function riskText({ name, voting, founding }: QueueStatus): string {
+  if (founding !== undefined)
+    return `${titleOf(name)} ${describeFoundingWait(name, founding).text}. A recovery begins it without any ${isStore(name) ? "key" : "job"} that other machines have`;
+  const absent = voting?.voters.filter(({ isPresent }) => !isPresent) ?? [];
+  const who =
+    absent.length === 0
+      ? "its missing replicas"
+      : `${absent.length} of its ${voting!.voters.length} voters (last seen at ${addressesOf(absent)})`;
+  const risk = isStore(name)
+    ? "Writes that only they had are lost, and locks that only they knew of are granted again"
+    : "Jobs that only they had are lost, and jobs that only they saw finished or removed may run again";
+  return `recovering ${titleOf(name)} gives up ${who}. ${risk}`;
+}

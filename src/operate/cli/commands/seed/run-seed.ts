@@ -1,0 +1,126 @@
+/** `hearsay seed`: runs a seed until it is stopped. */
+
+import { isConfined } from "../../../../peer/net/security/exposure.js";
+import { readSeedsFile } from "../../../../peer/storage/seeds-file.js";
+import { currentUser, userSecret } from "../../../../peer/storage/user-secret.js";
+import { classicSeedHost } from "../../../../protocol/classic/listen-host.js";
+import { type Address, splitAddress } from "../../../../protocol/core/model/address.js";
+import type { SeedEvent } from "../../../../protocol/seed/seed-core.js";
+import { Seed, sharedLogName } from "../../../../runtime/create-seed.js";
+import { environment, listenPlace } from "../../../../runtime/environment.js";
+import { keepUserSecret } from "../../../../runtime/native-security.js";
+import { given } from "../../../../runtime/option-checks.js";
+import { exitFine } from "../../exit-codes.js";
+import { impliedConfig } from "../../options/contacts.js";
+import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
+import { portArgument } from "../../options/port-argument.js";
+import { printClassicReach, printSecurity, type SecretOptions, secretOf } from "../../options/security.js";
+import { printedLog } from "../../terminal/log-print.js";
+import type { OutputOptions } from "../../terminal/output.js";
+import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
+import { StandardInput } from "../../terminal/standard-input.js";
+
+/** The options of `hearsay seed`. */
+export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOptions {
+  /** Default: typed, as an argument or on standard input. */
+  readonly port?: number;
+  /** Default: all interfaces with a secret or `insecure`. Otherwise loopback, or for a typed port, what the list needs. */
+  readonly host?: string;
+  /** Default: `hearsay`. */
+  readonly network?: string;
+  /** List of seeds. The seed warns if it is not in the list. Default: `config.txt`. */
+  readonly config?: string;
+  /** See {@link logFolder}. */
+  readonly logDir?: string;
+}
+
+const bothDialects = ["native", "classic"] as const;
+
+/** Runs a seed until it is stopped. Resolves with the exit code. */
+export async function runSeed(word: string | undefined, options: SeedCommandOptions): Promise<number> {
+  const argument = portArgument("seed", word, options);
+  const { output, shutdown } = takeTerminal(options, "server");
+  const httpPlace = await endpointSettings(options);
+  const list = await seedListOf(options);
+  const place = listenPlace(options);
+  const setPort = argument === undefined ? place.port : undefined;
+  const isPortTyped = setPort === undefined;
+  // With a typed port and without a secret, the seed starts like the original program, and accepts anyone. It also
+  // has the user's secret, because native peers that are given none talk to no seed without it.
+  const isOriginals = isPortTyped && isConfined(secretOf(options));
+  const generated = isOriginals ? await userSecret() : undefined;
+  const likeOriginal = generated && { insecure: true, secret: generated.secret, dialects: bothDialects };
+  const listed = list?.seeds ?? environment.seeds;
+  const hostOf = (port: number) => place.host ?? (isOriginals && listed ? classicSeedHost(listed, port) : undefined);
+  const log = printedLog(output, seedFields, "stdout");
+  let forwardEvent: (event: SeedEvent) => void = () => {};
+  const start = (port: number) =>
+    Seed.start({
+      port,
+      host: hostOf(port),
+      ...given({ network: options.network }),
+      logDir: logFolder(options, isPortTyped),
+      logName: isPortTyped ? sharedLogName : undefined,
+      ...secretOf(options),
+      ...likeOriginal,
+      ...log,
+      onEvent(event, level) {
+        log.onEvent(event, level);
+        forwardEvent(event);
+      },
+    });
+  const input = new StandardInput();
+  const prompt = { owner: "seed", argument, options, input, output, shutdown } as const;
+  const seed = await (isPortTyped ? startOnTypedPort(prompt, start).finally(() => input.close()) : start(setPort));
+  if (seed === undefined) return exitFine;
+  const stopKeeping = generated && keepUserSecret(currentUser(), generated.secret);
+  output.log(`Seed is listening on port ${seed.port}`);
+  output.event("listening", { port: seed.port });
+  if (isOriginals) printClassicReach(output, seed.port, hostOf(seed.port), place);
+  else printSecurity(output, options, seed.secrets);
+  if (list !== undefined && !names(list.seeds, seed.port)) {
+    output.warning(
+      `${list.path} names no seed with port ${seed.port}: peers that read this file will not find this seed`,
+    );
+  }
+  const endpoint = await openEndpoint(httpPlace, output, async () => {
+    const { SeedSubject } = await import("../../../http/seed-subject.js");
+    const subject = new SeedSubject(seed);
+    forwardEvent = (event) => subject.event(event);
+    return subject;
+  });
+  printEndpoint(endpoint, output);
+  await shutdown.requested;
+  stopKeeping?.();
+  await endpoint?.close();
+  await seed.close();
+  output.event("left");
+  return exitFine;
+}
+
+/**
+ * The list through which peers would look for this seed: `--config`, or else the `config.txt` that peers in this folder
+ * read. The seed does not need that file, so one that it can't read does not keep it from starting.
+ */
+async function seedListOf({ config }: SeedCommandOptions): Promise<{ path: string; seeds: Address[] } | undefined> {
+  if (config !== undefined) return { path: config, seeds: await readSeedsFile(config) };
+  try {
+    const path = impliedConfig({});
+    return path === undefined ? undefined : { path, seeds: await readSeedsFile(path) };
+  } catch {
+    return undefined;
+  }
+}
+
+function names(seeds: readonly Address[], port: number): boolean {
+  return seeds.some((address) => splitAddress(address).port === port);
+}
+
+function seedFields(event: SeedEvent): object {
+  const { type: _type, ...fields } = event;
+  if (!("report" in fields)) return fields;
+  const { report, ...rest } = fields;
+  const peer = report.lacksPort ? splitAddress(report.dead).ip : report.dead;
+  return { peer, reporter: report.reporterIp, timestamp: report.timestamp, ...rest };
+}

@@ -1,0 +1,39 @@
+/** `hearsay up --config`: runs the seeds that a list names, so that peers which read that list can join. */
+
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { listen } from "../../../../peer/net/addresses/listen.js";
+import { ListenError, SeedsFileError } from "../../../../peer/net/errors.js";
+import { readSeedsFile } from "../../../../peer/storage/seeds-file.js";
+import { splitAddress } from "../../../../protocol/core/model/address.js";
+import { loopback } from "../../../local-network/local-peer.js";
+import { upSeedsMax } from "../../options/flags.js";
+
+/** The ports of the listed seeds, or why they can't be used. */
+export interface SeedPorts {
+  readonly ports?: readonly number[];
+  readonly obstacle?: string;
+}
+
+/** The network also works on other ports, so no problem with the list is an error. */
+export async function seedPortsOf(path: string): Promise<SeedPorts> {
+  try {
+    const seeds = (await readSeedsFile(path)).map((address) => ({ address, ...splitAddress(address) }));
+    const elsewhere = seeds.find(({ ip }) => ip !== loopback && ip !== "localhost");
+    if (elsewhere !== undefined) return { obstacle: `${path} names ${elsewhere.address}, which is not on ${loopback}` };
+    const ports = [...new Set(seeds.map(({ port }) => port))];
+    if (ports.length > upSeedsMax) return { obstacle: `${path} names more than ${upSeedsMax} seeds` };
+    for (const port of ports) await mustBeFree(port);
+    return { ports };
+  } catch (error) {
+    if (error instanceof SeedsFileError) return { obstacle: error.message };
+    if (error instanceof ListenError) return { obstacle: `${path}: ${error.message.split(": ")[0]}` };
+    throw error;
+  }
+}
+
+async function mustBeFree(port: number): Promise<void> {
+  const server = createServer((socket) => socket.destroy());
+  await listen(server, { host: loopback, port });
+  await once(server.close(), "close");
+}

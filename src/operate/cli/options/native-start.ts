@@ -1,0 +1,64 @@
+/** Starts a peer with the options of a command. */
+
+import type { PresetName } from "../../../protocol/core/config.js";
+import type { Tags } from "../../../protocol/core/model/record.js";
+import { environment } from "../../../runtime/environment.js";
+import { given } from "../../../runtime/option-checks.js";
+import type { PeerOptions } from "../../../runtime/peer-options.js";
+import { checkVariableNames } from "../../../runtime/setup-warnings.js";
+import { type StartedPeer, startPeer } from "../../../runtime/start/start-peer.js";
+import type { VisitorContacts } from "./contacts.js";
+import { type SecretOptions, secretOf } from "./security.js";
+
+/** Options for the address and the settings of a peer. */
+export interface NativeOptions extends SecretOptions {
+  readonly port?: number;
+  readonly lastPort?: number;
+  readonly host?: string;
+  readonly advertise?: string;
+  readonly network?: string;
+  readonly directory?: "full" | "neighbors";
+  readonly service?: string;
+  readonly stableName?: string;
+  readonly zone?: string;
+  readonly classic?: boolean;
+  readonly history?: "retained" | "none";
+  readonly tag?: Tags;
+  readonly observer?: boolean;
+  readonly maxPause?: number;
+  readonly identity?: string;
+  readonly preset?: PresetName;
+}
+
+/** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
+export function startNative(
+  { placeholder, ...contacts }: VisitorContacts,
+  options: NativeOptions,
+  more: PeerOptions = {},
+  isResident?: boolean,
+): Promise<StartedPeer> {
+  const peerOptions = { ...peerOptionsOf(contacts, options), ...more };
+  checkVariableNames(peerOptions);
+  return startPeer(peerOptions, {}, isResident, placeholder);
+}
+
+/** The options of a command's peer. */
+export function peerOptionsOf(contacts: Omit<VisitorContacts, "placeholder">, options: NativeOptions): PeerOptions {
+  const { port, lastPort, advertise, network, service, history, tag: tags, observer, identity, preset } = options;
+  const { maxPause: maxPauseMs = environment.maxPauseMs, stableName, zone = environment.zone } = options;
+  const { classic, directory } = options;
+  // With a data directory, a peer listens on loopback by default, where the directory's processes in other containers
+  // can't reach it. So a command takes the interface from HEARSAY_LISTEN, but not the port, which is the application's.
+  const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
+  const listen = given({ port, lastPort, host });
+  const traits = given({ advertise, network, service, history, tags, observer, identity, preset, maxPauseMs });
+  return {
+    ...given(contacts),
+    listen,
+    ...traits,
+    ...given({ stableName, zone, classic, directory }),
+    ...secretOf(options),
+  };
+}
+
+export { eventFields } from "../../../peer/observe/event-fields.js";

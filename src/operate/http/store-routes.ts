@@ -1,0 +1,69 @@
+/** The routes for key-value stores, which only read. Names and keys may be any strings, so they are never part of a path. */
+import { type ListedText, type StoreClient, storeStatusOf, visitStore } from "../../durable/keys/internal.js";
+import type { QueueStatus } from "../../durable/queue/index.js";
+import { onPeer, waitMs } from "./leader-calls.js";
+import { replicationOf } from "./leader-survey.js";
+import { shortened } from "./queue-jobs.js";
+import { RequestFailure } from "./request-failure.js";
+import { get, type Route, type RouteServices } from "./route.js";
+import * as schemas from "./schemas.js";
+
+const kinds = ["peer", "network"] as const;
+
+/** The store routes. They work on any peer of the network, and create no store. */
+export const storeRoutes: readonly Route[] = [
+  get("/api/v1/stores", {
+    kinds,
+    summary: "The key-value stores of the whole network: keys, budget, replicas and troubles.",
+    description: "It lists up to 500 stores, and is cached and confirms troubles as `/api/v1/queues` does.",
+    answer: schemas.storesSchema,
+    async run({ services }): Promise<schemas.StoresAnswer> {
+      const { all: stores, ...survey } = await onPeer(services, (pages) => services.stores.read(pages));
+      return { ...survey, stores };
+    },
+  }),
+  get("/api/v1/stores/keys", {
+    kinds,
+    summary: "The keys of a store that begin with a prefix, with the start of each value; in pages.",
+    query: schemas.storeKeysQuerySchema,
+    answer: schemas.storeKeysSchema,
+    run: ({ services, query: { store: name, prefix, after, limit } }) =>
+      onStore(services, name, async (store): Promise<schemas.StoreKeysAnswer> => {
+        const keys: schemas.StoreValueAnswer[] = [];
+        for await (const listed of store.list({ prefix, after, waitMs })) {
+          if (keys.length === limit) return { keys, next: keys.at(-1)!.key };
+          keys.push({ ...valueAnswerOf(listed), text: shortened(listed.text) });
+        }
+        return { keys, next: null };
+      }),
+  }),
+  get("/api/v1/stores/value", {
+    kinds,
+    summary: "The whole value of one key.",
+    query: schemas.storeValueQuerySchema,
+    answer: schemas.storeValueSchema,
+    async run({ services, query: { store: name, key } }) {
+      const { text, ...rest } = await onStore(services, name, (store) => store.read(key, { waitMs }));
+      if (text === undefined) throw new RequestFailure(404, "no-key", `the store has no key ${JSON.stringify(key)}`);
+      return valueAnswerOf({ key, text, ...rest });
+    },
+  }),
+];
+
+/** The status of a store, from that of the queue that holds it. */
+export function storeStatusAnswerOf(status: QueueStatus): schemas.StoreStatusAnswer {
+  const { keys, locks, bytes, maxBytes, usage } = storeStatusOf(status);
+  return { keys, locks, bytes, maxBytes, usage, ...replicationOf(status) };
+}
+
+function valueAnswerOf({ key, version, ttlMs, text }: ListedText): schemas.StoreValueAnswer {
+  return { key, version, ttlMs: ttlMs ?? null, bytes: Buffer.byteLength(text), text };
+}
+
+function onStore<Result>(
+  services: RouteServices,
+  name: string,
+  use: (store: StoreClient) => Promise<Result>,
+): Promise<Result> {
+  return onPeer(services, ({ peer }) => visitStore(peer, name, { waitMs }, use));
+}

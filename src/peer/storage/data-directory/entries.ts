@@ -1,0 +1,83 @@
+/**
+ * The files in which the processes of a data directory describe themselves.
+ *
+ * nodemon restarts an application whenever a JSON file appears, unless it is hidden. So an entry's name begins with a
+ * dot. A directory of release 0.7 can still have entries without one.
+ */
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseWireAddress } from "../../../protocol/core/model/address.js";
+import { type Contact, parsePeerId } from "../../../protocol/core/model/identity.js";
+import { removeIfPossible } from "./layout.js";
+
+/** What a process tells the others of itself. */
+export interface ProcessEntry extends Contact {
+  /** See `processName`. */
+  readonly name: string;
+  readonly pid: number;
+  readonly maxPauseMs: number;
+  /** The fingerprints of its secrets, `tls` for certificates, and none for links without encryption. */
+  readonly credentials: readonly string[];
+  /** Whether its secret is the one in the directory. */
+  readonly hasGeneratedSecret: boolean;
+  /** Identifies its network namespace. Empty where the system has none, or hides it. */
+  readonly namespace: string;
+  /** See `machineId`. An entry of release 0.7 has none. */
+  readonly machine?: string;
+  /**
+   * All IPs at which the process listens, if its address is a guess among them. If that address is on none of a
+   * dialer's subnets, the dialer uses one of these that is.
+   */
+  readonly ips?: readonly string[];
+  /** Whether the process is a tool, such as a CLI command. */
+  readonly isObserver?: boolean;
+  /** Whether the entry stands in for a tool that has no peer yet: see `Placeholder`. */
+  readonly isPlaceholder?: boolean;
+  /** Whether it reads what a process has sent before it ended: see `readToEnd`. */
+  readonly readsToEnd?: boolean;
+}
+
+/** The name of a process as its hidden entry spells it. */
+export const hiddenNameOf = (name: string): string => `.${name}`;
+
+/** The file name of an entry, for a plain or a hidden name. */
+export const entryFileOf = (name: string): string => `${name}.json`;
+
+/** The names of the listed processes. @throws the errors of Node.js */
+export function listProcesses(folder: string): string[] {
+  return [...new Set(readdirSync(folder).flatMap((file) => /^\.?(.+)\.json$/.exec(file)?.[1] ?? []))];
+}
+
+/** @returns undefined if the process is not listed, or if a power loss has damaged its entry */
+export function readEntry(folder: string, name: string): ProcessEntry | undefined {
+  for (const file of [hiddenNameOf(name), name].map(entryFileOf)) {
+    try {
+      const entry: ProcessEntry = JSON.parse(readFileSync(join(folder, file), "utf8"));
+      const hasLists = Array.isArray(entry.credentials) && Array.isArray(entry.ips ?? []);
+      if (parsePeerId(entry.id) && parseWireAddress(entry.address) && hasLists) return { ...entry, name };
+    } catch {
+      // The entry may exist under its other name.
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Writes an entry atomically. It is not synced, because it is only valid while the process runs.
+ *
+ * @throws the errors of Node.js
+ */
+export function writeEntry(folder: string, { name, ...entry }: ProcessEntry): void {
+  const draft = join(folder, `${name}.draft`);
+  try {
+    writeFileSync(draft, JSON.stringify(entry), { mode: 0o600 });
+    renameSync(draft, join(folder, entryFileOf(name)));
+  } finally {
+    removeIfPossible(draft);
+  }
+}
+
+/** Whether processes run, and none of them has a secret or certificate. */
+export function areInsecure(running: readonly ProcessEntry[]): boolean {
+  return running.length > 0 && running.every(({ credentials }) => credentials.length === 0);
+}

@@ -1,0 +1,97 @@
+/** Deleting a queue. */
+import { expect, test } from "vitest";
+import { deleteQueue, listQueues, openQueue } from "../../../../src/durable/queue/index.js";
+import { createTestNetwork } from "../../../../src/index.js";
+import { closedAtEnd } from "../../../support/cleanup.js";
+import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
+
+async function deleteMail({ peer }: DirectoryProcess) {
+  return (await deleteQueue(peer, "mail")).isGone;
+}
+
+async function scene(machines = 1) {
+  const world = new DirectoryWorld(machines);
+  const processes = [];
+  for (let index = 0; index < Math.max(2, machines); index++) processes.push(await world.start(index % machines));
+  const queue = await processes[0].open();
+  await world.until(queue.add("first", { attempts: 1 }));
+  return { world, processes, queue };
+}
+
+test.each([
+  ["the holder", 1, 0],
+  ["another process of the directory", 1, 1],
+  ["one of three machines", 3, 2],
+])("%s deletes a closed queue with its files", async (_who, machines, index) => {
+  const { world, processes, queue } = await scene(machines);
+  await world.until(
+    Promise.all([queue.schedule("hourly", "", { everyMs: 3_600_000 }), queue.configure({ concurrency: 1 })]),
+  );
+  await world.until(queue.close());
+  await world.advance(8_000);
+  expect(await world.until(deleteMail(processes[index]))).toBe(true);
+  await world.advance(3_000);
+  for (let machine = 0; machine < machines; machine++) expect(world.files(machine)).toEqual([]);
+  expect(await world.until(listQueues(processes[0].peer))).toEqual([]);
+});
+
+test("a deleted queue that is open stays empty and unpaused until it is closed", async () => {
+  const { world, processes, queue } = await scene();
+  expect(await world.until(deleteMail(processes[1]))).toBe(false);
+  expect(await world.until(queue.status())).toMatchObject({ isPaused: false, counts: { waiting: 0 } });
+  await world.until(queue.close());
+  await world.advance(3_000);
+  expect(world.files()).toEqual([]);
+});
+
+test("a queue with a worker is not deleted", async () => {
+  const { world, processes, queue } = await scene();
+  await world.until(queue.add("later", { delayMs: 3_600_000 }));
+  queue.work(() => {});
+  await world.advance(500);
+  await expect(world.until(deleteMail(processes[1]))).rejects.toThrow("stop its workers");
+  expect(await world.until(queue.status())).toMatchObject({ isPaused: false, counts: { delayed: 1 } });
+});
+
+test.each([0, 1])("process %i closes its worker, deletes the queue at once, and opens it afresh", async (index) => {
+  const { world, processes, queue } = await scene();
+  await world.until(queue.close());
+  await world.advance(3_000);
+  const own = await processes[index].open();
+  own.work(() => {});
+  await world.until(own.add("later", { delayMs: 3_600_000 }));
+  expect(await world.until(own.close().then(() => deleteMail(processes[index])))).toBe(true);
+  const fresh = await processes[index].open();
+  await world.until(fresh.add("new"));
+  expect(await world.until(fresh.status())).toMatchObject({ isPaused: false, counts: { waiting: 1, delayed: 0 } });
+});
+
+test("a running job protects a queue whose worker has stopped", async () => {
+  const { world, processes, queue } = await scene();
+  const stop = queue.work(() => new Promise(() => {}));
+  await world.advance(500);
+  stop();
+  await world.advance(500);
+  await expect(world.until(deleteMail(processes[1]))).rejects.toMatchObject({ code: "busy" });
+});
+
+test("an unknown name is refused, and creates no queue", async () => {
+  const { world, processes } = await scene();
+  const files = world.files();
+  await expect(world.until(deleteQueue(processes[0].peer, "mial"))).rejects.toMatchObject({ code: "no-responder" });
+  expect(world.files()).toEqual(files);
+});
+
+test("bad arguments, an aborted signal and a closed peer delete nothing", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
+  const [peer, closed] = network.peers;
+  const queue = await network.until(openQueue(peer, "mail", { store: true, copies: 1 }));
+  await network.until(Promise.all([queue.add("kept"), closed.close()]));
+  const codeOf = (...args) => network.until(deleteQueue(...args).catch(({ code }) => code));
+  expect(await codeOf(peer, "mail*")).toBe("bad-topic");
+  expect(await codeOf(queue, "mail")).toBe("bad-option");
+  expect(await codeOf(peer, "mail", { waitMs: -1 })).toBe("bad-option");
+  expect(await codeOf(peer, "mail", { signal: AbortSignal.abort() })).toBe("aborted");
+  expect(await codeOf(closed, "mail")).toBe("closed");
+  expect(await network.until(queue.status())).toMatchObject({ isPaused: false, counts: { waiting: 1 } });
+});

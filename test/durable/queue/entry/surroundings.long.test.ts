@@ -1,0 +1,188 @@
+/** Queues together with an application's own wildcards, limits, errors and disks. */
+import { expect, test, vi } from "vitest";
+import { queuePrefix } from "../../../../src/durable/queue/group/members.js";
+import { openQueue, type QueueOptions } from "../../../../src/durable/queue/index.js";
+import { createPeer, HearsayError, type TestNetwork } from "../../../../src/index.js";
+import { createSecret } from "../../../../src/peer/net/security/secret.js";
+import { tempFolder } from "../../../support/cleanup.js";
+import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+
+const small = { maxPayloadBytes: 32_768 };
+
+test("an application's wildcards match none of a queue's topics and presence lists", async () => {
+  const { network, replica } = await queueWorld();
+  const application = network.peers[0]!;
+  const everyone = application.presence("*");
+  const change = everyone.changes().next();
+  const { peer, queue } = await replica({ copies: 1 });
+  peer.presence("room").track("ann");
+  expect((await network.until(change)).value).toMatchObject({ map: "room" });
+  expect(everyone.list()).toMatchObject([{ map: "room" }]);
+
+  expect(JSON.stringify(await network.until(application.topics()))).not.toContain("hearsay/queue");
+
+  peer.answer("*", () => "from the application");
+  await network.until(queue.close());
+  const lateCall = hooksOf(application).ask(peer.id, `${queuePrefix}mail`, Buffer.of(1), 1_000);
+  expect(await network.until(lateCall)).toBeUndefined();
+});
+
+test("a replica reports full shared maps, and joins when they have capacity", async () => {
+  const { network, start, events, counts } = await queueWorld();
+  const { peer } = await start();
+  const track = vi.spyOn(peer.presence(`${queuePrefix}mail`), "track").mockImplementation(() => {
+    throw new HearsayError("busy", "too many keys");
+  });
+  await openQueue(peer, "mail", { store: true, copies: 1 });
+  await network.advance(3_000);
+  expect(events).toMatchObject([{ code: "queue-not-joined", message: expect.stringContaining("too many keys") }]);
+  track.mockRestore();
+  expect(await counts()).toEqual(empty);
+});
+
+test("a page that waits is split when a member with a lower payload limit becomes the leader", async () => {
+  const place = { listen: "127.0.0.1:0", network: "queue-limits", secret: createSecret() };
+  await using client = await createPeer(place);
+  await using first = await createPeer({ ...place, peers: [client.address] });
+  first.on("queue-trouble", () => {});
+  const [queue, alone] = [await openQueue(client, "mail"), await openQueue(first, "mail", { store: true })];
+  await queue.status();
+  const added = Promise.all(numbers(100).map((number) => queue.add(number.padEnd(1_000))));
+  await queue.status();
+  await alone.close();
+  await using second = await createPeer({ ...place, peers: [client.address], config: small });
+  await openQueue(second, "mail", { store: true, copies: 1 });
+  await added;
+  expect((await Array.fromAsync(queue.list("waiting"))).map((job) => job.text().trim())).toEqual(numbers(100));
+  await queue.purge("waiting");
+});
+
+test("pages and new jobs fit the member with the lowest payload limit", async () => {
+  const place = { listen: "127.0.0.1:0", network: "queue-limits", secret: createSecret() };
+  await using first = await createPeer({ ...place, dataDir: tempFolder() });
+  await using second = await createPeer({ ...place, dataDir: tempFolder(), peers: [first.address], config: small });
+  const queue = await openQueue(first, "mail", { copies: 2 });
+  await openQueue(second, "mail", { copies: 2 });
+  await Promise.all(numbers(100).map(() => queue.add("x".repeat(1_000))));
+  await expect(queue.add("x".repeat(40_000))).rejects.toMatchObject({ code: "too-large" });
+});
+
+test("a worker joins a new leader whose limit is too low for a job together with its kept result", async () => {
+  const place = { listen: "127.0.0.1:0", network: "queue-kept-limits" };
+  const stores = { store: true, copies: 1 };
+  await using worker = await createPeer(place);
+  await using first = await createPeer({ ...place, peers: [worker.address] });
+  const large = "x".repeat(20_000);
+  let finish: (() => void) | undefined;
+  const working = await openQueue(worker, "mail");
+  working.work((job) => (job.text() === large ? new Promise((resolve) => (finish = () => resolve(large))) : "done"));
+  await (await openQueue(first, "mail", stores)).add(large, { keepResultMs: 600_000 });
+  await expect.poll(() => finish).toBeDefined();
+  await first.close();
+  finish!();
+  await using second = await createPeer({ ...place, peers: [worker.address], config: small });
+  const queue = await openQueue(second, "mail", stores);
+  expect(await queue.waitFor(await queue.add("next", { keepResultMs: 600_000 }))).toBe("done");
+});
+
+async function joinWithLowLimit(network: TestNetwork, options: QueueOptions = {}) {
+  const peer = network.addPeer();
+  Object.assign(hooksOf(peer), small);
+  const queue = await network.until(openQueue(peer, "mail", options));
+  await network.advance(1_000);
+  return queue;
+}
+
+const advice = expect.stringContaining("raise its maxPayloadBytes to 48192");
+
+test("a job too large for all workers fails alone, and can be retried by a worker with a higher limit", async () => {
+  const { network, client, replica, add, failed, counts, runs } = await queueWorld();
+  const { work } = await replica({ copies: 1 });
+  const [id] = await add(["x".repeat(40_000), "small"]);
+  (await joinWithLowLimit(network)).work(() => {});
+  await network.advance(1_000);
+  expect(await failed()).toMatchObject([{ id, error: advice }]);
+  expect(await counts()).toEqual({ ...empty, failed: 1 });
+  work();
+  await network.until(client.retry(id!));
+  await network.advance(1_000);
+  expect(runs.map(({ length }) => length)).toEqual([40_000]);
+});
+
+test("a replica whose limit is too low for a stored job is reported, and catches up when the job is gone", async () => {
+  const { network, client, replica, add, events } = await queueWorld();
+  await replica({ copies: 1 });
+  const [id] = await add(["x".repeat(40_000)]);
+  await joinWithLowLimit(network, { store: true, copies: 1 });
+  const isSynced = async () => (await network.until(client.status())).replicas[1]!.isSynced;
+  expect([await isSynced(), events]).toMatchObject([false, [{ message: advice }]]);
+  await network.until(client.remove(id!));
+  await network.advance(1_000);
+  expect(await isSynced()).toBe(true);
+});
+
+test("a handover to a replica whose limit is too low for a stored job fails, and says why", async () => {
+  const { network, replica, add, events } = await queueWorld();
+  const { peer } = await replica({ copies: 1 });
+  const keys = await add(["x".repeat(40_000)]);
+  await joinWithLowLimit(network, { store: true, copies: 1 });
+  await expect(network.until(peer.drain({ timeoutMs: 3_000 }))).rejects.toMatchObject({ code: "storage" });
+  expect(events).toMatchObject([
+    { code: "record-too-large", message: advice },
+    { code: "record-too-large", message: advice },
+    { code: "jobs-lost", lost: { keys } },
+  ]);
+});
+
+test("a file with a job above a lowered payload limit is refused, and stays as it is", async () => {
+  const disk = new TestDisk();
+  const before = await queueWorld();
+  await before.replica({ copies: 1, disk });
+  await before.add(["x".repeat(40_000)]);
+  const { content } = disk;
+  const after = await queueWorld({ config: small });
+  await expect(after.replica({ copies: 1, disk })).rejects.toThrow("raise maxPayloadBytes by 15424");
+  expect(disk.content).toEqual(content);
+});
+
+test.each([
+  [null, "null"],
+  [{ status: 503 }, '{"status":503}'],
+  [new AggregateError([new Error("no IPv6"), new Error("no IPv4")]), "Error: no IPv6; Error: no IPv4"],
+])("a thrown value without a message still gives the job a readable error (%#)", async (thrown, error) => {
+  const { network, replica, add, failed } = await queueWorld();
+  (await replica({ copies: 1 })).queue.work(() => Promise.reject(thrown));
+  await add(["job"], { attempts: 1 });
+  await network.advance(100);
+  expect(await failed()).toMatchObject([{ error }]);
+});
+
+test.each([0, 1])(
+  "if the disk of replica %i hangs, the others continue, and that replica can still drain",
+  async (hanging) => {
+    const { network, replica, add, events, counts } = await queueWorld();
+    const disks = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const replicas = [];
+    for (const disk of disks) replicas.push(await replica({ disk }));
+    disks[hanging]!.stall = () => new Promise(() => {});
+    await add(["job"]);
+    await network.until(replicas[hanging]!.peer.drain());
+    expect(events).toMatchObject([{ message: expect.stringContaining("not responding") }]);
+    expect(await counts()).toEqual({ ...empty, waiting: 1 });
+  },
+);
+
+test("a disk that hangs in an append and then in the rewrite is used again, and loses nothing", async () => {
+  const { network, replica, add, events, counts } = await queueWorld();
+  const disk = new TestDisk();
+  const { peer } = await replica({ copies: 1, disk });
+  await add(["before"]);
+  let stalls = 2;
+  disk.stall = () => stalls-- > 0 && sleep(peer, 12_000);
+  await add(["during"], { waitMs: 60_000 });
+  expect(events.map(({ message }) => message).join()).toMatch(/not responding.*written again/);
+  expect(events.map(({ code }) => code)).toEqual(["file-unusable", "file-recovered"]);
+  network.crash(peer);
+  await replica({ copies: 1, disk });
+  expect(await counts()).toEqual({ ...empty, waiting: 2 });
+});

@@ -1,0 +1,310 @@
+import { describe, expect, test } from "vitest";
+import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.js";
+import {
+  deleteQueue,
+  listQueues,
+  localQueues,
+  openQueue,
+  type Queue,
+  recoverQueue,
+} from "../../../../src/durable/queue/index.js";
+import { entriesIn } from "../../../../src/durable/queue/model/catalog-entry.js";
+import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.js";
+import { createTestNetwork, type TestNetworkOptions } from "../../../../src/index.js";
+import type { Peer } from "../../../../src/peer/api/peer.js";
+import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.js";
+import { sleep } from "../support/world.js";
+
+const catalog = "hearsay/catalog";
+const later = { delayMs: 86_400_000 };
+
+async function deployment(options: TestNetworkOptions) {
+  const network = await createTestNetwork({ latencyMs: [1, 2], ...options });
+  const troubles: string[] = [];
+  const watched = (peer: Peer): Peer => {
+    peer.on("storage", () => {});
+    peer.on("queue-trouble", ({ message }) => troubles.push(message));
+    return peer;
+  };
+  const until = <Value>(call: Promise<Value>) => network.until(call, { limitMs: 120_000 });
+  const open = (peer: Peer, name = "mail") => until(openQueue(peer, name));
+  return {
+    network,
+    troubles,
+    until,
+    open,
+    peers: network.peers.map(watched),
+    start: (dataDir: string, service?: string) => watched(network.addPeer({ dataDir, service })),
+    /** The message of the timeout with which both a read and a change must end. */
+    async refusalOf(queue: Queue): Promise<string> {
+      const results = await until(Promise.allSettled([queue.get({ key: "42" }), queue.add("x", { key: "42" })]));
+      expect(results).toMatchObject([{ reason: { code: "timeout" } }, { reason: { code: "timeout" } }]);
+      return (results[0] as PromiseRejectedResult).reason.message;
+    },
+    entriesAt: (peer: Peer) =>
+      entriesIn(DirectoryStorage.of(peer)!.queues.get(catalog)!.replica!.store).map(([queue]) => queue),
+  };
+}
+
+describe("a first start", () => {
+  test.each([
+    ["two directories that name each other", { dataDir: ["a", "b"] }],
+    ["three directories that name each other", { dataDir: ["a", "b", "c"] }],
+    ["three directories with a seed", { dataDir: ["a", "b", "c"], seeds: 1 }],
+  ])("needs no command on %s, and all of them vote from the first call on", async (_name, options) => {
+    const { peers, open, until, troubles, network } = await deployment(options);
+    const queue = await open(peers[0]!);
+    await until(queue.add("first"));
+    expect((await until(queue.status())).voting).toMatchObject({ needsMajority: true, voters: peers.map(() => ({})) });
+    await network.advance(60_000);
+    expect(troubles.filter((text) => !text.includes("no worker"))).toEqual([]);
+  });
+
+  test("on one machine creates no catalog", async () => {
+    const { peers, open, until, network } = await deployment({ dataDir: "a", peers: 1 });
+    await until((await open(peers[0]!)).add("first"));
+    await network.advance(10_000);
+    expect([...diskOf(network, "a").volume.files.keys()]).toEqual(["mail"]);
+  });
+
+  test("waits for a named machine that has not answered, says which, and continues when it does", async () => {
+    const { network, start, open, until, refusalOf, troubles } = await deployment({
+      dataDir: ["a", "b", "c"],
+      peers: 0,
+    });
+    const missing = start("a");
+    const { address } = missing;
+    network.crash(missing);
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    const text = `waits for ${address}, which has not answered`;
+    expect(await refusalOf(queue)).toMatch(new RegExp(`${text}.*hearsay queue recover mail`));
+    expect(troubles).toContainEqual(expect.stringContaining(text));
+    expect(await until(queue.status())).toMatchObject({
+      missingCopies: 1,
+      founding: { cause: "unanswered", addresses: [address] },
+    });
+    // `hearsay queue status` prints this, and `export` refuses with it instead of writing an empty backup.
+    expect(lostMajorityText(await until(queue.status()), network.peers[1]!)).toContain(text);
+    start("a");
+    await until(queue.add("first"));
+    expect((await until(queue.status())).founding).toBeUndefined();
+  });
+
+  test("does not wait for an empty directory whose only process stores no queues", async () => {
+    const { start, open, until } = await deployment({ dataDir: ["a", "b", "c"], peers: 0 });
+    DirectoryStorage.optOut(start("a"));
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    await until(queue.add("first"));
+  });
+
+  test("with a seed waits for three directories, until one recovery lets two found all their queues", async () => {
+    const { peers, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], seeds: 1 });
+    const queue = await open(peers[0]!);
+    expect(await refusalOf(queue)).toContain("waits for three data directories");
+    await until(recoverQueue(queue));
+    await until(queue.add("first"));
+    await until((await open(peers[1]!, "other")).add("first"));
+    expect((await until(queue.status())).voting).toMatchObject({ needsMajority: true, voters: [{}, {}] });
+  });
+
+  test.each([
+    ["waits", ["a", "b"], true],
+    ["waits, and has no queue", ["a", "b"], false],
+    ["is over, and has no queue", ["a", "b", "c"], false],
+  ])("that %s holds up no drain, and causes no warning", async (_name, dataDir, hasQueue) => {
+    const { network, peers, open, until } = await deployment({ dataDir, seeds: 1 });
+    const warnings: unknown[] = [];
+    for (const peer of peers) peer.on("storage", (event) => warnings.push(event));
+    if (hasQueue) await open(peers[0]!);
+    await network.advance(30_000);
+    for (const peer of peers) await network.until(peer.drain(), { limitMs: 1_000 });
+    await until(network.close());
+    expect(warnings).toEqual([]);
+  });
+
+  test.each([0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32])("lets its machines close after %i ms", async (afterMs) => {
+    const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    const first = ["a", "b", "c"].map((name) => start(name));
+    await until(Promise.all(first.map((peer) => peer.ready({ atLeast: 3 }))));
+    await open(first[0]!);
+    await network.advance(afterMs);
+    await until(Promise.all(first.map((peer) => peer.close())));
+    const [again] = ["a", "b", "c"].map((name) => start(name));
+    const queue = await open(again!);
+    await until(queue.add("first", { key: "42" }));
+    expect((await until(queue.get({ key: "42" })))?.text()).toBe("first");
+  });
+
+  test("in a partition founds nothing on either side", async () => {
+    const { network, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    const peers = ["a", "b", "c", "d"].map((name) => start(name));
+    network.partition(peers.slice(2));
+    const queues = [await open(peers[0]!), await open(peers[2]!)];
+    for (const queue of queues) expect(await refusalOf(queue)).toContain("not answered");
+    network.heal();
+    const ids = await until(Promise.all(queues.map((queue) => queue.add("x", { key: "42", waitMs: 110_000 }))));
+    expect(ids[0]).toBe(ids[1]);
+  });
+});
+
+describe("a deployment", () => {
+  test.each([0, 1])("with all its voters down is not begun again by two new machines (%i seeds)", async (seeds) => {
+    const { network, peers, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b", "c"], seeds });
+    await until((await open(peers[0]!)).add("reminder", { key: "42", ...later }));
+    for (const peer of peers) network.crash(peer);
+    await network.advance(60_000);
+    const [queue] = [await open(start("d")), await open(start("e"))];
+    await refusalOf(queue);
+    start("a");
+    start("b");
+    expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
+  });
+
+  test("founds a new queue only on the side of a partition that has its majority", async () => {
+    const { network, peers, open, until, refusalOf } = await deployment({ dataDir: ["a", "b", "c", "d", "e"] });
+    await network.advance(30_000);
+    network.partition(peers.slice(3));
+    await network.advance(60_000);
+    const [major, minor] = [await open(peers[0]!), await open(peers[4]!)];
+    expect(await refusalOf(minor)).toContain("waits for a majority of the data directories");
+    const id = await until(major.add("charge", { key: "42" }));
+    network.heal();
+    expect(await until(minor.add("charge", { key: "42", waitMs: 110_000 }))).toBe(id);
+  });
+
+  test("does not found a queue again whose files are missing on the running machines", async () => {
+    const { network, peers, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b", "c"] });
+    await until((await open(peers[0]!)).add("reminder", { key: "42", ...later }));
+    await network.advance(1_000);
+    for (const peer of peers) network.crash(peer);
+    for (const name of ["b", "c"]) diskOf(network, name).volume.files.delete("mail");
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    expect(await refusalOf(queue)).toContain("exists, but no running machine has it");
+  });
+
+  test.each([0, 2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 24, 28, 32, 40])(
+    "continues a founding whose candidate crashes after %i ms",
+    async (afterMs) => {
+      const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
+      await network.advance(10_000);
+      await open(peers[0]!);
+      await network.advance(afterMs);
+      network.crash(peers[0]!);
+      const queue = await open(peers[1]!);
+      await until(queue.add("first", { key: "42", waitMs: 100_000 }));
+      expect((await until(queue.get({ key: "42" })))?.text()).toBe("first");
+    },
+  );
+
+  test("removes a deleted queue from its catalog, and founds one of that name again", async () => {
+    const { network, peers, open, until, entriesAt } = await deployment({ dataDir: ["a", "b", "c"] });
+    for (let round = 0; round < 3; round++) {
+      const queue = await open(peers[round]!);
+      await until(queue.add("first", later));
+      expect((await until(queue.status())).counts.delayed).toBe(1);
+      await until(queue.close());
+      expect(entriesAt(peers[0]!)).toEqual(["mail"]);
+      await until(deleteQueue(peers[0]!, "mail"));
+      await network.advance(20_000);
+      expect(peers.map(entriesAt)).toEqual([[], [], []]);
+    }
+  });
+
+  test("of a named service founds queues while another service has lost its machines", async () => {
+    const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0, seeds: 1 });
+    const others = ["x", "y", "z"].map((name) => start(name, "billing"));
+    await network.advance(10_000);
+    const own = ["a", "b", "c"].map((name) => start(name, "shop"));
+    await network.advance(10_000);
+    for (const peer of others) network.crash(peer);
+    await network.advance(60_000);
+    await until((await open(own[0]!)).add("first"));
+  });
+
+  test("survives as many failures for a new queue as its other queues do", async () => {
+    const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c", "d", "e"] });
+    const queues = await until(Promise.all(peers.map((peer) => openQueue(peer, "mail", { copies: 3 }))));
+    await until(queues[0]!.add("first"));
+    await network.advance(30_000);
+    for (const peer of peers.slice(0, 2)) network.crash(peer);
+    await network.advance(60_000);
+    await until((await open(peers[4]!, "other")).add("first"));
+  });
+
+  test("of three founds a queue with one machine down, although another queue needs all three", async () => {
+    const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
+    await until((await until(openQueue(peers[0]!, "mail", { copies: 3 }))).add("first"));
+    await network.advance(10_000);
+    network.crash(peers[2]!);
+    await network.advance(60_000);
+    await until((await open(peers[1]!, "other")).add("first"));
+  });
+
+  test("does not wait for the vote of a directory that declines the new queue", async () => {
+    const { network, peers, until } = await deployment({ dataDir: ["a", "b", "c", "d"] });
+    await network.advance(10_000);
+    const queue = await until(openQueue(peers[0]!, "mail", { store: false }));
+    await until(queue.add("first", { waitMs: 500 }));
+    expect((await until(queue.status())).voting?.voters).toHaveLength(3);
+  });
+
+  test("shows its catalog in no list, and lets no application open it", async () => {
+    const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
+    await open(peers[0]!);
+    await network.advance(10_000);
+    expect((await until(listQueues(peers[1]!))).map(({ name }) => name)).toEqual(["mail"]);
+    expect(localQueues(peers[1]!).map(({ name }) => name)).toEqual(["mail"]);
+    await expect(open(peers[0]!, catalog)).rejects.toMatchObject({ code: "bad-topic" });
+  });
+});
+
+describe("a directory with queues and no catalog", () => {
+  /** The disk of one machine that has run alone. */
+  async function loneDisk() {
+    const { network, peers, open, until } = await deployment({ dataDir: "a", peers: 1 });
+    await until((await open(peers[0]!)).add("reminder", { key: "42", ...later }));
+    await until(peers[0]!.drain());
+    return diskOf(network, "a").backUp();
+  }
+
+  test("founds a deployment with a single new machine, and enters its queues", async () => {
+    const { network, start, open, until, entriesAt } = await deployment({ dataDir: ["a", "b"], peers: 0, seeds: 1 });
+    diskOf(network, "a").restore(await loneDisk());
+    const [added] = [start("b"), start("a")];
+    await until((await open(added, "other")).add("first"));
+    expect(entriesAt(added)).toEqual(["mail", "other"]);
+    expect((await until((await open(added)).get({ key: "42" })))?.text()).toBe("reminder");
+  });
+
+  test("is awaited by new machines while it reads a large file", async () => {
+    const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    const disk = diskOf(network, "a");
+    disk.restore(await loneDisk());
+    const first = start("a");
+    disk.volume.beforeCall = (call, queue) => (queue === "mail" && call === "open" ? sleep(first, 20_000) : undefined);
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
+  });
+
+  test("is awaited by new machines while its only process stores no queues", async () => {
+    const { network, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    diskOf(network, "a").restore(await loneDisk());
+    DirectoryStorage.optOut(start("a"));
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    await refusalOf(queue);
+    start("a");
+    expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
+  });
+
+  test("keeps new machines from founding a queue whose file it can't read", async () => {
+    const { network, start, open, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
+    const disk = diskOf(network, "a");
+    disk.restore(await loneDisk());
+    disk.volume.beforeCall = (call, queue) => {
+      if (queue === "mail" && call === "open") throw new Error("input/output error");
+    };
+    start("a");
+    const [queue] = [await open(start("b")), await open(start("c"))];
+    expect(await refusalOf(queue)).toContain("exists, but no running machine has it");
+  });
+});

@@ -1,0 +1,207 @@
+/** Queues in one or two data directories, which need a majority of their voters like those in three. */
+import { describe, expect, test } from "vitest";
+import { isBinding, type Voter, type VoterList } from "../../../../src/durable/queue/consensus/voter-list.js";
+import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.js";
+import { openQueue, type QueueOptions, recoverQueue } from "../../../../src/durable/queue/index.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.js";
+import type { TestPeerOptions } from "../../../../src/sim/test-network.js";
+import { type StartPeer, startKey, VirtualPeer } from "../../../../src/sim/virtual-peer.js";
+import { machines } from "../support/machines.js";
+import { hooksOf } from "../support/world.js";
+
+function replicaAt(peer: Peer) {
+  const endpoint = Endpoint.acquire(peer, hooksOf(peer), "mail");
+  void endpoint.release();
+  return endpoint.slot.replica;
+}
+
+const listAt = (peer: Peer): VoterList | undefined => replicaAt(peer)?.store.voters;
+
+const isConfirmed = (call: Promise<unknown>): Promise<boolean> =>
+  call.then(
+    () => true,
+    () => false,
+  );
+
+describe("one of two machines", () => {
+  test("that is cut off answers no read, and the other confirms nothing with a replacement", async () => {
+    const { network, start, peersOf, add, count } = await machines("ab");
+    await add("a");
+    network.partition(peersOf("b"));
+    await network.advance(60_000);
+    await start("c");
+    for (const call of [() => add("a"), () => count("b"), () => count("c")])
+      await expect(call()).rejects.toThrow("majority of its 2 voters");
+    network.heal();
+    await network.advance(60_000);
+    expect(await count("c")).toBe(1);
+  });
+
+  test("continues with an empty one after the other's crash only by a recovery, which loses nothing", async () => {
+    const { network, start, crash, voters, add, count, at } = await machines("ab");
+    await add("a");
+    await crash("a");
+    await start("c");
+    await expect(add("c")).rejects.toThrow("run: hearsay queue recover mail");
+    await network.until(recoverQueue(at("c")));
+    await add("c");
+    expect([await voters("c"), await count("c")]).toEqual(["bc", 2]);
+  });
+
+  test("passes its seat on at once when it drains, so an empty machine can replace it without a warning", async () => {
+    const { start, drain, voters, add, count, warnings } = await machines("ab");
+    await add("a");
+    await drain("a");
+    expect([await voters("b"), await count("b")]).toEqual(["b", 1]);
+    await start("c");
+    await add("c");
+    expect([await voters("c"), await count("c"), warnings]).toEqual(["bc", 2, []]);
+  });
+
+  test("that has drained does not continue with an empty machine", async () => {
+    const { start, drain, crash, add, count } = await machines("ab");
+    await add("a");
+    await drain("a");
+    await crash("b");
+    await start("ac");
+    await expect(count("c")).rejects.toThrow("its only voter");
+  });
+});
+
+test.each(["ab", "abc", "abcde"])("the first list of a queue on the machines %s is binding", async (names) => {
+  const network = await createTestNetwork({ dataDir: [...names], latencyMs: [1, 20] });
+  const opening = Promise.all(network.peers.map((peer) => openQueue(peer, "mail")));
+  const lists = new Set<VoterList>();
+  let isAdded = false;
+  void opening.then(([queue]) => queue!.add("job")).then(() => (isAdded = true));
+  await network.until(() => {
+    for (const list of network.peers.map(listAt)) if (list !== undefined && list.lineage !== "") lists.add(list);
+    return isAdded;
+  });
+  expect(new Set([...lists].map(isBinding))).toEqual(new Set([true]));
+});
+
+test("a recovered voter is needed at once, so two empty machines don't continue without it", async () => {
+  const { network, start, crash, peersOf, add, count, at } = await machines("");
+  await start("abc");
+  await add("a");
+  await crash("bc");
+  await network.until(recoverQueue(at("a")));
+  const second = network.addPeer({ dataDir: "d" });
+  await network.until(() => listAt(second)?.voters.length === 1);
+  network.partition(peersOf("a"));
+  await start("e");
+  await network.advance(60_000);
+  await expect(count("e")).rejects.toThrow("its only voter");
+});
+
+describe("a lone directory", () => {
+  /** Gives the directory "a" a job while it takes itself for the only machine. */
+  async function afterLoneRun() {
+    const network = await createTestNetwork({ peers: 0, seeds: 2, latencyMs: [1, 2] });
+    async function start(dataDir: string, hasContacts = true) {
+      const startPeer: StartPeer = (on, options) => new VirtualPeer(on, { ...options, hasContacts });
+      const peer = network.addPeer({ dataDir, [startKey]: startPeer } as TestPeerOptions);
+      for (const type of ["storage", "queue-trouble"] as const) peer.on(type, () => {});
+      return { peer, queue: await network.until(openQueue(peer, "mail")) };
+    }
+    const lone = await start("a", false);
+    await network.until(lone.queue.add("first"));
+    return { network, start, lone };
+  }
+
+  test("has no mark in its list, which would make release 1.2 wait for other machines", async () => {
+    const { lone } = await afterLoneRun();
+    expect(listAt(lone.peer)).toMatchObject({ voters: [{ kind: "directory" }], copies: 1, mark: undefined });
+  });
+
+  describe.each(["leads", "follows"])("that %s the first new machine", (role) => {
+    test.each([0, 3, 6, 12, 24, 48])("is still needed if it is cut off %i ms after that has its list", async (ms) => {
+      const { network, start, lone } = await afterLoneRun();
+      if (role === "follows") await network.until(lone.peer.drain());
+      const b = await start("b");
+      if (role === "follows") await network.advance(2_000);
+      const a = role === "follows" ? await start("a") : lone;
+      await network.until(() => (listAt(b.peer)?.voters.length ?? 0) > 0);
+      await network.advance(ms);
+      network.partition([a.peer]);
+      const c = await start("c");
+      await network.advance(60_000);
+      const calls = [c.queue.add("next", { waitMs: 5_000 }), b.queue.counts({ waitMs: 5_000 })];
+      expect(await network.until(Promise.all(calls.map(isConfirmed)))).toEqual([false, false]);
+      network.heal();
+      await network.advance(60_000);
+      expect((await network.until(c.queue.counts())).waiting).toBe(1);
+    });
+  });
+});
+
+describe.each([1, 2, 3, 4])("a process that opens a new queue as it joins another service (seed %i)", (randomSeed) => {
+  async function statusAfter(peerOptions: TestPeerOptions, options: QueueOptions) {
+    const network = await createTestNetwork({ dataDir: ["x", "y", "z"], latencyMs: [1, 2], randomSeed });
+    await network.advance(2_000);
+    const peer = network.addPeer(peerOptions);
+    const queue = await network.until(openQueue(peer, "mail", options));
+    await network.advance(5_000);
+    return { peer, voting: (await network.until(queue.status())).voting! };
+  }
+
+  test("is its only voter, if it has a name and a directory", async () => {
+    const { peer, voting } = await statusAfter({ dataDir: "a", service: "mail" }, {});
+    expect(voting.voters.map(({ address }) => address)).toEqual([peer.address]);
+  });
+
+  test("does not come to depend on that service, if it keeps the queue in memory", async () => {
+    expect((await statusAfter({}, { store: true })).voting.needsMajority).toBe(false);
+  });
+});
+
+describe("a list that release 1.2 has stored", () => {
+  /** Restarts the machines "ab" of a named service, and "x" of another, with this list in their files. */
+  async function restartedWith(change: (list: VoterList, lent: Voter) => VoterList) {
+    const world = await machines("");
+    await world.startOthers("x", "web");
+    await world.start("ab", {}, "mail");
+    await world.add("a");
+    await world.network.advance(1_000);
+    const [a, , x] = world.peersOf("abx").map((peer) => replicaAt(peer)!);
+    const lent: Voter = { id: x.store.vote.copyId!, kind: "lent", address: world.peersOf("x")[0].address };
+    const list = change({ ...a.store.voters, index: a.store.voters.index + 1 }, lent);
+    const written = world.peersOf("abx").map((peer) => {
+      const { copy } = replicaAt(peer)!;
+      copy.apply({ type: "voters", list });
+      return copy.flush();
+    });
+    await world.network.until(() => written.every((isWritten) => isWritten()));
+    expect(listAt(world.peersOf("b")[0])).toEqual(list);
+    await world.crash("abx");
+    await world.startOthers("x", "web");
+    await world.start("ab", {}, "mail");
+    return world;
+  }
+
+  test.each<[string, (list: VoterList, lent: Voter) => VoterList]>([
+    ["without a mark", (list) => ({ ...list, mark: undefined })],
+    [
+      "with files",
+      (list) => ({ ...list, mark: undefined, voters: list.voters.map((one) => ({ ...one, kind: "file" })) }),
+    ],
+    [
+      "with a provisional mark and a lent voter",
+      (list, lent) => ({ ...list, voters: [...list.voters, lent], mark: { provisionalSince: list.since } }),
+    ],
+  ])("%s keeps its jobs, and comes to need both directories", async (_, change) => {
+    const { crash, voters, count } = await restartedWith(change);
+    expect([await voters("a"), await count("a")]).toEqual(["ab", 1]);
+    await crash("a");
+    await expect(count("b")).rejects.toThrow("majority of its 2 voters");
+  });
+});
+
+test("an explicit copies: 1 on several directories needs no majority", async () => {
+  const { crash, add, status } = await machines("abc", { copies: 1 });
+  await add("a");
+  await crash("ab");
+  await add("c");
+  expect(await status("c")).toMatchObject({ copies: 1, voting: { needsMajority: false } });
+});

@@ -1,0 +1,17 @@
+import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
+import { expect, test } from "vitest";
+import { createTestNetwork, type Peer } from "../../../src/index.js";
+import { tracePeer } from "../../../src/integrations/otel/index.js";
+
+test("a request has a span at its caller and at its responder", async () => {
+  const exporter = new InMemorySpanExporter();
+  const tracerProvider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+  await using network = await createTestNetwork({ peers: 2 });
+  const [caller, responder] = network.peers as [Peer, Peer];
+  for (const peer of network.peers) tracePeer(peer, { tracerProvider });
+  responder.answer("price", () => "5");
+  await network.until(caller.request("price", "tea"));
+  await tracerProvider.forceFlush();
+  const clients = exporter.getFinishedSpans().map(({ attributes }) => attributes["messaging.client.id"]);
+  expect(clients).toEqual([responder.id, caller.id]);
+});

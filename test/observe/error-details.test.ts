@@ -1,7 +1,0 @@
-import { expect, test } from "vitest";
-import { redactedMessage } from "../../src/observe/error-details.js";
-
-test("a message that is cut inside a URL's password shows none of it", () => {
-  const head = `${"x".repeat(980)} redis://ann:`;
-  expect(redactedMessage(`${head}opensesame@db/0`, {})).toBe(`${head}***@db/`);
-});

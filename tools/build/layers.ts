@@ -1,0 +1,31 @@
+/**
+ * Five folders of `src/` only group their parts into layers. The package and release 1.2 have the same parts without
+ * those folders, so tools translate between the two kinds of path.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+const layers = ["protocol", "peer", "durable", "integrations", "operate"];
+
+/** A path below `src/` without its layer: `durable/queue/index.ts` becomes `queue/index.ts`. */
+export function withoutLayer(path: string): string {
+  const [first, ...rest] = path.split("/");
+  return layers.includes(first!) ? rest.join("/") : path;
+}
+
+/** The reverse of {@link withoutLayer}, for a file below this folder. */
+export function withLayer(folder: string, path: string): string {
+  return layers.map((layer) => `${layer}/${path}`).find((one) => existsSync(join(folder, one))) ?? path;
+}
+
+/**
+ * The source file in a checkout of any release that an import of `src/` names. Undefined for any other import.
+ *
+ * @param id - such as `../../src/peer/api/peer.js`
+ */
+export function sourceIn(checkout: string, id: string): string | undefined {
+  const path = /^(?:\.\.\/)+src\/(.*)\.js$/.exec(id)?.[1];
+  if (path === undefined) return undefined;
+  const sources = join(checkout, "src");
+  return join(sources, withLayer(sources, withoutLayer(`${path}.ts`)));
+}
