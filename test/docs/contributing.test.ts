@@ -10,12 +10,20 @@ test("every path in CONTRIBUTING.md exists", () => {
   expect(paths).toEqual(expect.arrayContaining(["src/protocol/core/", ".ci/run", "package.json"]));
   const entryPoints = Object.keys(JSON.parse(readFileSync("package.json", "utf8")).exports);
   const isEntryPoint = (path: string) => entryPoints.includes(path.replace(/^hearsay\//, "./"));
-  expect(paths.filter((path) => !existsSync(path) && !isEntryPoint(path))).toEqual([]);
+  // A paragraph that names a folder gives its paths from there.
+  const folders = [".", ...Array.from(page.matchAll(/In `(src\/[^`]+)`, /g), ([, folder]) => folder!)];
+  const exists = (path: string) => folders.some((folder) => existsSync(`${folder}/${path}`));
+  expect(paths.filter((path) => !exists(path) && !isEntryPoint(path))).toEqual([]);
 });
 
-test.each(["src", "src/protocol/core"])("the layout in CONTRIBUTING.md lists every folder of %s", (parent) => {
-  const folders = readdirSync(parent, { withFileTypes: true }).filter((entry) => entry.isDirectory());
-  expect(folders.map(({ name }) => `| \`${parent}/${name}/\` |`).filter((row) => !page.includes(row))).toEqual([]);
+test("the architecture in CONTRIBUTING.md has a row for each folder of src, which names its parts", () => {
+  const foldersOf = (parent: string) =>
+    readdirSync(parent, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? entry.name : []));
+  const rows = new Map(Array.from(page.matchAll(/^\| `src\/(\w+)\/` \|(.*)/gm), ([, name, text]) => [name!, text!]));
+  expect([...rows.keys()].sort()).toEqual(foldersOf("src"));
+  for (const [layer, text] of rows)
+    if (layer !== "sim" && layer !== "runtime")
+      expect(foldersOf(`src/${layer}`).filter((part) => !text.includes(`\`${part}\``))).toEqual([]);
 });
 
 test("every script in CONTRIBUTING.md is in package.json", () => {
