@@ -18,6 +18,8 @@ interface CallRecord extends ServedCall {
   readonly known: number;
   runs: number;
   isAnnounced: boolean;
+  /** Whether its caller has been told that it has changed nothing. */
+  isUndone: boolean;
 }
 
 /** Records the events of a run as lines, and collects its violations. */
@@ -47,7 +49,13 @@ export class ServedHistory {
 
   begin(from: string, what: Omit<ServedCall, "id">): ServedCall {
     const call = { id: this.#calls.length, ...what };
-    this.#calls.push({ ...call, known: this.#shown.get(call.key)?.length ?? 0, runs: 0, isAnnounced: false });
+    this.#calls.push({
+      ...call,
+      known: this.#shown.get(call.key)?.length ?? 0,
+      runs: 0,
+      isAnnounced: false,
+      isUndone: false,
+    });
     this.record({ event: "call", from, ...call });
     return call;
   }
@@ -81,6 +89,14 @@ export class ServedHistory {
     this.#show(call, list);
   }
 
+  /** A handler has timed out. With `retry`, an earlier run may still have taken effect. */
+  timedOut(id: number): void {
+    const call = this.#calls[id]!;
+    call.isUndone = !call.retry;
+    if (call.isUndone && this.#shown.get(call.key)?.includes(id))
+      this.violate("a throw changes nothing", `${call.key} has the update of call ${id}, which has timed out`);
+  }
+
   #show({ id, key }: CallRecord, list: readonly number[]): void {
     const shown = this.#shown.get(key) ?? [];
     const fork = shown.findIndex((other, index) => index < list.length && list[index] !== other);
@@ -90,8 +106,9 @@ export class ServedHistory {
         `call ${id} sees ${list[fork]} in ${key} where ${shown[fork]} was confirmed`,
       );
     for (const [index, added] of list.entries().drop(shown.length)) {
-      const { kind, retry } = this.#calls[added]!;
-      if (kind === "throw") this.violate("a throw changes nothing", `${key} has the update of call ${added}`);
+      const { kind, retry, isUndone } = this.#calls[added]!;
+      if (kind === "throw" || isUndone)
+        this.violate("a throw changes nothing", `${key} has the update of call ${added}`);
       if (!retry && list.indexOf(added) < index) this.violate("at most once", `call ${added} takes effect twice`);
     }
     if (list.length > shown.length) this.#shown.set(key, list);

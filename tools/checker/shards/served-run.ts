@@ -22,6 +22,8 @@ const keys = ["room-0", "room-1", "room-2", "room-3"];
 const callIntervalMs = 700;
 /** After a split, links recover at their next retransmission, which can take a minute. */
 const calmMaxMs = 180_000;
+/** The default `timeoutMs` of a handler, which begins to count when the declared pause is used up. */
+const handlerMaxMs = 10_000;
 const clockErrorMaxMs = 3_600_000;
 /** What a call may reject with once there has been a fault. */
 const statedErrors = ["gone", "timeout", "no-responder", "closed"];
@@ -62,6 +64,8 @@ class Run {
   readonly #pending = new Set<Promise<unknown>>();
   #count: number;
   #hasFaults = false;
+  /** Whether a host has been frozen for longer than a handler may take. */
+  #hasLongStall = false;
   #isOver = false;
 
   constructor(plan: ServedPlan, network: TestNetwork) {
@@ -173,7 +177,10 @@ class Run {
         const isStated = this.#hasFaults
           ? statedErrors.includes(code)
           : code === "no-responder" && peer.isDraining && !isHosted;
-        if (!isStated) history.violate("result or stated error", `call ${call.id} rejects with ${code}: ${message}`);
+        if (this.#hasLongStall && message.endsWith(`within ${handlerMaxMs} ms, so the state is unchanged`))
+          history.timedOut(call.id);
+        else if (!isStated)
+          history.violate("result or stated error", `call ${call.id} rejects with ${code}: ${message}`);
         return false;
       }
     }
@@ -243,6 +250,8 @@ class Run {
       this.#start({ name: host.name, machine: { dataDir: "new disk", clockAheadMs: 0 } });
     } else {
       if (what !== "stall") network.partition([host.peer]);
+      const { maxPauseMs, workMaxMs } = this.#plan.served;
+      this.#hasLongStall ||= what !== "split" && forMs + workMaxMs >= handlerMaxMs + maxPauseMs;
       if (what !== "split") network.freeze(host.peer);
       await network.advance(forMs);
       if (what !== "split") network.thaw(host.peer);

@@ -145,7 +145,7 @@ export const guarantees = [
   "stored state is kept",
   // With `serve`, a read sees every update that was confirmed before it began.
   "no stale read",
-  // With `serve`, a handler that throws leaves the state as it was, and its `whenStored` never runs.
+  // With `serve`, a handler that throws or times out leaves the state as it was, and its `whenStored` never runs.
   "a throw changes nothing",
   // After the faults, each shard runs once, and the hosts differ by at most one shard.
   "shards are spread evenly",
