@@ -10,11 +10,6 @@ import type { Runtime } from "./runtime.js";
 
 /** The pause before another try, while the peer is joining. */
 const joinPauseMs = 100;
-/**
- * If all older peers leave while this one joins, the list of hosts counts as incomplete for half a minute, in which no
- * shard would open. The list only decides the owners, and the surveys are safe without it, so a host waits only this long.
- */
-const rosterMaxMs = 2_000;
 
 /** One host's reply to a survey. */
 export interface Report extends Holdings {
@@ -93,7 +88,7 @@ export class Contacts {
     for (;;) {
       try {
         const found = await peer.findPeers({ answers: this.#topic });
-        await this.#runtime.within(rosterMaxMs, this.#roster.ready());
+        await this.#roster.ready();
         this.#roster.invalidate();
         // A peer that drains advertises no responders, but may still have copies.
         for (const one of [...found, ...peer.peers({ where: { isDraining: true } })]) this.#introduce(one);

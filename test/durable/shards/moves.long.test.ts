@@ -1,8 +1,7 @@
 /** Graceful moves, and an application that fails in them. */
 import { once } from "node:events";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type OpenShard, openShards } from "../../../src/durable/shards/index.js";
-import { Roster } from "../../../src/durable/shards/roster.js";
 import { createPeer, type HearsayError } from "../../../src/index.js";
 import { type Host, loadsOf, Rooms } from "./rooms.js";
 
@@ -120,16 +119,6 @@ describe("a graceful move", () => {
     await expect.poll(() => shards.placement()[0]?.shards.length).toBe(30);
     await withdraw();
     expect([closed, codes]).toEqual([30, []]);
-  });
-
-  test("reaches a host whose list of the others never counts as complete", async () => {
-    const rooms = await Rooms.start({ count: 2 });
-    const old = await rooms.host();
-    const ready = vi.spyOn(Roster.prototype, "ready").mockReturnValue(never);
-    onTestFinished(() => ready.mockRestore());
-    const next = rooms.add();
-    await rooms.network.until(() => loadsOf(old, next).join() === "1,1", { limitMs: 3_000 });
-    expect(await rooms.countAll()).toEqual([1]);
   });
 
   test("is followed by silence", async () => {

@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { openKeys } from "../../../src/durable/keys/index.js";
 import { openShards, type StatefulCall } from "../../../src/durable/shards/index.js";
 import { createTestNetwork } from "../../../src/index.js";
+import { simulateServed } from "../../../tools/checker/shards/served-run.js";
 import { callAll, counter, keyAt, keys, networkOf, outcomeOf, type Server, serve } from "./served.js";
 
 describe.each([
@@ -142,4 +143,19 @@ test("without any data directory, calls never answer as if the state were empty,
   const message = expect.stringContaining('"shards/rooms"');
   await expect(network.until(rooms.request("room"))).rejects.toMatchObject({ code: "timeout", message });
   expect(errors[0]).toMatchObject({ message });
+});
+
+// The newcomers pass on the presence of a process whose record none of them has received.
+test("no call waits when all processes are replaced before their successors have joined", async () => {
+  const { violations } = await simulateServed({
+    randomSeed: 3_100_242,
+    latencyMaxMs: 60,
+    seeds: 0,
+    contacts: 0,
+    slots: [],
+    served: { machines: 1, count: 12, workMaxMs: 0, maxPauseMs: 30_000 },
+    changes: [{ do: "recount", host: 15, forMs: 44, thenMs: 50 }],
+    steps: [],
+  });
+  expect(violations).toEqual([]);
 });

@@ -28,6 +28,8 @@ export interface Owner extends EpochId {
 export interface OwnerSources {
   readonly members: Pick<Members, "get">;
   peer(id: PeerId): PeerState | undefined;
+  /** Whether this peer has received the member list. */
+  isDirectoryKnown(): boolean;
   /** Brings the application's view of an entry up to date. */
   show(stored: StoredEntry): void;
   remove(stored: StoredEntry): void;
@@ -55,9 +57,13 @@ export class Owners {
     this.#scheduler = scheduler;
   }
 
-  /** Whether the visible entries are up to date: every owner's record has arrived, and no update is under way. */
+  /**
+   * Whether the visible entries are up to date. Entries can arrive before the member list, and are hidden until then.
+   * An owner that the whole list lacks has joined later or is gone, and its record may never come.
+   */
   get isSettled(): boolean {
-    return this.#reviewed.size === 0 && this.#all().every(({ unknownSince }) => unknownSince === undefined);
+    if (this.#reviewed.size > 0) return false;
+    return this.#sources.isDirectoryKnown() || this.#all().every(({ unknownSince }) => unknownSince === undefined);
   }
 
   of({ origin, epoch }: EpochId): Owner | undefined {

@@ -30,7 +30,7 @@ export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "valu
 export type Cause = "write" | "kept" | Arrival;
 
 /** What a replica needs of the rest of the peer. */
-export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | "peer"> {
+export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | "peer" | "isDirectoryKnown"> {
   readonly signatures: Signatures;
   readonly scheduler: WorkScheduler;
   /** The time of the machine's clock. Unlike `now`, it goes back when a wrong clock is corrected. */
@@ -69,9 +69,15 @@ export class MapReplica {
 
   constructor(sources: ReplicaSources) {
     this.#sources = sources;
-    const { members, peer, scheduler } = sources;
+    const { members, peer, isDirectoryKnown, scheduler } = sources;
     this.owners = new Owners(
-      { members, peer, show: (stored) => this.#show(stored), remove: (stored) => this.#remove(stored) },
+      {
+        members,
+        peer,
+        isDirectoryKnown,
+        show: (stored) => this.#show(stored),
+        remove: (stored) => this.#remove(stored),
+      },
       scheduler,
     );
   }

@@ -28,7 +28,8 @@ import { type Arrival, VerificationQueue } from "./verification-queue.js";
 export type MapsEvent = PeerEventOf<"entry" | "state-known">;
 
 /** What the shared maps read from other components. */
-export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
+export interface MapsSources
+  extends Pick<ReplicaSources, "members" | "peer" | "isDirectoryKnown" | "signatures" | "clockMs"> {
   /** Whether this peer waits for a seed or a dialed peer. */
   isSearching(): boolean;
   /** Whether the member list has another present peer that is not an observer. */
@@ -62,7 +63,7 @@ const lastCostMax = 8_000;
 /**
  * One peer's shared maps, with one replication stream per neighbor.
  *
- * After its start the peer copies the maps, then verifies the copied entries and waits for their owners' records. Then
+ * After its start the peer copies the maps, then verifies the copied entries and waits for the member list. Then
  * {@link isKnown} becomes true for good, and `state-known` is emitted.
  *
  * Specification: docs/internals/protocol/maps.md.
@@ -215,6 +216,11 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#streams.delete(neighbor);
     this.#postponed.delete(stream);
     this.#bootstrap.onNeighborLost(now, neighbor);
+  }
+
+  /** This peer has received the member list. */
+  onJoinEnded(now: number): void {
+    this.#checkSynced(now);
   }
 
   /** The record or the status of a peer has changed. */
@@ -380,10 +386,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.replica.compact(now, 1);
   }
 
-  /**
-   * Schedules the next cleanup. It comes sooner during the initial sync, which may be waiting for the record of an
-   * owner that all peers have forgotten.
-   */
+  /** Schedules the next cleanup. It comes sooner during the initial sync, when entries often lack their owner's record. */
   #tidyLater(now: number): void {
     this.#tidyTimer.setBy(now + (this.isKnown ? tidyMs : unknownMaxMs));
   }

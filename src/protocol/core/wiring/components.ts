@@ -263,6 +263,7 @@ export class Components {
     this.directory = new Directory(self, config, idleDetector, io);
     if (this.hasFullDirectory) this.directoryBootstrap = new DirectoryBootstrap(() => this.overlay.searchingSince, io);
     const members = this.directory.table;
+    const isDirectoryKnown = () => this.isDirectoryKnown;
     this.maps = new ReplicatedMaps(
       self,
       {
@@ -272,12 +273,12 @@ export class Components {
         clockMs: effects.clockMs ?? ((now) => now),
         workLater: effects.workLater,
         isSearching,
+        isDirectoryKnown,
         hasOthers: () =>
           [...members.records()].some((one) => one.id !== contact.id && members.isPresent(one.id) && !isObserver(one)),
       },
       io,
     );
-    const isDirectoryKnown = () => this.isDirectoryKnown;
     // Each component below declares in its `Sources` type which of these it reads.
     const shared = { links, members, keepalive, idleDetector, isDirectoryKnown };
     const draining = {

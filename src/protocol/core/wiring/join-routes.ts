@@ -97,9 +97,10 @@ export class JoinRoutes {
   }
 
   onJoinEnded(now: number, event: EventOf<"join-ended">): void {
-    const { directory, topics, effects, classic } = this.#components;
+    const { directory, topics, maps, effects, classic } = this.#components;
     directory.onJoinEnded();
     topics.joined(now);
+    maps.onJoinEnded(now);
     effects.notify({ type: "joined", alone: event.isAlone && !classic.knowsPeers });
   }
 }

@@ -34,7 +34,13 @@ export function stateScene(neighbors: readonly Neighbor[], { signatures = noSign
   const events: MapsEvent[] = [];
   const { io, sent, run } = partIo<MapsEvent>((_now, event) => events.push(event));
   const get = () => ({ epoch, status: "alive" }) as never;
-  const sources = { members: { get }, peer: get, signatures, clockMs: (now: number) => now };
+  const sources = {
+    members: { get },
+    peer: get,
+    isDirectoryKnown: () => true,
+    signatures,
+    clockMs: (now: number) => now,
+  };
   const self = { contact: { id: idOf(1) }, epoch } as never;
   const state = new ReplicatedMaps(self, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
   const scene = {

@@ -18,11 +18,17 @@ const said: Entry = {
 };
 
 /** The state of a peer that has one neighbor, and knows these epochs. */
-function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
+function stateOf(epochs: Readonly<Record<PeerId, number>> = {}, isDirectoryKnown = () => true) {
   const { io, sent, run } = partIo();
   const get = (id: PeerId) =>
     epochs[id] === undefined ? undefined : ({ epoch: epochs[id], status: "alive" } as never);
-  const sources = { members: { get }, peer: get, signatures: noSignatures, clockMs: (now: number) => now };
+  const sources = {
+    members: { get },
+    peer: get,
+    isDirectoryKnown,
+    signatures: noSignatures,
+    clockMs: (now: number) => now,
+  };
   const state = new ReplicatedMaps(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
   state.onAlone(0);
   state.neighborUp(0, neighbor);
@@ -43,6 +49,15 @@ describe("presence", () => {
     state.sendItems(2_000, neighbor, [], true);
     pass(2_000, 62_000);
     expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);
+  });
+
+  test("an owner without a record keeps presence unready only until the member list is known", () => {
+    let isListKnown = false;
+    const { state } = stateOf({}, () => isListKnown);
+    state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
+    expect(state.replica.owners.isSettled).toBe(false);
+    isListKnown = true;
+    expect(state.replica.owners.isSettled).toBe(true);
   });
 
   test("new presence overrides that of an earlier process whose clock was ahead", () => {
