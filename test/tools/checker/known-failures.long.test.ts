@@ -7,6 +7,7 @@ import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue
 import { createTestNetwork } from "../../../src/index.js";
 import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
 import { simulatePeers } from "../../../tools/checker/common/virtual-cluster.js";
+import { simulateStore } from "../../../tools/checker/keys/simulate.js";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
 import { play } from "../../../tools/checker/stories/play.js";
 import { virtualWorld } from "../../integrations/bullmq/virtual-world.js";
@@ -53,6 +54,28 @@ test("a request fails with gone if its caller has stalled through the only respo
     ],
   });
   expect(violations).toMatchObject([{ promise: "result or stated error", message: expect.stringContaining("gone") }]);
+});
+
+// The old holder keeps its place in the order of succession until the member list drops it.
+test("a takeover takes seconds longer if the verdict on the killed holder waits for a frozen peer", async () => {
+  const get = (atMs: number, slot: number) => ({ atMs, slot, do: "calls", stages: [[{ kind: "get", key: "a" }]] });
+  const { violations } = await simulateStore({
+    randomSeed: 1,
+    latencyMaxMs: 2,
+    pipeLatencyMaxMs: 0,
+    seeds: 0,
+    contacts: 3,
+    directories: [150, 1, 1],
+    slots: [0, 1, 2, 1].map((directory) => ({ directory, concurrency: 0 })),
+    store: "keys",
+    steps: [
+      { atMs: 11_000, slot: 0, do: "freeze", forMs: 50_000 },
+      get(11_001, 1),
+      { atMs: 29_293, slot: 1, do: "crash", downMs: 50 },
+      get(30_052, 2),
+    ],
+  });
+  expect(violations).toMatchObject([{ promise: "prompt takeover" }]);
 });
 
 // With `copies: 1`, each replica is a quorum. To rule that out, every new queue would have to wait for all peers.
