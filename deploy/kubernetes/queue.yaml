@@ -75,7 +75,6 @@ spec:
                 fieldRef: { fieldPath: metadata.namespace }
             - name: HEARSAY_NETWORK
               value: example-$(NAMESPACE)
-            # Not the flag --data-dir: only a data directory makes the queues wait for a majority.
             - { name: HEARSAY_DATA_DIR, value: /var/lib/hearsay }
             - name: HEARSAY_SEEDS
               value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
