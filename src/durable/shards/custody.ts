@@ -28,7 +28,7 @@ export interface CustodySources extends CopySources {
   readonly atLeast: number;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;
-  /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
+  /** Says whether this host may still run shards, and aborts them if not. After a freeze, the timer for that is late. */
   catchUp(): LeaseState;
 }
 

@@ -23,7 +23,10 @@ export interface RouterSources {
   readonly count: number;
   readonly permit: Pick<HostPermit, "shortage">;
   readonly copies: ReadonlyMap<number, Copy>;
-  /** Acts on a freeze or the end of the lease that has gone unnoticed so far. */
+  /**
+   * Says whether this host may still run shards, and aborts them if not. A process that resumes reads its sockets before
+   * its timers fire, so a call could otherwise reach a shard that another host has opened meanwhile.
+   */
   catchUp(): LeaseState;
   /** Whether this host should run the shard now. */
   isWanted(shard: number): boolean;
