@@ -9,7 +9,7 @@ import type { Address } from "../../../protocol/core/model/address.js";
 import type { Writable } from "../../../protocol/core/writable.js";
 import { pageMaxBytes } from "../model/pages.js";
 import { latestFormat, processOf } from "../model/records.js";
-import { contentOf, isStore, titleOf } from "../model/store-name.js";
+import { commandFor, contentOf, isStore, titleOf } from "../model/store-name.js";
 import {
   decodeMessage,
   encodeMessage,
@@ -308,7 +308,7 @@ export class Group {
     const remedy =
       directory === undefined && !isStore(this.queue)
         ? "Open it in more processes with store: true, or pass copies: 1 for development"
-        : `Each data directory is one replica: start the other machines. Remove the seeds and peers only if there have never been others, because they may have ${contentOf(this.queue)} that this one lacks`;
+        : `Each data directory is one replica: start the other machines. Remove the seeds and peers only if there have never been others, because they may have ${contentOf(this.queue)} that this one lacks. If they are gone for good, run: ${commandFor(this.queue, "recover")} --copies 1`;
     return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. ${remedy}`;
   }
 

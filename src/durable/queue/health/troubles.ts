@@ -5,7 +5,7 @@ import type { ReplicaMember } from "../group/members.js";
 import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.js";
 import { settingOf } from "../model/memory-limit.js";
 import { shellWord } from "../model/shell-word.js";
-import { isStore } from "../model/store-name.js";
+import { commandFor, isStore } from "../model/store-name.js";
 import type { QueueStatus } from "../types.js";
 
 /** The same threshold as in the alert HearsayQueueAlmostFull. */
@@ -82,15 +82,18 @@ export function damageAt(queue: string, places: readonly string[]): Trouble<"dam
 export function shortageOf(queue: string, replicas: number, copies: number): Trouble | undefined {
   if (replicas >= copies) return undefined;
   const has = replicas === 0 ? "no replica" : `only ${replicas} of the ${copies} replicas that it needs`;
+  // A directory remembers that it has had others, so removing its seeds and peers does not end the wait.
+  const shrinking =
+    replicas === 0 ? "" : `, and if there have been others, run ${commandFor(queue, "recover")} --copies 1`;
+  const onOneMachine = `On one machine, use a dataDir without seeds or peers${shrinking}`;
   if (isStore(queue)) {
-    const remedy = "start more machines with a dataDir. On one machine, use a dataDir without seeds or peers";
+    const remedy = `start more machines with a dataDir. ${onOneMachine}`;
     return { cause: "missing-copies", text: `has ${has}, so its calls wait`, remedy };
   }
   return {
     cause: "missing-copies",
     text: `has ${has}, so no job is added or started`,
-    remedy:
-      "start more processes that open it with store: true, or more machines with a dataDir. On one machine, use a dataDir without seeds or peers",
+    remedy: `start more processes that open it with store: true, or more machines with a dataDir. ${onOneMachine}`,
   };
 }
 

@@ -1,6 +1,7 @@
 /** Which replicas get the seats of a queue, as machines come and go. */
 import { describe, expect, test } from "vitest";
 import { noVoters } from "../../../../src/durable/queue/consensus/voter-list.js";
+import { shortageOf } from "../../../../src/durable/queue/health/troubles.js";
 import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.js";
 import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.js";
 import { seatingOf } from "../../../../src/durable/queue/placement/nominees.js";
@@ -142,7 +143,9 @@ describe("two machines that once had a third", () => {
     const { network, drain, add, count, at } = await shrunk();
     await drain("b");
     await network.advance(1_000);
-    await expect(add("a")).rejects.toMatchObject({ code: "timeout" });
+    const step = expect.stringContaining(`hearsay queue recover ${at("a").name} --copies 1`);
+    await expect(add("a")).rejects.toMatchObject({ code: "timeout", message: step });
+    expect(shortageOf(at("a").name, 1, 2)).toMatchObject({ remedy: step });
     expect(await network.until(recoverQueue(at("a"), { copies: 1 }))).toMatchObject({ copies: 1, missingReplicas: 0 });
     await add("a");
     expect(await count("a")).toBe(2);
