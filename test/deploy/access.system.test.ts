@@ -19,7 +19,8 @@ function commandsIn(path: string): Shipped[] {
   if (path.endsWith(".service")) {
     const unit = readFileSync(path, "utf8");
     const words = /^ExecStart=hearsay (.*)/m.exec(unit)![1]!.split(" ");
-    return [{ path, words, variables: {}, credentials: unit.match(/(?<=^LoadCredential=)[^:]+/gm) ?? [] }];
+    const variables = Object.fromEntries(unit.matchAll(/^Environment=(\w+)=(\S*)/gm).map((pair) => pair.slice(1)));
+    return [{ path, words, variables, credentials: unit.match(/(?<=^LoadCredential=)[^:]+/gm) ?? [] }];
   }
   if (path.endsWith("compose.yaml")) {
     return Object.values(objectsIn<ComposeFile>(path)[0]!.services).map(({ command, environment, secrets }) => {
@@ -60,6 +61,7 @@ test.each(distinct)("$words.0 of $path needs its token on loopback", async ({ wo
     .replace(/--(port|http|redis)[= ]\S+/g, "--$1=0");
   const files = Object.entries(variables).filter(([name]) => name.endsWith("_FILE"));
   const env = Object.fromEntries(files.map(([name, path]) => [name, basename(path)]));
+  if (variables.HEARSAY_DATA_DIR) env.HEARSAY_DATA_DIR = join(workshop.folder, "data");
   const running = workshop.run([...local.split(" "), "--host=127.0.0.1", "--json"], "", env);
   const urlOf = () => running.events().find(({ event }) => event === "http")?.url;
   await until(() => urlOf() !== undefined, "the endpoint listens", running);

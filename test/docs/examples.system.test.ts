@@ -25,9 +25,9 @@ describe("the examples", () => {
       "data-directory.ts",
       // It needs PostgreSQL: test/durable/shards/documents.system.test.ts.
       "documents.ts",
+      "faults.ts",
       // It runs in several processes: test/durable/shards/game-rooms.system.test.ts.
       "game-rooms.ts",
-      "faults.ts",
       "one-job.ts",
       "one-loader.ts",
       "presence.ts",
