@@ -53,8 +53,8 @@ export interface PeerRunner {
    * `unacked` is the number of earlier batches that are not acknowledged yet.
    */
   soon(callback: () => void, unacked?: number): void;
-  /** Writes what the core has sent, without waiting to combine it with later frames. Default: nothing ever waits. */
-  flush?(): void;
+  /** Like {@link call}, but its frames don't wait to be combined with later ones. Default: no frame ever waits. */
+  callAndWrite?(input: (core: PeerRequests, now: number) => void): void;
   /**
    * Waits until the condition is true, for at most `limitMs`. Used to finish pending work during shutdown.
    *

@@ -26,7 +26,7 @@ export function runnerOf(
     },
     call: (input) => driver.call((core, at) => input(core, at, Date.now())),
     soon: batchPace(driver.publishLoop),
-    flush: () => driver.flush(),
+    callAndWrite: (input) => driver.callAndWrite(input),
     warn: (message) => services.warn(message),
     async settle(isSettled, limitMs) {
       const start = performance.now();

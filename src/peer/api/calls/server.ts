@@ -131,7 +131,6 @@ export class Server {
     const shared = { isolation: this.#isolation, workers: this.#workers, running: this.#runningJobs };
     const worker = new WorkerSlots({ topic, handle, concurrency }, this.#sources.schedule, shared);
     const remove = this.#add(this.#workers, worker, "works");
-    this.#sources.pause.declare();
     return () => {
       remove();
       worker.dismiss(() => true);
@@ -219,6 +218,7 @@ export class Server {
       schedule.runner.call((_core, now) => table.announce(now));
       this.#sources.changed();
     };
+    if (kind === "work") this.#sources.pause.declare();
     handlers.set(topic, handler);
     changed(1);
     return () => {

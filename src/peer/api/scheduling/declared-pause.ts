@@ -37,17 +37,17 @@ export class DeclaredPause {
     this.#givenMs = givenMs;
   }
 
-  /** Declares {@link workPauseMs} for the rest of the peer's life, unless it has the option. */
+  /** Declares {@link workPauseMs} for the rest of the peer's life, unless it has the option. Call it before any other input. */
   declare(): void {
     const { schedule } = this.#sources;
     if (this.#givenMs !== undefined || this.#isDeclared || schedule.isEnded) return;
     this.#isDeclared = true;
-    schedule.runner.call((core, now) => core.declarePause(now, workPauseMs));
-    for (const listener of this.#listeners) listener();
-    this.checkRoom();
     // A job of this process can start at once, and block it before the declaration has left. So write now, and let
     // handlers wait for a turn of the event loop, which an encrypted connection needs between two writes.
-    schedule.runner.flush?.();
+    const { runner } = schedule;
+    (runner.callAndWrite ?? runner.call).call(runner, (core, now) => core.declarePause(now, workPauseMs));
+    for (const listener of this.#listeners) listener();
+    this.checkRoom();
     schedule.slices.cutShort();
   }
 

@@ -101,6 +101,16 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
   }
 
   /**
+   * Like {@link call}, but writes at once. An encrypted connection takes one write in each turn of the event loop, so
+   * what an overdue timer sends must share that write.
+   */
+  callAndWrite(input: (core: C, now: number) => void): void {
+    input(this.core, this.inputTime(this.runTimers));
+    if (!this.isStopped && !this.#sources.faults.isFrozen) this.writes.flushAll();
+    this.flush();
+  }
+
+  /**
    * Returns the time for an input, after running the timer if it is overdue, which may close links. After a stall,
    * Node.js reads sockets before it runs timers, but the core must learn of the stall before it handles stale messages.
    */

@@ -205,9 +205,9 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     inNextTurn(() => this.faults.run(() => this.#loop.isStopped || this.#loop.call(input)));
   }
 
-  /** Writes at once what the core has sent. Must not be called within an effect. */
-  flush(): void {
-    this.faults.run(() => this.#loop.isStopped || this.#loop.writes.flushAll());
+  /** See {@link CoreLoop.callAndWrite}. */
+  callAndWrite(input: (core: C, now: number) => void): void {
+    this.#loop.callAndWrite(input);
   }
 
   /** Lets the process end while this driver runs. Its timers never keep the process running, only its sockets do. */

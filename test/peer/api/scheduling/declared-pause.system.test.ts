@@ -33,6 +33,12 @@ const programs = {
     await new Promise((resolve) => setTimeout(resolve, 500));
     peer.work("render", () => {});
     block();`,
+  "peer.work, when a frame of an overdue timer is due too": `
+    await new Promise((resolve) => setTimeout(resolve, 500));
+    peer.answer("status", () => "");
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+    peer.work("render", () => {});
+    block();`,
 };
 
 async function blockInFirstJob(program: string, env = {}) {
