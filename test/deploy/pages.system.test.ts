@@ -12,7 +12,8 @@ const folder = "docs/operate";
 test("every alert is explained", () => {
   const alerts = readFileSync("deploy/prometheus-rules.yaml", "utf8").matchAll(/alert: (\w+)/g);
   const page = readFileSync(join(folder, "monitoring.md"), "utf8");
-  expect([...alerts].filter(([, alert]) => !page.includes(`| \`${alert}\` |`))).toEqual([]);
+  const firstCells = page.match(/^\|[^|]+/gm)!.join();
+  expect([...alerts].filter(([, alert]) => !firstCells.includes(`\`${alert}\``))).toEqual([]);
 });
 
 test("the runbook quotes what programs print when they are alone, refused, or want a port that is taken", async () => {
