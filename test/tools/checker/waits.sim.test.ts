@@ -25,7 +25,9 @@ test.each(names.flatMap((name) => [1, 3, 4, 8].map((randomSeed) => [name, random
   async (name, randomSeed) => {
     const { violations, history } = await simulate[name](randomSeed);
     expect(violations).toEqual([]);
-    expect(history.lines.some((line) => line.event === "waited" && line.code === "resolved")).toBe(true);
+    // A plan with features keeps no results, so its jobs have usually gone before the wait begins.
+    const usualEnd = name === "queues" && drawQueuePlan(randomSeed).features !== undefined ? "gone" : "resolved";
+    expect(history.lines.some((line) => line.event === "waited" && line.code === usualEnd)).toBe(true);
   },
 );
 
