@@ -124,7 +124,8 @@ export class DirectoryDeployment implements Deployment {
     const hasOwn = (): boolean =>
       !own.isAvailable || (own.group?.replicas.every((one) => hasVoted(one) || hasDeclined(one)) ?? true);
     await changes.until(() => hasOwn() && !this.#lacksOpener(founder, own.group?.stalled), gatherMs);
-    if (changes.isEnded) return {};
+    // An entry whose voters have lost their files would make the name's next queue wait for them for good.
+    if (changes.isEnded || this.#queues.isDeleting(queue)) return {};
     const catalog = this.#catalogOf(founder.list?.voters);
     const before = catalog.store && entryIn(catalog.store, queue);
     const entry = before === undefined ? undefined : parseEntry(before);

@@ -80,6 +80,12 @@ export class StoredQueues {
     return this.#queues.get(name);
   }
 
+  /** Whether the file of an obliterated queue is about to be deleted. */
+  isDeleting(name: string): boolean {
+    const queue = this.#queues.get(name);
+    return this.#leaving.has(name) && queue?.isErased === true && !queue.isOpen;
+  }
+
   /** Whether a file lacks what its replica has in memory. */
   get hasUnsavedJobs(): boolean {
     return [...this.#queues.values()].some(({ replica }) => replica?.copy.isOnDisk === false);
