@@ -19,5 +19,6 @@ export const accepted: readonly Accepted[] = [
       "A host that was frozen for too long stops its tasks, until the others answer or it has declared them dead.",
     programs: /cut-and-stall/,
     changes: ["cut-and-stall, seconds with a task running twice: less"],
+    amounts: [0, 10],
   },
 ];
