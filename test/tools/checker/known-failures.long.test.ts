@@ -56,23 +56,21 @@ test("a request fails with gone if its caller has stalled through the only respo
   expect(violations).toMatchObject([{ promise: "result or stated error", message: expect.stringContaining("gone") }]);
 });
 
-// The old holder keeps its place in the order of succession until the member list drops it.
-test("a takeover takes seconds longer if the verdict on the killed holder waits for a frozen peer", async () => {
-  const get = (atMs: number, slot: number) => ({ atMs, slot, do: "calls", stages: [[{ kind: "get", key: "a" }]] });
+// A peer whose neighbors have just left delays its verdicts, and the old holder keeps its rank until then.
+test("a takeover takes 3 s if the holder is killed just after three peers have left", async () => {
   const { violations } = await simulateStore({
     randomSeed: 1,
     latencyMaxMs: 2,
     pipeLatencyMaxMs: 0,
     seeds: 0,
-    contacts: 3,
-    directories: [150, 1, 1],
-    slots: [0, 1, 2, 1].map((directory) => ({ directory, concurrency: 0 })),
+    contacts: 0,
+    directories: [1],
+    slots: [0, 0, 0, 0, 0].map((directory) => ({ directory, concurrency: 0 })),
     store: "keys",
     steps: [
-      { atMs: 11_000, slot: 0, do: "freeze", forMs: 50_000 },
-      get(11_001, 1),
-      { atMs: 29_293, slot: 1, do: "crash", downMs: 50 },
-      get(30_052, 2),
+      ...[2, 3, 4].map((slot) => ({ atMs: 11_000, slot, do: "drain", downMs: 20_000 })),
+      { atMs: 11_500, slot: 0, do: "crash", downMs: 20_000 },
+      { atMs: 11_600, slot: 1, do: "calls", stages: [[{ kind: "get", key: "a" }]] },
     ],
   });
   expect(violations).toMatchObject([{ promise: "prompt takeover" }]);

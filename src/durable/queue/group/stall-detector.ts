@@ -48,7 +48,7 @@ export class StallDetector {
   readonly #owner: DetectorOwner;
   /** The open calls to replicas that may stall. */
   readonly #calls = new Set<{ readonly to: string; ticks: number }>();
-  /** The ranks that this process has found stalled, by member name. */
+  /** The ranks that this or another replica has found stalled, by member name. */
   readonly #reports = new Map<string, number>();
   #members: readonly Member[] = [];
   /** The other replicas that no member has reported. */
@@ -75,6 +75,11 @@ export class StallDetector {
     this.#members = members;
     this.#isReplica = replicas.some(({ name }) => name === this.#owner.self);
     this.#others = replicas.filter((one) => one.name !== this.#owner.self && !isReportedStalled(one, members));
+    // A report ends with its reporter, and a replica that still stalls would then lead again. So each replica repeats it.
+    if (this.#isReplica)
+      for (const one of replicas)
+        if (one.name !== this.#owner.self && isReportedStalled(one, members))
+          this.#reports.set(one.name, one.replica.rank);
     for (const [name, rank] of this.#reports) {
       const member = members.find((one) => one.name === name);
       // A process that has joined during the stall declares the replica dead later than this one, and needs the report

@@ -91,6 +91,15 @@ describe("a stalled leader", () => {
     expect(await addMs((await start()).queue)).toBeLessThan(5_000);
   });
 
+  test("stays out of the lead when the replica that has reported it is killed", async () => {
+    const { network, replicas, addMs } = await pausingWorld(5);
+    network.freeze(replicas[0]!.peer);
+    await addMs(replicas[1]!.queue);
+    await network.advance(5_000);
+    network.crash(replicas[1]!.peer);
+    expect(await addMs()).toBeLessThan(1_000);
+  });
+
   test("returns as a follower, and does not take the lead back when it starts a worker or drains", async () => {
     const { network, replicas, addMs, leaders, status, events } = await pausingWorld(3);
     network.freeze(replicas[0]!.peer);
