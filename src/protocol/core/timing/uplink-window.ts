@@ -230,9 +230,14 @@ export class Flow {
     else if (this.#isWaitingForProcess) this.#capBytes = Math.max(windowMinBytes, this.#capBytes + bytes * gain);
     // Late acks mean a slow link only if they arrive spread out. If a whole window is acked at once, suspect jitter.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
-    else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
-    else if (uplink.isSlow && uplink.promptAt < sentAt)
-      uplink.resize(Math.max(windowMinBytes, uplink.bytes + bytes * gain));
+    else {
+      // A cap from a time when the link was fast would now block it. So a very long delay voids its unused part.
+      if (queuedMs > baseDelayMaxMs)
+        this.#capBytes = Math.min(this.#capBytes, Math.max(windowMinBytes, this.usedBytes));
+      if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
+      else if (uplink.isSlow && uplink.promptAt < sentAt)
+        uplink.resize(Math.max(windowMinBytes, uplink.bytes + bytes * gain));
+    }
   }
 
   /**

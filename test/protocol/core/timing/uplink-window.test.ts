@@ -172,3 +172,24 @@ test.each([1, 4, 12])("with %i receivers, connections that close in turn write o
   next.release(next.usedBytes);
   expect(start(uplink).usedBytes).toBe(16_384);
 });
+
+test("one very late ack keeps a flow from writing the window that it had on a fast link", () => {
+  const flow = new UplinkWindow({ lagMs: 0 }).open(4_194_304);
+  const fill = (now) => {
+    while (flow.nextSliceBytes(now) > 0) flow.take(flow.nextSliceBytes(now));
+    return flow.usedBytes;
+  };
+  const ack = (now, sentAt) => {
+    flow.measured(now, flow.usedBytes, sentAt);
+    flow.release(flow.usedBytes);
+  };
+  let fastBytes = 0;
+  for (let now = 0; now < 12; now += 2) {
+    fastBytes = fill(now);
+    ack(now + 2, now);
+  }
+  expect(fastBytes).toBeGreaterThan(400_000);
+  flow.take(16_384);
+  ack(3_000, 1_000);
+  expect(fill(3_000)).toBeLessThanOrEqual(2 * 16_384);
+});
