@@ -139,10 +139,12 @@ test("one stopped directory of three is exported only on request, and queue reco
   await keys!.set("lobby", 1);
   await until(() => voters() === 3, "the store has three voters");
   await keys!.set("lobby", 2);
+  // Two copies confirm a write, so either follower may lack it.
+  const leader = { dataDir: ["data", "b", "c"][peers.findIndex((peer) => localStores(peer)[0]?.status)] };
   await Promise.all(peers.map((peer) => peer.close()));
 
   mkdirSync(path("restore"));
-  copyFileSync(path("data/shards%2frooms.keys"), path("restore/shards%2frooms.keys"));
+  copyFileSync(path(`${leader.dataDir}/shards%2frooms.keys`), path("restore/shards%2frooms.keys"));
   const copied = { dataDir: "restore" };
   expect((await run(1, "keys export shards/rooms", copied)).stderr()).toContain("hearsay keys recover shards/rooms");
   expect((await run(0, "keys export shards/rooms --allow-incomplete", copied)).events()).toMatchObject([
@@ -152,8 +154,8 @@ test("one stopped directory of three is exported only on request, and queue reco
   ]);
   expect(readdirSync(path("restore"))).toEqual(["shards%2frooms.keys"]);
 
-  expect((await run(0, "queue recover --copies 1 --json")).events()).toMatchObject([
+  expect((await run(0, "queue recover --copies 1 --json", leader)).events()).toMatchObject([
     { name: "shards/rooms", isStore: true, isRecovered: true, copies: 1 },
   ]);
-  expect((await run(0, "keys get shards/rooms lobby")).stdout()).toBe("2\n");
+  expect((await run(0, "keys get shards/rooms lobby", leader)).stdout()).toBe("2\n");
 });
