@@ -49,6 +49,8 @@ export function disturbancesOf(history: History): Span[] {
   const isChange = (line: LineOf): boolean =>
     ["spawned", "ready", "ending", "exited"].includes(line.event) ||
     (line.event === "disk" && line.did === "pass") ||
+    // A drain closes its replica at some time between `ending` and `exited`.
+    (line.event === "storage" && line.text.includes("loses the majority")) ||
     (line.event === "note" && line.peer > 0);
   return [
     ...outagesOf(history, "partition", "cut", "full-disk", "freeze", "delete"),
