@@ -75,3 +75,28 @@ test("a key expires neither early nor long after its time, and never returns", (
 test("versions rise across keys", () => {
   expect(verdictOn([set(1), { version: 7 }], [set(1, { key: "single-1" }), { version: 7 }])).toEqual(["versions rise"]);
 });
+
+const quiet = { randomSeed: 1, latencyMaxMs: 2, pipeLatencyMaxMs: 2, seeds: 0, store: "keys" };
+const slotsIn = (...directories) => directories.map((directory) => ({ directory, concurrency: 0 }));
+const get = (atMs, slot) => ({ atMs, slot, do: "calls", stages: [[{ kind: "get", key: "a" }]] });
+
+// Each verdict needs a second accuser, until the survivor has found the other process gone too.
+test.each([1, 2, 3, 4])("the last process takes over at once when two are killed together (%i)", async (randomSeed) => {
+  const steps = [
+    { atMs: 15_000, slot: 0, do: "crash", downMs: 20_000 },
+    { atMs: 15_001, slot: 1, do: "crash", downMs: 20_000 },
+    get(15_010, 2),
+  ];
+  const plan = { ...quiet, randomSeed, contacts: 0, directories: [1], slots: slotsIn(0, 0, 0), steps };
+  expect((await simulateStore(plan)).violations).toEqual([]);
+});
+
+// A step of hours looks like a sleep, after which a peer clears its member list.
+test.each([0, 1, 2])("calls go on when the clock of machine %i jumps two hours ahead", async (slot) => {
+  const steps = [{ atMs: 60_000, slot, do: "clock", byMs: 7_200_000, forMs: 20_000 }, get(60_100, slot)];
+  const plan = { ...quiet, contacts: 3, directories: [1, 1, 1], slots: slotsIn(0, 1, 2), steps };
+  const { history, violations } = await simulateStore(plan);
+  const { called, settled } = [...history.calls.values()][0];
+  expect(violations).toEqual([]);
+  expect(settled.at - called.at).toBeLessThan(1_000);
+});

@@ -152,6 +152,12 @@ export class AntiEntropy {
     }
   }
 
+  /** Fetches a set that this peer has dropped. Rounds would take seconds, because they ignore the first mismatch. */
+  fetchAll(set: SetName): void {
+    const neighbor = this.#neighbors.keys().find(({ isCongested }) => !isCongested);
+    if (neighbor !== undefined) this.#io.send(neighbor.link, { type: "summary", set, lower: 0, upper: 0, count: 0 });
+  }
+
   /** Starts an anti-entropy round with the next neighbor that is not congested. */
   timeout(now: number): void {
     for (const state of this.#neighbors.values()) state.answersLeft = answersMax;

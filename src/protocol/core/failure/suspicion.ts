@@ -225,6 +225,14 @@ export class Suspicion {
     if (one?.incarnation !== incarnation) return;
     if (isNews) one.accusedAt = now;
     else this.#accuseAgain(now, record, one, accusation, checkedSince);
+    if (isNews && saysGone(accusation)) this.#recountWitnesses(now);
+  }
+
+  /** A peer that this one has found gone is no witness any more, so the cases that waited for it may have a quorum now. */
+  #recountWitnesses(now: number): void {
+    if (this.#sources.members.isLarge) return;
+    for (const one of this.#cases.values())
+      if (one.goneAt === never && this.#quorum.isGone(now, one.accusations)) this.#schedule(now, one);
   }
 
   /**

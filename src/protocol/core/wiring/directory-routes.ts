@@ -85,8 +85,9 @@ export class DirectoryRoutes {
   }
 
   onInvalidated(now: number): void {
-    const { suspicion, topics, fanout } = this.#components;
+    const { suspicion, topics, fanout, antiEntropy } = this.#components;
     suspicion.clear();
+    antiEntropy.fetchAll("directory");
     topics.onDirectoryInvalidated(now);
     fanout.onMembersChanged(now);
   }
