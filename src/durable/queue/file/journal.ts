@@ -32,6 +32,8 @@ const retryMaxMs = 10_000;
 /** Checking the lock takes a system call, so between writes the last result is trusted for this long. */
 const lockTrustMs = 100;
 
+const changesKeys = ({ type }: QueueRecord): boolean => type === "value" || type === "keys";
+
 /** What a journal needs of its replica. */
 export interface JournalOwner extends FileOwner, Reader {
   readonly store: Store;
@@ -52,6 +54,8 @@ export class Journal implements Compactable {
   readonly appended: number = 0;
   /** Set from a failed write until the whole state is on disk again. */
   readonly error: HearsayError | undefined;
+  /** Whether a store's keys have changes that are only in memory, because of an {@link error}. */
+  readonly lacksKeys: boolean = false;
   /** `lost`: this process no longer has the lock. `taken`: the last try to regain the lock has found another owner. */
   readonly lock: "held" | "lost" | "taken" = "held";
   /** How far the queue's clock is ahead of the machine's, according to the last `clock` record. */
@@ -183,7 +187,9 @@ export class Journal implements Compactable {
     if ("type" in change && change.type === "clock") this.#writable.skewMs = change.skewMs;
     this.#writable.appended += "type" in change ? 1 : change.length;
     if (this.#state !== "waiting") this.#pending.push(change, bytes);
-    if (this.error !== undefined) this.#writable.position = this.appended;
+    if (this.error === undefined) return;
+    this.#writable.position = this.appended;
+    this.#writable.lacksKeys ||= "type" in change ? changesKeys(change) : change.some(changesKeys);
   }
 
   /** Starts to write the queued records. Records that arrive during a write share the next write. */
@@ -517,8 +523,9 @@ export class Journal implements Compactable {
     const error = this.#failure("write", cause);
     this.#writable.error = error;
     this.#state = "waiting";
-    const unwritten = [...this.#unconfirmed.splice(0), this.#pending.take(Number.POSITIVE_INFINITY)];
-    this.#unsaved ??= new UnsavedResults(this.#owner.store, unwritten.flat());
+    const unwritten = [...this.#unconfirmed.splice(0), this.#pending.take(Number.POSITIVE_INFINITY)].flat();
+    this.#unsaved ??= new UnsavedResults(this.#owner.store, unwritten);
+    this.#writable.lacksKeys ||= unwritten.some(changesKeys);
     this.#writable.position = this.appended;
     const wasHeld = this.lock === "held";
     if (this.#locked?.isHeld() !== false) this.#writable.lock = "held";
@@ -539,6 +546,7 @@ export class Journal implements Compactable {
 
   #recover(): void {
     this.#writable.error = this.#unsaved = undefined;
+    this.#writable.lacksKeys = false;
     this.#writable.lock = "held";
     this.#failures = 0;
     this.#writable.position = this.appended - this.#pending.size;

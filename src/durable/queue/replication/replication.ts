@@ -193,6 +193,14 @@ export class Replication implements Followers, LinkOwner {
     return this.#term.copy.journal?.error?.message ?? this.links.find((link) => link.fileError)?.fileError;
   }
 
+  /**
+   * Whether a crash could undo keys that count as confirmed. An open quorum accepts a copy in memory, so that workers can
+   * free a full disk. But a caller that has read such a key would see it change back.
+   */
+  get hasUnstoredKeys(): boolean {
+    return this.#term.copy.journal?.lacksKeys === true && (!this.consensus.needsMajority || this.#term.isStranded);
+  }
+
   get safeFollower(): ReplicaLink | undefined {
     return this.#safeFollower();
   }

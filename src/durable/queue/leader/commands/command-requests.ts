@@ -102,7 +102,8 @@ export class CommandRequests {
     const replication = this.#replication;
     // A read of a store may delete an expired key or renew a lock, which only an elected leader may do.
     const mayAnswerAlone = (): boolean => batch.lane === "status" || (replication.isOnlySide && !this.#isStore);
-    const isReady = (): boolean => this.#scheduler.isReconciled && (replication.isReplicated || mayAnswerAlone());
+    const mayAnswer = (): boolean => (replication.isReplicated && !replication.hasUnstoredKeys) || mayAnswerAlone();
+    const isReady = (): boolean => this.#scheduler.isReconciled && mayAnswer();
     if (this.#isStore && isReady()) return this.#applyRead(batch);
     return this.#hold(isReady).then((isMet) => (isMet && isReady() ? this.#applyRead(batch) : this.#unready));
   }
@@ -112,7 +113,9 @@ export class CommandRequests {
     const { answer } = this.#run(batch);
     if (batch.lane === "status" || !replication.isReplicated) return answer;
     const mayAnswer = replication.mayAnswer();
-    return mayAnswer() ? answer : this.#whileReplicated(mayAnswer).then((isMet) => (isMet ? answer : this.#unready));
+    const reply = (isMet: boolean): Reply<"commands"> =>
+      isMet && !replication.hasUnstoredKeys ? answer : this.#unready;
+    return mayAnswer() ? reply(true) : this.#whileReplicated(mayAnswer).then(reply);
   }
 
   /** Applies a change once enough replicas can take it, and replies once they have it. */
