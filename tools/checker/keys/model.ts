@@ -15,8 +15,8 @@ const lateMs = 1_000;
 
 interface Entry {
   readonly value: number;
-  /** The earliest and the latest time at which it expires. */
-  readonly expiry: readonly [number, number] | undefined;
+  /** The earliest and the latest time at which it expires, and the time from which a wrong clock may undo that. */
+  readonly expiry: readonly [number, number, number] | undefined;
 }
 
 /** The keys that exist. */
@@ -34,8 +34,8 @@ function expiries(state: State, latestMs: number): State[] {
   );
 }
 
-function isOverdue(entry: Entry | undefined, { called }: KeyCallRecord): boolean {
-  return entry?.expiry !== undefined && entry.expiry[1] < called.at;
+function isOverdue(entry: Entry | undefined, { called, settled }: KeyCallRecord): boolean {
+  return entry?.expiry !== undefined && entry.expiry[1] < called.at && settled!.at < entry.expiry[2];
 }
 
 function reading(call: KeyCallRecord, result: LineOf<"settled">, keys: readonly string[]): Operation<State> {
@@ -88,7 +88,12 @@ function expiryOf(run: StoreRun, call: KeyCallRecord, ttlMs: number): Entry["exp
   const faultMs = firstWrongTimeMs(run.history);
   const earliestMs = call.called.at + ttlMs - earlyMs;
   const latestMs = (resultOf(run, call)?.at ?? Number.POSITIVE_INFINITY) + ttlMs + lateMs;
-  return [Math.min(earliestMs, faultMs), latestMs < faultMs ? latestMs : Number.POSITIVE_INFINITY];
+  // A store that was down from before the expiry until the fault has only the wrong clock to go by.
+  const hasRunSince = callsOf(run.history, "set", "increment").some(
+    (write) => write.called.at > latestMs && (resultOf(run, write)?.at ?? faultMs) < faultMs,
+  );
+  const certainUntilMs = hasRunSince ? Number.POSITIVE_INFINITY : faultMs;
+  return [Math.min(earliestMs, faultMs), latestMs < faultMs ? latestMs : Number.POSITIVE_INFINITY, certainUntilMs];
 }
 
 /** A write without a result may take effect once, at any later time. The list of one pair is one page, and so atomic. */
