@@ -73,6 +73,8 @@ export class ReliableReceiver {
   /** @returns the frame's message, unless it is a duplicate, out of order, refused, or still missing slices */
   receive(now: number, route: Route, frame: Direct, refusalOf: RefusalTest): Direct | undefined {
     const { batch, first, kind } = frame;
+    // A frame on a connection that the sender has given up may arrive last. An ack on that one alone would be lost.
+    if (route !== this.#ackRoute && hasAckDelay(route) && hasAckDelay(this.#ackRoute)) this.sendAckBy(Number.MAX_VALUE);
     this.#writable.receivedSeq = Math.max(this.receivedSeq, first - 1);
     while (this.#refused.first !== undefined && this.#refused.first < first) this.#refused.shift();
     const isNext =
