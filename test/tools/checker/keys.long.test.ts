@@ -92,8 +92,9 @@ test.each([1, 2, 3, 4])("the last process takes over at once when two are killed
 });
 
 // A step of hours looks like a sleep, after which a peer clears its member list.
-test.each([0, 1, 2])("calls go on when the clock of machine %i jumps two hours ahead", async (slot) => {
-  const steps = [{ atMs: 60_000, slot, do: "clock", byMs: 7_200_000, forMs: 20_000 }, get(60_100, slot)];
+const jumps = [0, 1, 2].flatMap((slot) => [5_000, 60_000].map((atMs) => [slot, atMs]));
+test.each(jumps)("calls go on when the clock of machine %i jumps two hours ahead at %i ms", async (slot, atMs) => {
+  const steps = [{ atMs, slot, do: "clock", byMs: 7_200_000, forMs: 20_000 }, get(atMs + 100, slot)];
   const plan = { ...quiet, contacts: 3, directories: [1, 1, 1], slots: slotsIn(0, 1, 2), steps };
   const { history, violations } = await simulateStore(plan);
   const { called, settled } = [...history.calls.values()][0];

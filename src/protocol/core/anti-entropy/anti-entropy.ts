@@ -152,10 +152,11 @@ export class AntiEntropy {
     }
   }
 
-  /** Fetches a set that this peer has dropped. Rounds would take seconds, because they ignore the first mismatch. */
-  fetchAll(set: SetName): void {
+  /** Fetches ids that this peer has dropped. Rounds would take seconds, because they ignore the first mismatch. */
+  fetch(set: SetName, ids: Iterable<PeerId>): void {
     const neighbor = this.#neighbors.keys().find(({ isCongested }) => !isCongested);
-    if (neighbor !== undefined) this.#io.send(neighbor.link, { type: "summary", set, lower: 0, upper: 0, count: 0 });
+    const first = Iterator.from(ids).take(listMax).toArray();
+    if (neighbor !== undefined && first.length > 0) this.#io.send(neighbor.link, { type: "ask", set, ids: first });
   }
 
   /** Starts an anti-entropy round with the next neighbor that is not congested. */

@@ -56,8 +56,8 @@ export type DirectoryEvent =
   | { readonly type: "heard-accusation"; readonly accusation: Accusation; readonly from: Neighbor }
   /** A neighbor that was declared dead says that it is alive. */
   | { readonly type: "returned"; readonly neighbor: Neighbor; readonly record: PeerRecord }
-  /** This peer's member list entries are too old to be trusted. */
-  | { readonly type: "invalidated" };
+  /** This peer's member list entries are too old to be trusted. `ids` are the peers that it forgets. */
+  | { readonly type: "invalidated"; readonly ids: readonly PeerId[] };
 
 /**
  * Old entries would revive dead peers, so a peer empties its member list after it has been stalled or without neighbors
@@ -420,7 +420,8 @@ export class Directory implements ReplicatedSet {
 
   /** Forgets the other peers after a long absence. Anti-entropy then fetches current records from the neighbors. */
   #invalidate(now: number): void {
-    this.#io.emit(now, { type: "invalidated" });
+    const ids = Array.from(this.table.records(), ({ id }) => id).filter((id) => id !== this.own.id);
+    this.#io.emit(now, { type: "invalidated", ids });
     this.table.invalidate(now, this.own.id);
   }
 }

@@ -84,10 +84,10 @@ export class DirectoryRoutes {
     }
   }
 
-  onInvalidated(now: number): void {
+  onInvalidated(now: number, { ids }: EventOf<"invalidated">): void {
     const { suspicion, topics, fanout, antiEntropy } = this.#components;
     suspicion.clear();
-    antiEntropy.fetchAll("directory");
+    antiEntropy.fetch("directory", ids);
     topics.onDirectoryInvalidated(now);
     fanout.onMembersChanged(now);
   }

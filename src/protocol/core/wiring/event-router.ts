@@ -280,7 +280,7 @@ export class EventRouter {
         this.#directory.onMemberChanged(now, event);
         break;
       case "invalidated":
-        this.#directory.onInvalidated(now);
+        this.#directory.onInvalidated(now, event);
         break;
       case "differs":
         if (event.set === "directory") this.#directory.markActive(now);
