@@ -101,3 +101,19 @@ test.each(jumps)("calls go on when the clock of machine %i jumps two hours ahead
   expect(violations).toEqual([]);
   expect(settled.at - called.at).toBeLessThan(1_000);
 });
+
+// The new leader needs the vote of a replica whose process is closing, and that process waits to release its lock.
+test("a lock's holder that drains during a change of leader holds up no call", async () => {
+  const drain = (atMs, slot) => ({ atMs, slot, do: "drain", downMs: 0 });
+  const lock = { atMs: 79_862, slot: 4, do: "calls", stages: [[{ kind: "lock", key: "usual" }]] };
+  const { violations } = await simulateStore({
+    ...quiet,
+    randomSeed: 50_001,
+    latencyMaxMs: 10,
+    contacts: 3,
+    directories: [30, 30, 30],
+    slots: [{ directory: 0, startMs: 1_779, concurrency: 0 }, ...slotsIn(1, 2, 0, 2)],
+    steps: [drain(79_473, 1), drain(79_673, 2), lock, drain(79_873, 3), drain(80_073, 4), get(80_122, 1)],
+  });
+  expect(violations).toEqual([]);
+});

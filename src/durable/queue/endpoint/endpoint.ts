@@ -327,8 +327,10 @@ export class Endpoint implements GroupListener {
     this.#workCall = undefined;
     this.worker.claims.stop();
     if (this.worker.hasOpenWork) await this.worker.leave({ isGraceful: this.group.hooks.hasDrainBegun });
-    if (this.lockUsers.size > 0) await this.#releaseLocks();
-    await this.#end();
+    if (this.lockUsers.size === 0) return await this.#end();
+    // A closing peer answers no calls, so a leader would wait in vain for its copy of the release, or for its vote.
+    const withdrawing = this.#replica?.leader === undefined ? this.slot.withdraw() : undefined;
+    await Promise.all([withdrawing, this.#releaseLocks().then(() => this.#end())]);
   }
 
   /** Locks expire anyway, so a closing peer does not wait for a store that can't take a write. */

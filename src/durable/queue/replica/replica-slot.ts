@@ -88,6 +88,11 @@ export class ReplicaSlot {
     return this.#replica?.end();
   }
 
+  /** Like {@link end}, for a process that stays a member: it also tells the others that it is no replica any more. */
+  withdraw(): Promise<void> | undefined {
+    return this.#replica && this.#release(this.#replica);
+  }
+
   #holdOf(replica: Replica): ReplicaHold {
     return { replica, release: () => this.#release(replica) };
   }
