@@ -76,6 +76,27 @@ test("a takeover takes 3 s if the holder is killed just after three peers have l
   expect(violations).toMatchObject([{ promise: "prompt takeover" }]);
 });
 
+// The new processes wait for the frozen one to tell them which members there are.
+test("a takeover takes seconds if the only process that a directory's new ones can join is frozen", async () => {
+  const { violations } = await simulateStore({
+    randomSeed: 1,
+    latencyMaxMs: 2,
+    pipeLatencyMaxMs: 0,
+    seeds: 0,
+    contacts: 0,
+    directories: [1],
+    slots: [0, 0, 38_777].map((startMs) => ({ directory: 0, concurrency: 0, startMs })),
+    store: "keys",
+    steps: [
+      { atMs: 14_403, slot: 0, do: "crash", downMs: 0 },
+      { atMs: 22_420, slot: 0, do: "freeze", forMs: 80_000 },
+      { atMs: 37_976, slot: 1, do: "crash", downMs: 50 },
+      { atMs: 42_000, slot: 2, do: "calls", stages: [[{ kind: "get", key: "a" }]] },
+    ],
+  });
+  expect(violations).toMatchObject([{ promise: "prompt takeover" }]);
+});
+
 // With `copies: 1`, each replica is a quorum. To rule that out, every new queue would have to wait for all peers.
 test("two factories with copies: 1 that create a queue at the same moment read only their own jobs at first", async () => {
   const { start, until, network } = await virtualWorld();
