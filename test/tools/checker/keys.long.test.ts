@@ -1,4 +1,5 @@
 /** The checker's workloads for stores. */
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { History } from "../../../tools/checker/common/history.js";
 import type { Entry, Result } from "../../../tools/checker/common/lines.js";
@@ -116,4 +117,20 @@ test("a lock's holder that drains during a change of leader holds up no call", a
     steps: [drain(79_473, 1), drain(79_673, 2), lock, drain(79_873, 3), drain(80_073, 4), get(80_122, 1)],
   });
   expect(violations).toEqual([]);
+});
+
+test("the last process takes over at once when one is killed while another closes", async () => {
+  const plan = JSON.parse(readFileSync(new URL("keys-closing-witness.json", import.meta.url), "utf8"));
+  expect((await simulateStore(plan)).violations).toEqual([]);
+});
+
+test("a process that has slept for hours learns at once that the leader has died", async () => {
+  const steps = [
+    { atMs: 11_000, slot: 3, do: "freeze", forMs: 3_600 },
+    { atMs: 11_025, slot: 3, do: "clock", byMs: 7_200_000, forMs: 60_000 },
+    { atMs: 11_700, slot: 0, do: "crash", downMs: 500 },
+    get(15_500, 3),
+  ];
+  const plan = { ...quiet, contacts: 0, directories: [1], slots: slotsIn(0, 0, 0, 0), steps };
+  expect((await simulateStore(plan)).violations).toEqual([]);
 });

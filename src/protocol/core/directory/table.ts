@@ -214,7 +214,10 @@ export class DirectoryTable implements Members {
     this.#changed(now, "dead", record);
   }
 
-  /** Adds a peer that died before this member list heard of it. The application gets no event. */
+  /**
+   * Adds a peer that died before this member list heard of it. The application gets no event, unless it knew the peer
+   * before {@link invalidate}.
+   */
   putDead(now: number, record: PeerRecord, accusations: readonly Accusation[], agoMs: number): void {
     if (this.#records.has(record.id) || this.#isFull()) return;
     this.#records.set(record.id, record);
@@ -226,6 +229,9 @@ export class DirectoryTable implements Members {
       isSecondHand: true,
     });
     this.#tally(record, 1);
+    const unconfirmed = this.#unconfirmed.get(record.id);
+    this.#unconfirmed.delete(record.id);
+    if (unconfirmed !== undefined) this.#changed(now, "dead", unconfirmed);
   }
 
   /**

@@ -228,7 +228,7 @@ export class Suspicion {
     if (isNews && saysGone(accusation)) this.#recountWitnesses(now);
   }
 
-  /** A peer that this one has found gone is no witness any more, so the cases that waited for it may have a quorum now. */
+  /** A peer that has left or was found gone is no witness, so the cases that waited for it may have a quorum now. */
   #recountWitnesses(now: number): void {
     if (this.#sources.members.isLarge) return;
     for (const one of this.#cases.values())
@@ -291,6 +291,7 @@ export class Suspicion {
   onRecordRenewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
     if (record.hasLeft && this.#io.neighbors.some(({ contact }) => contact.id === record.id))
       this.#desertion.onNeighborLeft(now);
+    if (record.hasLeft) this.#recountWitnesses(now);
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
