@@ -23,8 +23,8 @@ export const keyBugs = {
   // A leader answers a read without knowing that it still leads, or that the writes that it shows are confirmed.
   "unconfirmed-key-read": bug("keys", "like a single server", 8, {
     file: "src/durable/queue/leader/commands/command-requests.ts",
-    from: "return mayAnswer() ? answer :",
-    to: "return this.#isStore || mayAnswer() ? answer :",
+    from: "return mayAnswer() ? reply(true) :",
+    to: "return this.#isStore || mayAnswer() ? reply(true) :",
   }),
   "increment-resent-twice": bug("keys", "like a single server", 5, {
     file: "src/durable/queue/leader/commands/executor.ts",
