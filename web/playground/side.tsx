@@ -1,6 +1,7 @@
 import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { Copies, Coverages, Curve } from "./curve.js";
 import { type Frame, type Status, statuses } from "./frames.js";
+import { sceneDescriptions } from "./scene-descriptions.js";
 import { ofScene, sceneOf, scenes } from "./scenes.js";
 import type { Session } from "./session.js";
 import { medianOf, sliders, withSlider } from "./sliders.js";
@@ -65,7 +66,7 @@ function Scenes({ session, onTrace }: { readonly session: Session; onTrace(file:
         </select>
       </label>
       <p class="story">
-        {scene?.story ??
+        {(scene && sceneDescriptions[scene.name]) ??
           (scenario === undefined
             ? "This run comes from a trace file. It does not show messages on their way, but rings mark the peers that have the last message."
             : `${scenario.peers} peers for ${scenario.forMs / 1_000} s, with ${scenario.steps.length} change${scenario.steps.length === 1 ? "" : "s"} to the network.`)}
