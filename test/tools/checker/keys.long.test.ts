@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { History } from "../../../tools/checker/common/history.js";
 import type { Entry, Result } from "../../../tools/checker/common/lines.js";
-import { violationsOf } from "../../../tools/checker/keys/checks.js";
+import { isSetAside, violationsOf } from "../../../tools/checker/keys/checks.js";
 import { drawStorePlan } from "../../../tools/checker/keys/draw-plan.js";
 import type { KeyCall } from "../../../tools/checker/keys/plan.js";
 import { simulateStore } from "../../../tools/checker/keys/simulate.js";
@@ -133,4 +133,21 @@ test("a process that has slept for hours learns at once that the leader has died
   ];
   const plan = { ...quiet, contacts: 0, directories: [1], slots: slotsIn(0, 0, 0, 0), steps };
   expect((await simulateStore(plan)).violations).toEqual([]);
+});
+
+test.each([0, -7_200_000])("a store founded in a deleted directory is set aside (clock: %i ms)", async (byMs) => {
+  const set = (key) => ({ kind: "set", key, value: 1 });
+  const { history, violations } = await simulateStore({
+    ...quiet,
+    contacts: 0,
+    directories: [150],
+    slots: [...slotsIn(0), { directory: 0, startMs: 19_093, concurrency: 0, script: [set("single-1")] }],
+    steps: [
+      { atMs: 14_000, slot: 0, do: "calls", stages: [[set("single-0")]] },
+      { atMs: 15_000, slot: 1, do: "clock", byMs, forMs: 27_000 },
+      { atMs: 19_000, slot: 0, do: "delete", forMs: 1 },
+    ],
+  });
+  expect(violations).toEqual([]);
+  expect(history.lines.filter(isSetAside)).toHaveLength(1);
 });

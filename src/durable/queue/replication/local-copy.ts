@@ -16,7 +16,7 @@ import { quarantined } from "../model/transitions.js";
 import type { ReplicaSettings } from "../options.js";
 import type { Vote } from "../protocol/messages.js";
 import { horizonFor, unitedFoundings } from "../recovery/foundings.js";
-import { isReplacedBy, type KeyCopy } from "../recovery/key-choice.js";
+import { areOfTwoOrigins, isReplacedBy, type KeyCopy } from "../recovery/key-choice.js";
 import { mergedJob, recordsOfSummary, summaryOf } from "../recovery/merge-job.js";
 import { nextRunsAfter } from "../schedules/next-runs.js";
 import { Holdings } from "./holdings.js";
@@ -339,13 +339,17 @@ export class LocalCopy {
     for (const record of votes) store.apply(record);
   }
 
-  /** Keys are never merged, so the more advanced copy stays whole, with its history. */
+  /**
+   * Keys are never merged, so the more advanced copy stays whole, with its history. A file of another origin was founded
+   * after this copy's own had been deleted. It loses whatever the clocks say, because only a file can be set aside.
+   */
   #absorbKeys(other: Store): void {
     const { store } = this;
     const [vote, voters] = this.#votesWith(other) as [QueueRecord, Extract<QueueRecord, { type: "voters" }>];
     const copyOf = ({ keys, history }: Store): KeyCopy => ({ head: keys.head, history });
     const records: Iterable<QueueRecord>[] = [[{ type: "keys", step: "floor", version: other.keys.head.highest }]];
-    if (isReplacedBy(copyOf(store), copyOf(other), voters.list.term)) {
+    if (areOfTwoOrigins(store.keys.head, other.keys.head)) store.keys.onSuperseded?.(other.keys.index.size);
+    else if (isReplacedBy(copyOf(store), copyOf(other), voters.list.term)) {
       records.push(recordsOfTransfer(other.keys.transferTo(store.keys.head)));
       records.push([{ type: "resetValues" }, ...other.values(), { type: "history", spans: other.history }]);
     }
