@@ -302,7 +302,7 @@ export class LocalCopy {
     return this.barrier();
   }
 
-  /** Takes in the state of a replica that this one replaces, or of a file whose lock this replica has regained. */
+  /** Takes in the state of a file whose lock this replica has regained. */
   absorb(other: Store): void {
     if (this.store.keys.version + other.keys.version > 0) this.#absorbKeys(other);
     else this.#absorbJobs(other);
@@ -340,8 +340,8 @@ export class LocalCopy {
   }
 
   /**
-   * Keys are never merged, so the more advanced copy stays whole, with its history. A file of another origin was founded
-   * after this copy's own had been deleted. It loses whatever the clocks say, because only a file can be set aside.
+   * Keys are never merged, so the more advanced copy stays whole, with its history. A file of another origin always
+   * loses, because it can be set aside, whereas this copy may now exist only in memory.
    */
   #absorbKeys(other: Store): void {
     const { store } = this;
