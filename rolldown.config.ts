@@ -4,12 +4,12 @@ import { dirname, resolve } from "node:path";
 import type { BuildOptions } from "rolldown";
 import { esmExternalRequirePlugin } from "rolldown/plugins";
 import packageJson from "./package.json" with { type: "json" };
-import { asciiOnly } from "./tools/build/ascii-only.js";
-import { declarations } from "./tools/build/declarations.js";
-import { embedDashboard } from "./tools/build/embed-dashboard.js";
-import { isPackage, licenses, privateZod, withoutUnusedParts } from "./tools/build/packages.js";
-import { requireStorage } from "./tools/build/require-storage.js";
-import { skipQueueEntry } from "./tools/build/skip-queue-entry.js";
+import { asciiOnly } from "./tools/build/ascii-only.ts";
+import { declarations } from "./tools/build/declarations.ts";
+import { embedDashboard } from "./tools/build/embed-dashboard.ts";
+import { isPackage, licenses, privateZod, withoutUnusedParts } from "./tools/build/packages.ts";
+import { requireStorage } from "./tools/build/require-storage.ts";
+import { skipQueueEntry } from "./tools/build/skip-queue-entry.ts";
 
 /** The paths of a module and of its transitive static imports, except type-only ones. */
 function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> {

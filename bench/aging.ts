@@ -18,12 +18,12 @@
  */
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { seededRandom } from "../src/protocol/core/random.js";
-import { Days, type Deployment } from "./aging/days.js";
-import { type AgingRow, deploymentRows, emptiedRows, usageRows } from "./aging/rows.js";
-import { Site, type Usage } from "./aging/site.js";
-import { machinesIn } from "./harness/application.js";
-import { BenchError, inWorkspace } from "./harness/workspace.js";
+import { seededRandom } from "../src/protocol/core/random.ts";
+import { Days, type Deployment } from "./aging/days.ts";
+import { type AgingRow, deploymentRows, emptiedRows, usageRows } from "./aging/rows.ts";
+import { Site, type Usage } from "./aging/site.ts";
+import { machinesIn } from "./harness/application.ts";
+import { BenchError, inWorkspace } from "./harness/workspace.ts";
 
 /** Two servers that share a directory, or three with a directory each. */
 export const agingLayouts = ["one", "three"] as const;

@@ -1,8 +1,8 @@
 /** Starts, commands and ends the child processes of a benchmark. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { resolve } from "node:path";
-import { killWithParent } from "./harness/watchdog.js";
-import { BenchError } from "./harness/workspace.js";
+import { killWithParent } from "./harness/watchdog.ts";
+import { BenchError } from "./harness/workspace.ts";
 
 const exitTimeoutMs = 2_000;
 

@@ -5,13 +5,13 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { ended, nextMessage, order } from "./children.js";
-import { killWithParent } from "./harness/watchdog.js";
-import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.js";
-import { type QueueRow, row } from "./queue/rows.js";
-import { median } from "./statistics.js";
-import { missingProgram } from "./systems/install.js";
-import { startRedis } from "./systems/servers.js";
+import { ended, nextMessage, order } from "./children.ts";
+import { killWithParent } from "./harness/watchdog.ts";
+import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.ts";
+import { type QueueRow, row } from "./queue/rows.ts";
+import { median } from "./statistics.ts";
+import { missingProgram } from "./systems/install.ts";
+import { startRedis } from "./systems/servers.ts";
 
 /** Options of the benchmark. */
 export interface DirectoryBenchOptions {

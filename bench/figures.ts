@@ -1,5 +1,5 @@
 /** Tables of measured figures and their goals. */
-import { threeDigits } from "./statistics.js";
+import { threeDigits } from "./statistics.ts";
 
 /** A figure for Hearsay, compared with another program's. */
 export interface Figure {

@@ -8,18 +8,18 @@
 
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { defaultRates, type Rates } from "./fleet/load.js";
-import type { Figures } from "./fleet/measured.js";
-import { type FleetRow, rowsOf } from "./fleet/rows.js";
-import { canPlay, type ScenarioName, type Script } from "./fleet/scenarios.js";
-import { type FleetSystem, hearsaySetup } from "./fleet/systems.js";
-import { runTurn } from "./fleet/turn.js";
-import { warmMemory } from "./fleet/warm-memory.js";
-import { orderOf } from "./harness/rounds.js";
-import { BenchError, inWorkspace } from "./harness/workspace.js";
-import { catalog, select } from "./systems/catalog.js";
-import { availableOf } from "./systems/install.js";
-import { prepare, type Setup } from "./systems/setup.js";
+import { defaultRates, type Rates } from "./fleet/load.ts";
+import type { Figures } from "./fleet/measured.ts";
+import { type FleetRow, rowsOf } from "./fleet/rows.ts";
+import { canPlay, type ScenarioName, type Script } from "./fleet/scenarios.ts";
+import { type FleetSystem, hearsaySetup } from "./fleet/systems.ts";
+import { runTurn } from "./fleet/turn.ts";
+import { warmMemory } from "./fleet/warm-memory.ts";
+import { orderOf } from "./harness/rounds.ts";
+import { BenchError, inWorkspace } from "./harness/workspace.ts";
+import { catalog, select } from "./systems/catalog.ts";
+import { availableOf } from "./systems/install.ts";
+import { prepare, type Setup } from "./systems/setup.ts";
 
 /** Options of the benchmark. */
 export interface FleetOptions {

@@ -19,14 +19,14 @@
  * - Serf broadcasts user events without coalescing. Its times include starting `serf event`, but its CPU does not.
  * - gossipsub has no member list, and keeps messages for only a few seconds: see `rivals/gossipsub-member.mjs`.
  */
-import { buildRelease, lastRelease } from "../tools/build/release.js";
-import { Cluster } from "./gossip/cluster.js";
-import { Hosts } from "./gossip/hosts.js";
-import { type GossipPart, play, type Script } from "./gossip/parts.js";
-import type { GossipRow } from "./gossip/rows.js";
-import { type GossipSystem, lackOf, type Programs, prepareSystem } from "./gossip/systems.js";
-import { type Stage, takeTurns } from "./gossip/turns.js";
-import { BenchError, inWorkspace } from "./harness/workspace.js";
+import { buildRelease, lastRelease } from "../tools/build/release.ts";
+import { Cluster } from "./gossip/cluster.ts";
+import { Hosts } from "./gossip/hosts.ts";
+import { type GossipPart, play, type Script } from "./gossip/parts.ts";
+import type { GossipRow } from "./gossip/rows.ts";
+import { type GossipSystem, lackOf, type Programs, prepareSystem } from "./gossip/systems.ts";
+import { type Stage, takeTurns } from "./gossip/turns.ts";
+import { BenchError, inWorkspace } from "./harness/workspace.ts";
 
 /** Options of the benchmark. */
 export interface GossipOptions extends Programs {

@@ -8,10 +8,10 @@
  */
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { allEnded, order } from "./children.js";
-import { columns } from "./figures.js";
-import { usageOf } from "./harness/usage.js";
-import { BenchError, inWorkspace } from "./harness/workspace.js";
+import { allEnded, order } from "./children.ts";
+import { columns } from "./figures.ts";
+import { usageOf } from "./harness/usage.ts";
+import { BenchError, inWorkspace } from "./harness/workspace.ts";
 import {
   type KeySystem,
   type Place,
@@ -20,9 +20,9 @@ import {
   startHearsay,
   startServer,
   startSyncedRedis,
-} from "./keys/systems.js";
-import { median, sum } from "./statistics.js";
-import { installRivals, isInPath } from "./systems/install.js";
+} from "./keys/systems.ts";
+import { median, sum } from "./statistics.ts";
+import { installRivals, isInPath } from "./systems/install.ts";
 
 /** What the benchmark can measure. */
 export const keyParts = ["one", "three", "growth"] as const;

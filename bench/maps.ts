@@ -5,9 +5,9 @@ import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { allEnded, ended, order, profileFlags } from "./children.js";
-import { columns } from "./figures.js";
-import { threeDigits } from "./statistics.js";
+import { allEnded, ended, order, profileFlags } from "./children.ts";
+import { columns } from "./figures.ts";
+import { threeDigits } from "./statistics.ts";
 
 /** Options of the benchmark. */
 export interface MapsBenchOptions {

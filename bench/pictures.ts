@@ -7,9 +7,9 @@ import { mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
-import { until, Workshop } from "../test/operate/cli/running.js";
-import { launchBrowser } from "../test/web/browser.js";
-import { Terminal } from "./terminal.js";
+import { until, Workshop } from "../test/operate/cli/running.ts";
+import { launchBrowser } from "../test/web/browser.ts";
+import { Terminal } from "./terminal.ts";
 
 const folder = fileURLToPath(new URL("../docs/pictures/", import.meta.url));
 const bytesMax = 200_000;

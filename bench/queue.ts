@@ -10,11 +10,11 @@
  */
 
 import { join } from "node:path";
-import { Cluster, type ClusterOptions } from "./queue/cluster.js";
-import { measureRestart, measureScale } from "./queue/defaults/large-queue.js";
-import { apiAndWorker, measureLayout, oneProcess, threeReplicas } from "./queue/defaults/layouts.js";
-import { measureColdStart, measureIdle } from "./queue/defaults/many-queues.js";
-import type { DefaultsPlan } from "./queue/defaults/plan.js";
+import { Cluster, type ClusterOptions } from "./queue/cluster.ts";
+import { measureRestart, measureScale } from "./queue/defaults/large-queue.ts";
+import { apiAndWorker, measureLayout, oneProcess, threeReplicas } from "./queue/defaults/layouts.ts";
+import { measureColdStart, measureIdle } from "./queue/defaults/many-queues.ts";
+import type { DefaultsPlan } from "./queue/defaults/plan.ts";
 import {
   failoverPause,
   handover,
@@ -23,10 +23,10 @@ import {
   startService,
   steadyRate,
   throughput,
-} from "./queue/measurements.js";
-import { type QueueRow, row, type Values } from "./queue/rows.js";
-import { median } from "./statistics.js";
-import { missingProgram } from "./systems/install.js";
+} from "./queue/measurements.ts";
+import { type QueueRow, row, type Values } from "./queue/rows.ts";
+import { median } from "./statistics.ts";
+import { missingProgram } from "./systems/install.ts";
 
 /** What can be measured separately. */
 export const queueParts = [

@@ -15,14 +15,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Kind } from "../test/peer/net/actors.js";
-import { Machine } from "../test/peer/net/namespaces/machines.js";
-import { endFile } from "../test/support/cleanup.js";
-import { orderOf } from "./harness/rounds.js";
-import { BenchError } from "./harness/workspace.js";
-import { type Build, currentBuild, releaseBuild } from "./recovery/builds.js";
-import { type Scene, scenesByPart } from "./recovery/scenes.js";
-import { atMost, type Figure, type SceneRow } from "./scene-figures.js";
+import type { Kind } from "../test/peer/net/actors.ts";
+import { Machine } from "../test/peer/net/namespaces/machines.ts";
+import { endFile } from "../test/support/cleanup.ts";
+import { orderOf } from "./harness/rounds.ts";
+import { BenchError } from "./harness/workspace.ts";
+import { type Build, currentBuild, releaseBuild } from "./recovery/builds.ts";
+import { type Scene, scenesByPart } from "./recovery/scenes.ts";
+import { atMost, type Figure, type SceneRow } from "./scene-figures.ts";
 
 /** Parts of the benchmark, in order of measuring. */
 export const recoveryParts = Object.keys(scenesByPart) as readonly Part[];

@@ -10,11 +10,11 @@ import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { quantile } from "../tools/lab/experiments/rows.js";
-import { allKilled, order, profileFlags } from "./children.js";
-import { columns } from "./figures.js";
-import { median, threeDigits } from "./statistics.js";
-import { startRedis } from "./systems/servers.js";
+import { quantile } from "../tools/lab/experiments/rows.ts";
+import { allKilled, order, profileFlags } from "./children.ts";
+import { columns } from "./figures.ts";
+import { median, threeDigits } from "./statistics.ts";
+import { startRedis } from "./systems/servers.ts";
 
 /** Options of the benchmark. */
 export interface RedisBenchOptions {

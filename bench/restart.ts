@@ -12,14 +12,14 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { buildRelease, hasRelease, lastRelease } from "../tools/build/release.js";
-import { columns } from "./figures.js";
-import { Application, machinesIn } from "./harness/application.js";
-import { orderOf } from "./harness/rounds.js";
-import { usageOf } from "./harness/usage.js";
-import { BenchError, inWorkspace } from "./harness/workspace.js";
-import { type Goal, type QueueRow, row } from "./queue/rows.js";
-import { median } from "./statistics.js";
+import { buildRelease, hasRelease, lastRelease } from "../tools/build/release.ts";
+import { columns } from "./figures.ts";
+import { Application, machinesIn } from "./harness/application.ts";
+import { orderOf } from "./harness/rounds.ts";
+import { usageOf } from "./harness/usage.ts";
+import { BenchError, inWorkspace } from "./harness/workspace.ts";
+import { type Goal, type QueueRow, row } from "./queue/rows.ts";
+import { median } from "./statistics.ts";
 
 /** Parts of the benchmark, in order of measuring. */
 export const restartParts = ["backlog", "completed", "large", "tenants", "stalls"] as const;

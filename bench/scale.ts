@@ -27,11 +27,11 @@ import { join, relative, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
-import { sourceIn } from "../tools/build/layers.js";
-import { killWithParent } from "./harness/watchdog.js";
-import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.js";
-import type { FleetPlan } from "./scale/phases.js";
-import { rowOf, type ScaleRow, type ScaleSystem } from "./scale/rows.js";
+import { sourceIn } from "../tools/build/layers.ts";
+import { killWithParent } from "./harness/watchdog.ts";
+import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.ts";
+import type { FleetPlan } from "./scale/phases.ts";
+import { rowOf, type ScaleRow, type ScaleSystem } from "./scale/rows.ts";
 
 /** Options of the benchmark. */
 export interface ScaleOptions extends Omit<FleetPlan, "peers"> {

@@ -1,5 +1,5 @@
 /** The figures of the benchmarks that play the scenes of the tests. */
-import { columns } from "./figures.js";
+import { columns } from "./figures.ts";
 
 /** One measured value. */
 export interface Figure {

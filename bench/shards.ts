@@ -9,10 +9,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { allEnded, nextMessage, order } from "./children.js";
-import { BenchError, workerEnvironment } from "./harness/workspace.js";
-import { type QueueRow, row } from "./queue/rows.js";
-import { median, sum } from "./statistics.js";
+import { allEnded, nextMessage, order } from "./children.ts";
+import { BenchError, workerEnvironment } from "./harness/workspace.ts";
+import { type QueueRow, row } from "./queue/rows.ts";
+import { median, sum } from "./statistics.ts";
 
 /** What the benchmark can measure. */
 export const shardParts = ["calls", "serve", "scale"] as const;

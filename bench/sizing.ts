@@ -5,9 +5,9 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
-import { allEnded, order } from "./children.js";
-import { BenchError } from "./harness/workspace.js";
-import { median } from "./statistics.js";
+import { allEnded, order } from "./children.ts";
+import { BenchError } from "./harness/workspace.ts";
+import { median } from "./statistics.ts";
 
 /** Options of the benchmark. */
 export interface SizingBenchOptions {

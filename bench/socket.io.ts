@@ -11,13 +11,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { io as connect, type Socket } from "socket.io-client";
-import { quantile } from "../tools/lab/experiments/rows.js";
-import { allKilled, startBroker } from "./children.js";
-import { machineMs } from "./clock.js";
-import { type Figure, figure } from "./figures.js";
-import { freePorts } from "./harness/ports.js";
-import { missingProgram } from "./systems/install.js";
-import { createCertificate, redisBroker } from "./systems/setup.js";
+import { quantile } from "../tools/lab/experiments/rows.ts";
+import { allKilled, startBroker } from "./children.ts";
+import { machineMs } from "./clock.ts";
+import { type Figure, figure } from "./figures.ts";
+import { freePorts } from "./harness/ports.ts";
+import { missingProgram } from "./systems/install.ts";
+import { createCertificate, redisBroker } from "./systems/setup.ts";
 
 /** Options of the benchmark. */
 export interface SocketIoBenchOptions {

@@ -9,13 +9,13 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { toAscii } from "../tools/build/ascii-only.js";
-import { buildRelease, hasRelease, lastRelease } from "../tools/build/release.js";
-import { orderOf } from "./harness/rounds.js";
-import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.js";
-import { type Goal, type QueueRow, row } from "./queue/rows.js";
-import { median } from "./statistics.js";
-import { ownBuild } from "./systems/setup.js";
+import { toAscii } from "../tools/build/ascii-only.ts";
+import { buildRelease, hasRelease, lastRelease } from "../tools/build/release.ts";
+import { orderOf } from "./harness/rounds.ts";
+import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.ts";
+import { type Goal, type QueueRow, row } from "./queue/rows.ts";
+import { median } from "./statistics.ts";
+import { ownBuild } from "./systems/setup.ts";
 
 /** Options of the benchmark. */
 export interface StartOptions {

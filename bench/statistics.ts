@@ -1,5 +1,5 @@
 /** The arithmetic that the benchmarks share. */
-import { quantile } from "../tools/lab/experiments/rows.js";
+import { quantile } from "../tools/lab/experiments/rows.ts";
 
 /** The middle value, or the larger of the two middle values. NaN without values. */
 export function median(values: readonly number[]): number {

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { createPeer } from "hearsay";
-import { ShardedCache } from "./sharded-cache.js";
+import { ShardedCache } from "./sharded-cache.ts";
 
 const peer = await createPeer();
 const cache = new ShardedCache(peer);

@@ -1,11 +1,11 @@
 /** Builds the playground and its story. The files work in any folder of a server, and load nothing from others. */
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
-import { licenses } from "../tools/build/packages.js";
-import { sourcePages } from "../tools/build/source-pages.js";
-import { framesOf } from "./playground/story/classic/frames.js";
-import { classicSteps } from "./playground/story/classic/steps.js";
-import { steps } from "./playground/story/steps.js";
+import { licenses } from "../tools/build/packages.ts";
+import { sourcePages } from "../tools/build/source-pages.ts";
+import { framesOf } from "./playground/story/classic/frames.ts";
+import { classicSteps } from "./playground/story/classic/steps.ts";
+import { steps } from "./playground/story/steps.ts";
 
 export default defineConfig({
   root: fileURLToPath(new URL("playground/", import.meta.url)),

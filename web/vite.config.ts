@@ -1,7 +1,7 @@
 /** Builds the dashboard. Its files work in any folder of any server, and load nothing from other servers. */
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
-import { licenses } from "../tools/build/packages.js";
+import { licenses } from "../tools/build/packages.ts";
 
 export default defineConfig({
   root: fileURLToPath(new URL(".", import.meta.url)),

@@ -1,7 +1,7 @@
 /** What happens to an application from day to day, drawn from a random seed. */
-import { type Random, sample } from "../../src/protocol/core/random.js";
-import type { Application } from "../harness/application.js";
-import type { Site } from "./site.js";
+import { type Random, sample } from "../../src/protocol/core/random.ts";
+import type { Application } from "../harness/application.ts";
+import type { Site } from "./site.ts";
 
 /** What a deployment has cost. */
 export interface Deployment {

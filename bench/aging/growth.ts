@@ -1,6 +1,6 @@
 /** Distinguishes a figure that keeps growing from one that is noisy or has leveled off. */
-import { quantile } from "../../tools/lab/experiments/rows.js";
-import { median } from "../statistics.js";
+import { quantile } from "../../tools/lab/experiments/rows.ts";
+import { median } from "../statistics.ts";
 
 /** How a figure has developed. */
 export interface Trend {

@@ -1,9 +1,9 @@
 /** The results of the aging benchmark, their verdicts, and their table. */
-import { columns } from "../figures.js";
-import { median, threeDigits } from "../statistics.js";
-import type { Deployment } from "./days.js";
-import { trendOf } from "./growth.js";
-import type { Usage } from "./site.js";
+import { columns } from "../figures.ts";
+import { median, threeDigits } from "../statistics.ts";
+import type { Deployment } from "./days.ts";
+import { trendOf } from "./growth.ts";
+import type { Usage } from "./site.ts";
 
 /** One figure by age. */
 export interface AgingRow {

@@ -3,9 +3,9 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PeerOptions } from "../../src/runtime/peer-options.js";
-import { Application } from "../harness/application.js";
-import { sum } from "../statistics.js";
+import type { PeerOptions } from "../../src/runtime/peer-options.ts";
+import { Application } from "../harness/application.ts";
+import { sum } from "../statistics.ts";
 
 /** What all processes and directories of a site hold together. */
 export interface Usage {

@@ -2,15 +2,15 @@
 
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
-import { ended, profileFlags, startBroker } from "../children.js";
-import { machineMs } from "../clock.js";
-import { usageOf } from "../harness/usage.js";
-import type { Address, Deployment } from "../systems/adapter.js";
-import type { Setup } from "../systems/setup.js";
-import type { History } from "./history.js";
-import { indexesOf, payloadBytes, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.js";
-import { Member, readingMarginMs } from "./member.js";
-import { connectionsOf, unlessGone } from "./proc.js";
+import { ended, profileFlags, startBroker } from "../children.ts";
+import { machineMs } from "../clock.ts";
+import { usageOf } from "../harness/usage.ts";
+import type { Address, Deployment } from "../systems/adapter.ts";
+import type { Setup } from "../systems/setup.ts";
+import type { History } from "./history.ts";
+import { indexesOf, payloadBytes, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.ts";
+import { Member, readingMarginMs } from "./member.ts";
+import { connectionsOf, unlessGone } from "./proc.ts";
 
 /** What a fleet is made of. */
 export interface FleetPlan {

@@ -1,6 +1,6 @@
 /** Upper bounds for Hearsay's figures. */
-import type { FigureName } from "./measured.js";
-import { hasVictim, type ScenarioName } from "./scenarios.js";
+import type { FigureName } from "./measured.ts";
+import { hasVictim, type ScenarioName } from "./scenarios.ts";
 
 /** A maximum for a figure, or for its ratio to that of NATS. */
 export interface Goal {

@@ -1,5 +1,5 @@
 /** What a process of a fleet has done and seen. All times are those of `machineMs`. */
-import type { Kind } from "./load.js";
+import type { Kind } from "./load.ts";
 
 /** The half-open interval from `from` to `to`. */
 export interface Span {

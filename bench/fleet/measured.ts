@@ -1,10 +1,10 @@
 /** The figures of one turn. */
-import { mean, quantile } from "../../tools/lab/experiments/rows.js";
-import type { Sample } from "./fleet.js";
-import type { History, Span } from "./history.js";
-import { kinds } from "./load.js";
-import { calmAfterMs, growthOf, madeIn, type Outcome, outcomesOf, wrongDeaths } from "./outcomes.js";
-import { edgeMs, type Notes } from "./scenarios.js";
+import { mean, quantile } from "../../tools/lab/experiments/rows.ts";
+import type { Sample } from "./fleet.ts";
+import type { History, Span } from "./history.ts";
+import { kinds } from "./load.ts";
+import { calmAfterMs, growthOf, madeIn, type Outcome, outcomesOf, wrongDeaths } from "./outcomes.ts";
+import { edgeMs, type Notes } from "./scenarios.ts";
 
 /** The counts of a fleet's upkeep. */
 export const workNames = ["dials", "checks", "repairs", "suspicions"] as const;

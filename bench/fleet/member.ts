@@ -1,11 +1,11 @@
 /** One process of a fleet, as the benchmark sees it: sends commands to `worker.mjs`, and keeps its history. */
 
 import { type ChildProcess, fork } from "node:child_process";
-import { allKilled, ended } from "../children.js";
-import { machineMs } from "../clock.js";
-import { killWithParent } from "../harness/watchdog.js";
-import { workerEnvironment } from "../harness/workspace.js";
-import { type Call, type Counts, emptyHistory, type History } from "./history.js";
+import { allKilled, ended } from "../children.ts";
+import { machineMs } from "../clock.ts";
+import { killWithParent } from "../harness/watchdog.ts";
+import { workerEnvironment } from "../harness/workspace.ts";
+import { type Call, type Counts, emptyHistory, type History } from "./history.ts";
 
 interface Report {
   readonly counts: Counts;

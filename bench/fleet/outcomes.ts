@@ -1,5 +1,5 @@
 /** What the histories of a fleet say: latencies, losses, deaths and work. */
-import type { Call, Counts, History, Span } from "./history.js";
+import type { Call, Counts, History, Span } from "./history.ts";
 
 /** What has become of a call. */
 export interface Outcome extends Call {

@@ -1,12 +1,12 @@
 /** The figures of all rounds as medians and ratios, and their table. */
 
-import { columns } from "../figures.js";
-import { medianOfRounds, ratioOf } from "../harness/rounds.js";
-import { sum, threeDigits } from "../statistics.js";
-import { type Goal, goalOf, type Setting } from "./goals.js";
-import { type FigureName, type Figures, titles } from "./measured.js";
-import type { ScenarioName } from "./scenarios.js";
-import type { FleetSystem } from "./systems.js";
+import { columns } from "../figures.ts";
+import { medianOfRounds, ratioOf } from "../harness/rounds.ts";
+import { sum, threeDigits } from "../statistics.ts";
+import { type Goal, goalOf, type Setting } from "./goals.ts";
+import { type FigureName, type Figures, titles } from "./measured.ts";
+import type { ScenarioName } from "./scenarios.ts";
+import type { FleetSystem } from "./systems.ts";
 
 /**
  * Null means not measured. `never` stands for a duration that did not end within its turn, because JSON has no

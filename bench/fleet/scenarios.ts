@@ -6,11 +6,11 @@
  * Detection takes longer while connections are being established: to measure the steady state, pass `--warm-up-seconds
  * 25`.
  */
-import { machineMs } from "../clock.js";
-import type { Fleet, Sample } from "./fleet.js";
-import { indexesOf } from "./load.js";
-import { knownDeadAfterMs } from "./outcomes.js";
-import type { FleetSystem } from "./systems.js";
+import { machineMs } from "../clock.ts";
+import type { Fleet, Sample } from "./fleet.ts";
+import { indexesOf } from "./load.ts";
+import { knownDeadAfterMs } from "./outcomes.ts";
+import type { FleetSystem } from "./systems.ts";
 
 /** The times and sizes of the scenarios. */
 export interface Script {

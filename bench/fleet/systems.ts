@@ -1,7 +1,7 @@
 /** The systems that can run a fleet, and their setup. */
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
-import { buildSetup, type Setup } from "../systems/setup.js";
+import { buildSetup, type Setup } from "../systems/setup.ts";
 
 /** The systems that can be chosen by name. */
 export const fleetSystems = ["hearsay", "nats", "mesh"] as const;

@@ -1,9 +1,9 @@
 /** The timeline of a turn, in steps of five seconds. */
-import { quantile } from "../../tools/lab/experiments/rows.js";
-import { columns } from "../figures.js";
-import type { Fleet, Sample } from "./fleet.js";
-import { cpuPercent, workNames } from "./measured.js";
-import { growthOf, madeIn, outcomesOf } from "./outcomes.js";
+import { quantile } from "../../tools/lab/experiments/rows.ts";
+import { columns } from "../figures.ts";
+import type { Fleet, Sample } from "./fleet.ts";
+import { cpuPercent, workNames } from "./measured.ts";
+import { growthOf, madeIn, outcomesOf } from "./outcomes.ts";
 
 /** Reading the CPU time of 128 processes itself costs CPU time, so the steps are long. */
 const stepMs = 5_000;

@@ -1,14 +1,14 @@
 /** One turn: starts the fleet of a system, plays one scenario, and ends the fleet. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { machineMs } from "../clock.js";
-import { freePorts } from "../harness/ports.js";
-import { Fleet, FleetFailure, type FleetPlan } from "./fleet.js";
-import { requestTimeoutMs } from "./load.js";
-import { type Measured, measuredOf, type TurnNotes } from "./measured.js";
-import { outcomesOf } from "./outcomes.js";
-import { type ScenarioName, type Script, scenarios } from "./scenarios.js";
-import { Timeline } from "./timeline.js";
+import { machineMs } from "../clock.ts";
+import { freePorts } from "../harness/ports.ts";
+import { Fleet, FleetFailure, type FleetPlan } from "./fleet.ts";
+import { requestTimeoutMs } from "./load.ts";
+import { type Measured, measuredOf, type TurnNotes } from "./measured.ts";
+import { outcomesOf } from "./outcomes.ts";
+import { type ScenarioName, type Script, scenarios } from "./scenarios.ts";
+import { Timeline } from "./timeline.ts";
 
 /** What a turn does. */
 export interface Turn extends FleetPlan {

@@ -1,14 +1,14 @@
 /** The running members of one system, one on each host. */
 import { randomBytes, randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { allKilled } from "../children.js";
-import { usageOf } from "../harness/usage.js";
-import { killWithParent } from "../harness/watchdog.js";
-import { BenchError } from "../harness/workspace.js";
-import { sum } from "../statistics.js";
-import { type Hosts, sentByHostOf } from "./hosts.js";
-import { Observations, type Published, type Requested } from "./observations.js";
-import type { Member, StartMember } from "./systems.js";
+import { allKilled } from "../children.ts";
+import { usageOf } from "../harness/usage.ts";
+import { killWithParent } from "../harness/watchdog.ts";
+import { BenchError } from "../harness/workspace.ts";
+import { sum } from "../statistics.ts";
+import { type Hosts, sentByHostOf } from "./hosts.ts";
+import { Observations, type Published, type Requested } from "./observations.ts";
+import type { Member, StartMember } from "./systems.ts";
 
 const messageBytes = 200;
 const usualMessagesPerS = 4;

@@ -1,7 +1,7 @@
 /** The bad networks of the gossip benchmark, under which the members keep publishing. */
 import { randomInt } from "node:crypto";
-import type { Cluster } from "./cluster.js";
-import type { Loss } from "./hosts.js";
+import type { Cluster } from "./cluster.ts";
+import type { Loss } from "./hosts.ts";
 
 /** What is wrong with the network or its hosts. */
 export interface Fault {

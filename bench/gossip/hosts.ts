@@ -1,9 +1,9 @@
 /** The hosts of the gossip benchmark: a network namespace each, on one bridge, with no route to anywhere else. */
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { runAfterExit } from "../harness/watchdog.js";
-import { BenchError } from "../harness/workspace.js";
-import { sum } from "../statistics.js";
+import { runAfterExit } from "../harness/watchdog.ts";
+import { BenchError } from "../harness/workspace.ts";
+import { sum } from "../statistics.ts";
 
 const commandTimeoutMs = 20_000;
 const device = "wire";

@@ -1,9 +1,9 @@
 /** The scenes of the gossip benchmark. Each begins with a whole cluster, and is the same for all systems. */
-import { quantile } from "../../tools/lab/experiments/rows.js";
-import type { Cluster, Cost } from "./cluster.js";
-import { during, type Fault, type FaultName, faultNames, faults, requestFaults } from "./faults.js";
-import { delaysOf, type Published } from "./observations.js";
-import { lateMs, type Reading, type Readings } from "./rows.js";
+import { quantile } from "../../tools/lab/experiments/rows.ts";
+import type { Cluster, Cost } from "./cluster.ts";
+import { during, type Fault, type FaultName, faultNames, faults, requestFaults } from "./faults.ts";
+import { delaysOf, type Published } from "./observations.ts";
+import { lateMs, type Reading, type Readings } from "./rows.ts";
 
 /** The parts, in the order in which they run. */
 export const gossipParts = [

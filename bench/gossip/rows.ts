@@ -1,8 +1,8 @@
 /** The figures of the gossip benchmark, and their table. */
-import { lastRelease } from "../../tools/build/release.js";
-import { median } from "../statistics.js";
-import { type FaultName, faultNames, faults, requestFaults } from "./faults.js";
-import type { GossipSystem } from "./systems.js";
+import { lastRelease } from "../../tools/build/release.ts";
+import { median } from "../statistics.ts";
+import { type FaultName, faultNames, faults, requestFaults } from "./faults.ts";
+import type { GossipSystem } from "./systems.ts";
 
 /** A delivery that takes longer is late. This is just below what TCP's shortest timeout adds. */
 export const lateMs = 150;

@@ -4,10 +4,10 @@ import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { hasRelease, lastRelease } from "../../tools/build/release.js";
-import { workerEnvironment } from "../harness/workspace.js";
-import { installRivals, isInPath } from "../systems/install.js";
-import { type Hosts, ipOf, placeOf, zoneOf } from "./hosts.js";
+import { hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { workerEnvironment } from "../harness/workspace.ts";
+import { installRivals, isInPath } from "../systems/install.ts";
+import { type Hosts, ipOf, placeOf, zoneOf } from "./hosts.ts";
 
 /**
  * The systems, in the order of their columns. In a network of this size, `hearsay` uses direct fan-out. `working` is

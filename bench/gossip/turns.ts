@@ -2,10 +2,10 @@
  * Gives each system its turn, round after round. By default a system runs alone, because the others would take its CPU.
  * Neither a failure nor a hang of one costs the others their figures.
  */
-import { BenchError } from "../harness/workspace.js";
-import type { GossipPart } from "./parts.js";
-import type { GossipRow, Readings } from "./rows.js";
-import type { GossipSystem } from "./systems.js";
+import { BenchError } from "../harness/workspace.ts";
+import type { GossipPart } from "./parts.ts";
+import type { GossipRow, Readings } from "./rows.ts";
+import type { GossipSystem } from "./systems.ts";
 
 /** A system on its hosts. */
 export interface Stage {

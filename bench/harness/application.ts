@@ -2,10 +2,10 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import type { PeerOptions } from "../../src/runtime/peer-options.js";
-import { allKilled, order } from "../children.js";
-import { freePorts } from "./ports.js";
-import { workerEnvironment } from "./workspace.js";
+import type { PeerOptions } from "../../src/runtime/peer-options.ts";
+import { allKilled, order } from "../children.ts";
+import { freePorts } from "./ports.ts";
+import { workerEnvironment } from "./workspace.ts";
 
 /** A process whose program answers each message `{ command, ...plan }` with one message. */
 export class Application {

@@ -3,14 +3,14 @@
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { allEnded, allKilled, profileFlags } from "../children.js";
-import type { Deployment, Topology } from "../systems/adapter.js";
-import type { Setup } from "../systems/setup.js";
-import type { Host, Network } from "./network.js";
-import { freePorts } from "./ports.js";
-import { type Usage, usageOf } from "./usage.js";
-import { killWithParent } from "./watchdog.js";
-import { BenchError, workerEnvironment } from "./workspace.js";
+import { allEnded, allKilled, profileFlags } from "../children.ts";
+import type { Deployment, Topology } from "../systems/adapter.ts";
+import type { Setup } from "../systems/setup.ts";
+import type { Host, Network } from "./network.ts";
+import { freePorts } from "./ports.ts";
+import { type Usage, usageOf } from "./usage.ts";
+import { killWithParent } from "./watchdog.ts";
+import { BenchError, workerEnvironment } from "./workspace.ts";
 
 /** What a group is made of. */
 export interface GroupPlan {

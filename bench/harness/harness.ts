@@ -16,19 +16,19 @@
  */
 
 import { join } from "node:path";
-import { sum } from "../statistics.js";
-import { hasRequests, type Systems, select, withBaseline, withoutStackTraces } from "../systems/catalog.js";
-import { availableOf } from "../systems/install.js";
-import { prepare } from "../systems/setup.js";
-import { delayedNetwork } from "./delay/namespaces.js";
-import { Group } from "./group.js";
-import { type AssignedRole, atRate, topologyOf } from "./loads.js";
-import type { Measured } from "./measured.js";
-import { loopback, type Network } from "./network.js";
-import { Player } from "./player.js";
-import { orderOf, rounded } from "./rounds.js";
-import { type Played, type Row, rowsOf } from "./rows.js";
-import { BenchError, inWorkspace } from "./workspace.js";
+import { sum } from "../statistics.ts";
+import { hasRequests, type Systems, select, withBaseline, withoutStackTraces } from "../systems/catalog.ts";
+import { availableOf } from "../systems/install.ts";
+import { prepare } from "../systems/setup.ts";
+import { delayedNetwork } from "./delay/namespaces.ts";
+import { Group } from "./group.ts";
+import { type AssignedRole, atRate, topologyOf } from "./loads.ts";
+import type { Measured } from "./measured.ts";
+import { loopback, type Network } from "./network.ts";
+import { Player } from "./player.ts";
+import { orderOf, rounded } from "./rounds.ts";
+import { type Played, type Row, rowsOf } from "./rows.ts";
+import { BenchError, inWorkspace } from "./workspace.ts";
 
 /** Traffic, and how long it runs. */
 export interface Load {

@@ -1,5 +1,5 @@
 /** The kinds of traffic, as a role for each process. */
-import type { Topology } from "../systems/adapter.js";
+import type { Topology } from "../systems/adapter.ts";
 
 /** What one process does. */
 export interface Role {

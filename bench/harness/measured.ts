@@ -1,9 +1,9 @@
 /** Computes the figures of one turn from what its members report. */
 
-import { quantile } from "../../tools/lab/experiments/rows.js";
-import { sum } from "../statistics.js";
-import type { AssignedRole } from "./loads.js";
-import type { Usage } from "./usage.js";
+import { quantile } from "../../tools/lab/experiments/rows.ts";
+import { sum } from "../statistics.ts";
+import type { AssignedRole } from "./loads.ts";
+import type { Usage } from "./usage.ts";
 
 type Times = readonly (readonly [id: number, atMs: number])[];
 

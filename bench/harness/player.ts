@@ -1,8 +1,8 @@
 /** Lets a running system take turns under a load. */
-import { machineMs } from "../clock.js";
-import type { Group } from "./group.js";
-import type { AssignedRole } from "./loads.js";
-import { expectedDeliveries, lastDeliveryAt, type Measured, measuredOf, type Report } from "./measured.js";
+import { machineMs } from "../clock.ts";
+import type { Group } from "./group.ts";
+import type { AssignedRole } from "./loads.ts";
+import { expectedDeliveries, lastDeliveryAt, type Measured, measuredOf, type Report } from "./measured.ts";
 
 /** CPU is counted this long after the last call, to include deliveries and acknowledgements. */
 const tailMs = 50;

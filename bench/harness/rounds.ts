@@ -1,5 +1,5 @@
 /** The order of turns, and statistics over rounds. Both cancel the drift of a machine's speed. */
-import { threeDigits } from "../statistics.js";
+import { threeDigits } from "../statistics.ts";
 
 /** The median and the quartiles of the per-round ratios. */
 export interface Ratio {

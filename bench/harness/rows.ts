@@ -1,10 +1,10 @@
 /** Summarizes the rounds of one load as a row for each system. */
 
-import { quantile } from "../../tools/lab/experiments/rows.js";
-import { sum } from "../statistics.js";
-import { baselineNameOf, isOwn, rivalOf, type Systems } from "../systems/catalog.js";
-import { type Faults, type FigureName, faultNames, type Latencies, type Measured, titles } from "./measured.js";
-import { medianOf, type Ratio, ratioOf, rounded } from "./rounds.js";
+import { quantile } from "../../tools/lab/experiments/rows.ts";
+import { sum } from "../statistics.ts";
+import { baselineNameOf, isOwn, rivalOf, type Systems } from "../systems/catalog.ts";
+import { type Faults, type FigureName, faultNames, type Latencies, type Measured, titles } from "./measured.ts";
+import { medianOf, type Ratio, ratioOf, rounded } from "./rounds.ts";
 
 type ByFigure<Value> = Readonly<Record<FigureName, Value>>;
 

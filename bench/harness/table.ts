@@ -1,8 +1,8 @@
 /** Formats the rows of the harness. */
-import { columns } from "../figures.js";
-import { type FigureName, faultNames, titles } from "./measured.js";
-import type { Ratio } from "./rounds.js";
-import type { Row } from "./rows.js";
+import { columns } from "../figures.ts";
+import { type FigureName, faultNames, titles } from "./measured.ts";
+import type { Ratio } from "./rounds.ts";
+import type { Row } from "./rows.ts";
 
 /** For each load, a table of these figures and a table of their ratios. */
 export function harnessTable(rows: readonly Row[], figures: readonly FigureName[]): string {

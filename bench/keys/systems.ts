@@ -3,10 +3,10 @@ import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { allEnded, allKilled, nextMessage, profileFlags, startBroker } from "../children.js";
-import { freePorts } from "../harness/ports.js";
-import { workerEnvironment } from "../harness/workspace.js";
-import { startRedis } from "../systems/servers.js";
+import { allEnded, allKilled, nextMessage, profileFlags, startBroker } from "../children.ts";
+import { freePorts } from "../harness/ports.ts";
+import { workerEnvironment } from "../harness/workspace.ts";
+import { startRedis } from "../systems/servers.ts";
 
 /** A running system. */
 export interface KeySystem {

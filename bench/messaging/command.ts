@@ -1,10 +1,10 @@
 /** The flags and the output that the benchmarks of the harness share. */
 import { Command } from "commander";
-import { buildFolder, integer, nodeOption } from "../flags.js";
-import { type Comparison, type HarnessOptions, runHarness } from "../harness/harness.js";
-import type { FigureName } from "../harness/measured.js";
-import { harnessTable } from "../harness/table.js";
-import { progress, report } from "../output.js";
+import { buildFolder, integer, nodeOption } from "../flags.ts";
+import { type Comparison, type HarnessOptions, runHarness } from "../harness/harness.ts";
+import type { FigureName } from "../harness/measured.ts";
+import { harnessTable } from "../harness/table.ts";
+import { progress, report } from "../output.ts";
 
 /** The flags of {@link timedCommand}. */
 export interface TimedFlags extends Omit<HarnessOptions, "progress"> {

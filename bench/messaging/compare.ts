@@ -1,10 +1,10 @@
 /** The benchmark `compare`: small deployments, each compared with the broker that gives the same guarantee. */
 import type { Command } from "commander";
-import { someOf } from "../flags.js";
-import type { Comparison } from "../harness/harness.js";
-import { type AssignedRole, atRate, rolesOf } from "../harness/loads.js";
-import { catalog, select } from "../systems/catalog.js";
-import { durationsOf, measure, type TimedFlags, timedCommand } from "./command.js";
+import { someOf } from "../flags.ts";
+import type { Comparison } from "../harness/harness.ts";
+import { type AssignedRole, atRate, rolesOf } from "../harness/loads.ts";
+import { catalog, select } from "../systems/catalog.ts";
+import { durationsOf, measure, type TimedFlags, timedCommand } from "./command.ts";
 
 interface Flags extends TimedFlags {
   readonly loads: readonly string[];

@@ -1,10 +1,10 @@
 /** The benchmark `everyday`: a process for each peer, encrypted links, and any load at any size. */
 import type { Command } from "commander";
-import { integer, integers, someOf } from "../flags.js";
-import type { Comparison } from "../harness/harness.js";
-import { atRate, type LoadName, loadNames, rolesOf, type Variation } from "../harness/loads.js";
-import { catalog, select } from "../systems/catalog.js";
-import { durationsOf, measure, type TimedFlags, timedCommand } from "./command.js";
+import { integer, integers, someOf } from "../flags.ts";
+import type { Comparison } from "../harness/harness.ts";
+import { atRate, type LoadName, loadNames, rolesOf, type Variation } from "../harness/loads.ts";
+import { catalog, select } from "../systems/catalog.ts";
+import { durationsOf, measure, type TimedFlags, timedCommand } from "./command.ts";
 
 interface Flags extends TimedFlags, Variation {
   readonly loads: readonly LoadName[];

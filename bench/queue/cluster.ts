@@ -4,11 +4,11 @@ import { type ChildProcess, fork } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { allEnded, allKilled, order, profileFlags, startBroker } from "../children.js";
-import { freePorts } from "../harness/ports.js";
-import { usageOf } from "../harness/usage.js";
-import { sum } from "../statistics.js";
-import { buildSetup, prepare } from "../systems/setup.js";
+import { allEnded, allKilled, order, profileFlags, startBroker } from "../children.ts";
+import { freePorts } from "../harness/ports.ts";
+import { usageOf } from "../harness/usage.ts";
+import { sum } from "../statistics.ts";
+import { buildSetup, prepare } from "../systems/setup.ts";
 
 /** The size of each job's JSON. */
 export const payloadBytes = 200;

@@ -2,10 +2,10 @@
 
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { order } from "../children.js";
-import { machineMs } from "../clock.js";
-import { median, sum } from "../statistics.js";
-import { type Cluster, orderAll, payloadBytes } from "./cluster.js";
+import { order } from "../children.ts";
+import { machineMs } from "../clock.ts";
+import { median, sum } from "../statistics.ts";
+import { type Cluster, orderAll, payloadBytes } from "./cluster.ts";
 
 /** Jobs per second under light load, from all processes together. */
 export const steadyRate = 90;

@@ -1,6 +1,6 @@
 /** The results of the queue benchmark, and their table. */
-import { columns } from "../figures.js";
-import type { ClusterOptions } from "./cluster.js";
+import { columns } from "../figures.ts";
+import type { ClusterOptions } from "./cluster.ts";
 
 /** A bound on Hearsay's figure, or on its ratio to BullMQ's or the baseline's. */
 export type Goal = readonly [of: "hearsay" | "ratio" | "timesBaseline", relation: "≤" | "≥", bound: number];

@@ -2,10 +2,10 @@
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "rolldown";
-import type { ActorBuild } from "../../test/peer/net/actors.js";
-import { sourceIn } from "../../tools/build/layers.js";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { BenchError } from "../harness/workspace.js";
+import type { ActorBuild } from "../../test/peer/net/actors.ts";
+import { sourceIn } from "../../tools/build/layers.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { BenchError } from "../harness/workspace.ts";
 
 /** One version of the library, ready for the scenes. */
 export interface Build extends ActorBuild {

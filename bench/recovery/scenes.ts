@@ -1,13 +1,13 @@
 /** The scenes of the benchmark, with their figures and goals. */
-import { Actors, type Kind } from "../../test/peer/net/actors.js";
-import { playLateJoiner } from "../../test/peer/net/guarantees/late-joiner.js";
-import { longPartitions, type PartitionScene, playPartition } from "../../test/peer/net/guarantees/partition.js";
-import { longStop, playStoppedPeer, toldOf } from "../../test/peer/net/guarantees/stopped-peer.js";
-import { longTalk, playNat } from "../../test/peer/net/nat.js";
-import { playFirstSecret, playRotation } from "../../test/peer/net/security/rollout.js";
-import { atLeast, atMost, type Figure, plain } from "../scene-figures.js";
-import { sum } from "../statistics.js";
-import type { Build } from "./builds.js";
+import { Actors, type Kind } from "../../test/peer/net/actors.ts";
+import { playLateJoiner } from "../../test/peer/net/guarantees/late-joiner.ts";
+import { longPartitions, type PartitionScene, playPartition } from "../../test/peer/net/guarantees/partition.ts";
+import { longStop, playStoppedPeer, toldOf } from "../../test/peer/net/guarantees/stopped-peer.ts";
+import { longTalk, playNat } from "../../test/peer/net/nat.ts";
+import { playFirstSecret, playRotation } from "../../test/peer/net/security/rollout.ts";
+import { atLeast, atMost, type Figure, plain } from "../scene-figures.ts";
+import { sum } from "../statistics.ts";
+import type { Build } from "./builds.ts";
 
 /** A scene, which rejects if a peer never recovers. */
 export interface Scene {

@@ -6,7 +6,7 @@ import { dial } from "./nats.mjs";
 
 const stream = { name: "bench", storage: "memory", max_bytes: 2 ** 26 };
 
-/** @type {import("../systems/adapter.js").Prepare} */
+/** @type {import("../systems/adapter.ts").Prepare} */
 export async function prepare(deployment) {
   await listening(deployment.broker.port, deployment.broker.host);
   return (application) => connect(deployment, application);

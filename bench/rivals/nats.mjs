@@ -4,7 +4,7 @@ import { listening } from "./broker-server.mjs";
 
 const service = "price";
 
-/** @type {import("../systems/adapter.js").Prepare} */
+/** @type {import("../systems/adapter.ts").Prepare} */
 export async function prepare(deployment) {
   await listening(deployment.broker.port, deployment.broker.host);
   return (application) => connect(deployment, application);

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { createClient } from "@redis/client";
 import { listening } from "./broker-server.mjs";
 
-/** @type {import("../systems/adapter.js").Prepare} */
+/** @type {import("../systems/adapter.ts").Prepare} */
 export async function prepare({ broker, options, reads }) {
   await listening(broker.port, broker.host);
   const socket = { ...broker, ...(options.cert && { tls: true, ca: readFileSync(options.cert) }) };

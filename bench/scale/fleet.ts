@@ -1,7 +1,7 @@
 /** Many peers in this process, with a secret and default options, and what their applications have seen. */
-import { Wires } from "../../src/peer/net/faults/wires.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
+import { Wires } from "../../src/peer/net/faults/wires.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.ts";
 
 /** A running peer. */
 export interface Member extends StartedPeer {

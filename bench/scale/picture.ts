@@ -1,7 +1,7 @@
 /** The chart of `bench scale`: cost against size. */
-import type { Panel, Picture } from "../../tools/lab/picture/picture.js";
-import type { Phase } from "./phases.js";
-import type { ScaleRow } from "./rows.js";
+import type { Panel, Picture } from "../../tools/lab/picture/picture.ts";
+import type { Phase } from "./phases.ts";
+import type { ScaleRow } from "./rows.ts";
 
 /** Describes the chart. A panel is left out if its phase has not run. */
 export function scalePicture(rows: readonly ScaleRow[]): Picture {

@@ -1,7 +1,7 @@
 /** Plays the phases with a fleet of Hearsay peers. */
 import { readFileSync } from "node:fs";
-import { Fleet } from "./fleet.js";
-import type { FleetPlan, Phase, Reading } from "./phases.js";
+import { Fleet } from "./fleet.ts";
+import type { FleetPlan, Phase, Reading } from "./phases.ts";
 
 const pollMs = 50;
 /** The time after each event in which its remaining work is still counted. */

@@ -1,6 +1,6 @@
 /** The results of `bench scale`, and their table. */
-import { columns } from "../figures.js";
-import type { Reading } from "./phases.js";
+import { columns } from "../figures.ts";
+import type { Reading } from "./phases.ts";
 
 /** What the benchmark can run. `baseline` is another checkout of Hearsay. */
 export type ScaleSystem = "hearsay" | "baseline" | "memberlist";

@@ -1,5 +1,5 @@
 /** The contract of the adapters. They are plain JavaScript, so that no loader runs in a measured process. */
-import type { Random } from "../../src/protocol/core/random.js";
+import type { Random } from "../../src/protocol/core/random.ts";
 
 /** Where a member or a broker listens. */
 export interface Address {

@@ -3,7 +3,7 @@
 const service = "price";
 const unretained = { retain: false };
 
-/** @type {import("./adapter.js").Prepare} */
+/** @type {import("./adapter.ts").Prepare} */
 export async function prepare(deployment) {
   const { createPeer } = await import(deployment.options.library);
   return (application) => connect(createPeer, deployment, application);

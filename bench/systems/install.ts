@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isThirdParty, type System, type Systems, select } from "./catalog.js";
+import { isThirdParty, type System, type Systems, select } from "./catalog.ts";
 
 const installLimitMs = 300_000;
 

@@ -9,7 +9,7 @@ const types = { message: 0, acknowledgedMessage: 1, request: 2, response: 3 };
 /** A message's id, the sender and the type. */
 const frameMinBytes = 7;
 
-/** @type {import("./adapter.js").Prepare} */
+/** @type {import("./adapter.ts").Prepare} */
 export async function prepare(deployment) {
   return (application) => connect(deployment, application);
 }

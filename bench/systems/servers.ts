@@ -4,10 +4,10 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
-import { startRedisServer } from "../../tools/redis-server.js";
-import { freePorts } from "../harness/ports.js";
-import { killWithParent } from "../harness/watchdog.js";
-import { BenchError } from "../harness/workspace.js";
+import { startRedisServer } from "../../tools/redis-server.ts";
+import { freePorts } from "../harness/ports.ts";
+import { killWithParent } from "../harness/watchdog.ts";
+import { BenchError } from "../harness/workspace.ts";
 
 /** A server that accepts connections. */
 export interface Server {

@@ -4,11 +4,11 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { buildRelease, lastRelease } from "../../tools/build/release.js";
-import { redisCommand } from "../../tools/redis-server.js";
-import { isThirdParty, type System } from "./catalog.js";
-import { installRivals } from "./install.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { buildRelease, lastRelease } from "../../tools/build/release.ts";
+import { redisCommand } from "../../tools/redis-server.ts";
+import { isThirdParty, type System } from "./catalog.ts";
+import { installRivals } from "./install.ts";
 
 /** How to run a system. */
 export interface Setup {

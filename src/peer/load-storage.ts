@@ -2,7 +2,7 @@
  * Loads the code of queues and stores, which `import "hearsay"` does not include. A peer must serve the files of its data
  * directory even if its application opens no queue, and its elections may need a store.
  */
-import { keyStores } from "./api/data-directory.js";
+import { keyStores } from "./api/data-directory.ts";
 
 /**
  * Imports that code by a computed path, which hides the import from bundlers. They would otherwise add it to every

@@ -1,21 +1,21 @@
 /** Connects the peers of one data directory to each other, and reports the cause if two of them can't connect. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { processName } from "../peer/api/data-directory.js";
-import { abortError, HearsayError } from "../peer/api/errors.js";
-import type { StorageReport } from "../peer/api/events/storage-event.js";
-import { onSharedNetwork } from "../peer/net/addresses/shared-network.js";
-import { canReadToEnd } from "../peer/net/connections/read-to-end.js";
-import { causeOf, type Refusal } from "../peer/net/connections/refusals.js";
-import { machineId, networkNamespace } from "../peer/net/platform/machine.js";
-import type { Security } from "../peer/net/security/security.js";
-import { DiskDirectory } from "../peer/storage/data-directory/directory.js";
-import type { ProcessEntry } from "../peer/storage/data-directory/entries.js";
-import { directoryError } from "../peer/storage/data-directory/layout.js";
-import { type Address, isLoopback, splitAddress } from "../protocol/core/model/address.js";
-import type { Contact } from "../protocol/core/model/identity.js";
-import type { PeerCore } from "../protocol/core/peer-core.js";
-import type { OpenDirectory } from "./directory-options.js";
-import { hasContacts } from "./peer-options.js";
+import { processName } from "../peer/api/data-directory.ts";
+import { abortError, HearsayError } from "../peer/api/errors.ts";
+import type { StorageReport } from "../peer/api/events/storage-event.ts";
+import { onSharedNetwork } from "../peer/net/addresses/shared-network.ts";
+import { canReadToEnd } from "../peer/net/connections/read-to-end.ts";
+import { causeOf, type Refusal } from "../peer/net/connections/refusals.ts";
+import { machineId, networkNamespace } from "../peer/net/platform/machine.ts";
+import type { Security } from "../peer/net/security/security.ts";
+import { DiskDirectory } from "../peer/storage/data-directory/directory.ts";
+import type { ProcessEntry } from "../peer/storage/data-directory/entries.ts";
+import { directoryError } from "../peer/storage/data-directory/layout.ts";
+import { type Address, isLoopback, splitAddress } from "../protocol/core/model/address.ts";
+import type { Contact } from "../protocol/core/model/identity.ts";
+import type { PeerCore } from "../protocol/core/peer-core.ts";
+import type { OpenDirectory } from "./directory-options.ts";
+import { hasContacts } from "./peer-options.ts";
 
 /**
  * A process is reported as unreachable once it has been missing from the member list in this many checks. Before that,

@@ -4,14 +4,14 @@
  *
  * There is no HEARSAY_PORT: Kubernetes sets this variable to a URL if a service has the name `hearsay`.
  */
-import { HearsayError } from "../peer/api/errors.js";
-import { isStableName } from "../peer/api/membership/stable-name.js";
-import { isZone, zoneRule } from "../peer/api/membership/zones.js";
-import { isServiceName, maxServiceBytes } from "../peer/api/service.js";
-import { warnOnce } from "../peer/net/platform/process-warning.js";
-import { readVariable } from "../peer/net/platform/read-variable.js";
-import { quotedUnlessKey } from "../peer/net/security/key-text.js";
-import { warnOfQuotes } from "../peer/net/security/quotes.js";
+import { HearsayError } from "../peer/api/errors.ts";
+import { isStableName } from "../peer/api/membership/stable-name.ts";
+import { isZone, zoneRule } from "../peer/api/membership/zones.ts";
+import { isServiceName, maxServiceBytes } from "../peer/api/service.ts";
+import { warnOnce } from "../peer/net/platform/process-warning.ts";
+import { readVariable } from "../peer/net/platform/read-variable.ts";
+import { quotedUnlessKey } from "../peer/net/security/key-text.ts";
+import { warnOfQuotes } from "../peer/net/security/quotes.ts";
 import {
   type Address,
   canonicalIp,
@@ -19,9 +19,9 @@ import {
   joinAddress,
   parseConfiguredAddress,
   parseWireAddress,
-} from "../protocol/core/model/address.js";
-import { tagTextMaxBytes } from "../protocol/core/model/record.js";
-import { maxPauseLimitMs } from "../protocol/core/model/reserved-tags.js";
+} from "../protocol/core/model/address.ts";
+import { tagTextMaxBytes } from "../protocol/core/model/record.ts";
+import { maxPauseLimitMs } from "../protocol/core/model/reserved-tags.ts";
 
 /** The default name of a network. */
 export const defaultNetwork = "hearsay";

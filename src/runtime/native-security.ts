@@ -1,14 +1,14 @@
 /** Chooses how a native peer, seed or command proves that it belongs to its network. */
 
-import { isConfined } from "../peer/net/security/exposure.js";
-import { pollPeriodically } from "../peer/net/security/file-polling.js";
-import type { Identity } from "../peer/net/security/keys.js";
-import { securityOf } from "../peer/net/security/options.js";
-import { checkRuntime } from "../peer/net/security/runtime-support.js";
-import { authorityOf } from "../peer/net/security/secret.js";
-import { trustSecrets } from "../peer/net/security/secret-trust.js";
-import { Security } from "../peer/net/security/security.js";
-import { currentUser, userSecret } from "../peer/storage/user-secret.js";
+import { isConfined } from "../peer/net/security/exposure.ts";
+import { pollPeriodically } from "../peer/net/security/file-polling.ts";
+import type { Identity } from "../peer/net/security/keys.ts";
+import { securityOf } from "../peer/net/security/options.ts";
+import { checkRuntime } from "../peer/net/security/runtime-support.ts";
+import { authorityOf } from "../peer/net/security/secret.ts";
+import { trustSecrets } from "../peer/net/security/secret-trust.ts";
+import { Security } from "../peer/net/security/security.ts";
+import { currentUser, userSecret } from "../peer/storage/user-secret.ts";
 
 /** Like {@link securityOf}, but a program without credentials gets the user's secret. Only `insecure` gives none. */
 export const nativeSecurity: typeof securityOf = async (options, identity, ...more) =>

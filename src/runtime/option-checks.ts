@@ -1,8 +1,8 @@
 /** Checks of options that peers and seeds have in common, before anything is open. */
-import { HearsayError } from "../peer/api/errors.js";
-import { checkNames } from "../peer/api/options/option-names.js";
-import { quotedUnlessKey } from "../peer/net/security/key-text.js";
-import { maxNetworkBytes } from "./environment.js";
+import { HearsayError } from "../peer/api/errors.ts";
+import { checkNames } from "../peer/api/options/option-names.ts";
+import { quotedUnlessKey } from "../peer/net/security/key-text.ts";
+import { maxNetworkBytes } from "./environment.ts";
 
 /** @throws HearsayError `bad-option` for an invalid port. 0 is valid: it means any free port */
 export function checkPort(port: number): void {

@@ -1,5 +1,5 @@
 /** Warns the application once if its process has stalled for longer than other peers tolerate. */
-import type { PeerConfig } from "../protocol/core/config.js";
+import type { PeerConfig } from "../protocol/core/config.ts";
 
 /** @returns a function that takes the length of each pause */
 export function pauseWarning(

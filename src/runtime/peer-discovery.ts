@@ -1,12 +1,12 @@
 /** Asks the application's `peers` function for addresses: at the start, while alone, and to find partitions. */
 
-import { WarningLimit } from "../peer/api/events/warning-limit.js";
-import { withoutPasswords } from "../peer/api/messages/redaction.js";
-import type { Schedule } from "../peer/api/scheduling/schedule.js";
-import { quotedUnlessKey } from "../peer/net/security/key-text.js";
-import { type Address, isWildcard, parseConfiguredAddress } from "../protocol/core/model/address.js";
-import { jittered, type Random } from "../protocol/core/random.js";
-import { backoffMs } from "../protocol/core/timing/backoff.js";
+import { WarningLimit } from "../peer/api/events/warning-limit.ts";
+import { withoutPasswords } from "../peer/api/messages/redaction.ts";
+import type { Schedule } from "../peer/api/scheduling/schedule.ts";
+import { quotedUnlessKey } from "../peer/net/security/key-text.ts";
+import { type Address, isWildcard, parseConfiguredAddress } from "../protocol/core/model/address.ts";
+import { jittered, type Random } from "../protocol/core/random.ts";
+import { backoffMs } from "../protocol/core/timing/backoff.ts";
 
 /**
  * Returns the current addresses of other peers, as `ip:port` or `name:port`. The list may be empty, has at most 10,000

@@ -14,16 +14,16 @@
 import { once } from "node:events";
 import { mkdirSync, rmdirSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { processName } from "../peer/api/data-directory.js";
-import { listeningIps } from "../peer/net/addresses/shared-network.js";
-import { isEverywhere, likelyIp, ownAddress } from "../peer/net/addresses/socket-address.js";
-import { createIdentity } from "../peer/net/security/keys.js";
-import { securityOf } from "../peer/net/security/options.js";
-import { isDataDirectory, isOwnFolder } from "../peer/storage/data-directory/layout.js";
-import { Listing } from "../peer/storage/data-directory/listing.js";
-import { ProcessList } from "../peer/storage/data-directory/processes.js";
-import type { PeerId } from "../protocol/core/model/identity.js";
-import { type PeerOptions, settingsOf } from "./peer-options.js";
+import { processName } from "../peer/api/data-directory.ts";
+import { listeningIps } from "../peer/net/addresses/shared-network.ts";
+import { isEverywhere, likelyIp, ownAddress } from "../peer/net/addresses/socket-address.ts";
+import { createIdentity } from "../peer/net/security/keys.ts";
+import { securityOf } from "../peer/net/security/options.ts";
+import { isDataDirectory, isOwnFolder } from "../peer/storage/data-directory/layout.ts";
+import { Listing } from "../peer/storage/data-directory/listing.ts";
+import { ProcessList } from "../peer/storage/data-directory/processes.ts";
+import type { PeerId } from "../protocol/core/model/identity.ts";
+import { type PeerOptions, settingsOf } from "./peer-options.ts";
 
 const connectionsMax = 256;
 /** How long a starting process waits for a tool that has stopped renewing its heartbeat. */

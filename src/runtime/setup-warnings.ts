@@ -1,16 +1,16 @@
 /** Warnings about a setup that starts, but probably does not do what was meant. */
 import { isAbsolute } from "node:path";
-import { HearsayError } from "../peer/api/errors.js";
-import { warnOnce } from "../peer/net/platform/process-warning.js";
-import { mayListVariables, readVariable } from "../peer/net/platform/read-variable.js";
-import { hasCredentials } from "../peer/net/security/options.js";
-import type { SecurityOptions } from "../peer/net/security/security-options.js";
-import { printable } from "../peer/observe/format.js";
-import type { Logger } from "../peer/observe/logger.js";
-import { logWarning } from "../peer/observe/peer-logger.js";
-import { hasOtherGitIgnore } from "../peer/storage/data-directory/git-ignore.js";
-import { realPathOf } from "../peer/storage/real-path.js";
-import { closestVariable, isMistyped, unknownVariables, variablePrefix } from "./variable-names.js";
+import { HearsayError } from "../peer/api/errors.ts";
+import { warnOnce } from "../peer/net/platform/process-warning.ts";
+import { mayListVariables, readVariable } from "../peer/net/platform/read-variable.ts";
+import { hasCredentials } from "../peer/net/security/options.ts";
+import type { SecurityOptions } from "../peer/net/security/security-options.ts";
+import { printable } from "../peer/observe/format.ts";
+import type { Logger } from "../peer/observe/logger.ts";
+import { logWarning } from "../peer/observe/peer-logger.ts";
+import { hasOtherGitIgnore } from "../peer/storage/data-directory/git-ignore.ts";
+import { realPathOf } from "../peer/storage/real-path.ts";
+import { closestVariable, isMistyped, unknownVariables, variablePrefix } from "./variable-names.ts";
 
 /** The options as the application has passed them. They have not been checked yet. */
 interface GivenOptions {

@@ -1,5 +1,5 @@
 /** The names of the environment variables that Hearsay reads, and of those that resemble them. */
-import { nearestName } from "../peer/api/options/nearest-name.js";
+import { nearestName } from "../peer/api/options/nearest-name.ts";
 
 /** The prefix of all of Hearsay's variables. */
 export const variablePrefix = "HEARSAY_";

@@ -5,9 +5,9 @@
  * letting it come too early, and checking then whether it is due. The times of all processes lie side by side in
  * arrays, because reading the process object would often miss the CPU cache.
  */
-import { never } from "../protocol/core/timing/timers.js";
-import { type Endpoint, SimEvent } from "./link-ends.js";
-import type { EventQueue } from "./queue.js";
+import { never } from "../protocol/core/timing/timers.ts";
+import { type Endpoint, SimEvent } from "./link-ends.ts";
+import type { EventQueue } from "./queue.ts";
 
 /** The wake-ups of all processes in a network, by process number. Times use the event queue's clock. */
 export class Alarms<Message> {

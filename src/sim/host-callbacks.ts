@@ -6,8 +6,8 @@
  * network only awaits promises. Turning the event loop after every event would be the simple fix. But real timers would
  * then fire at virtual times that depend on the machine's speed, so the loop turns only while an immediate is pending.
  */
-import { listsImmediates } from "../peer/api/js-runtime.js";
-import { isFake } from "../peer/api/scheduling/is-fake.js";
+import { listsImmediates } from "../peer/api/js-runtime.ts";
+import { isFake } from "../peer/api/scheduling/is-fake.ts";
 
 /**
  * The most event loop turns per call. Code that polls with `setImmediate` always has an immediate pending, and would

@@ -1,10 +1,10 @@
 /** The kernel's state of each side of a link, and the events in the kernel's queue. */
 
-import type { ByteCounter, Dialect, DownReason, LinkId } from "../protocol/core/effects.js";
-import type { Address } from "../protocol/core/model/address.js";
-import type { AckTiming } from "../protocol/core/timing/ack-delay.js";
-import type { Pipe, PipeItem } from "./pipe.js";
-import type { Queued } from "./queue.js";
+import type { ByteCounter, Dialect, DownReason, LinkId } from "../protocol/core/effects.ts";
+import type { Address } from "../protocol/core/model/address.ts";
+import type { AckTiming } from "../protocol/core/timing/ack-delay.ts";
+import type { Pipe, PipeItem } from "./pipe.ts";
+import type { Queued } from "./queue.ts";
 
 /** Kinds of events. Those up to `eased` are inputs of a core. The others stay inside the kernel. */
 export type EventKind =

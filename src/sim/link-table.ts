@@ -5,7 +5,7 @@
  * and a page without links is freed. One small table for all processes stays in the CPU cache, which thousands of
  * tables would not.
  */
-import type { LinkEnd } from "./link-ends.js";
+import type { LinkEnd } from "./link-ends.ts";
 
 const pageBits = 8;
 const pageMask = (1 << pageBits) - 1;

@@ -2,8 +2,8 @@
  * Relayed connections at one virtual relay. Like `net/connections/relay-sockets.ts`, it pairs two links, and forwards
  * data between them.
  */
-import type { Endpoint, LinkEnd, SimEvent } from "./link-ends.js";
-import type { Tcp } from "./tcp.js";
+import type { Endpoint, LinkEnd, SimEvent } from "./link-ends.ts";
+import type { Tcp } from "./tcp.ts";
 
 /** The links that a process relays. Its core never sees them. */
 export class HostedMeetings<Message> {

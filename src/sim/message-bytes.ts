@@ -1,10 +1,10 @@
 /** Computes the size of a message on a link, as the real driver writes it. */
-import type { ClassicMessage } from "../protocol/core/classic.js";
-import type { Message } from "../protocol/core/model/message.js";
-import { encodeClassic } from "../protocol/wire/classic.js";
-import { codecs } from "../protocol/wire/native/messages.js";
-import { FrameWriter } from "../protocol/wire/native.js";
-import type { AnyMessage } from "./virtual-peer.js";
+import type { ClassicMessage } from "../protocol/core/classic.ts";
+import type { Message } from "../protocol/core/model/message.ts";
+import { encodeClassic } from "../protocol/wire/classic.ts";
+import { codecs } from "../protocol/wire/native/messages.ts";
+import { FrameWriter } from "../protocol/wire/native.ts";
+import type { AnyMessage } from "./virtual-peer.ts";
 
 const writer = new FrameWriter();
 /** Size at which the buffer is emptied. The written bytes are only counted. */

@@ -11,20 +11,20 @@
  * network.run(60_000);
  * ```
  */
-import type { Core } from "../protocol/core/effects.js";
-import type { Address } from "../protocol/core/model/address.js";
-import { type Random, seededRandom } from "../protocol/core/random.js";
-import { SimulationError } from "./errors.js";
-import type { SimEvent } from "./link-ends.js";
-import { type LatencyDraw, type LatencyRange, Paths } from "./paths.js";
-import { type MakeCore, Process, type VirtualProcess, type World } from "./process.js";
-import type { Machine } from "./processors/machine.js";
-import type { ProcessorModel } from "./processors/model.js";
-import { Processors } from "./processors/processors.js";
-import { Tcp } from "./tcp.js";
-import { Trace } from "./trace/trace.js";
-import type { Bandwidth } from "./uplink.js";
-import type { VirtualFiles } from "./virtual-file.js";
+import type { Core } from "../protocol/core/effects.ts";
+import type { Address } from "../protocol/core/model/address.ts";
+import { type Random, seededRandom } from "../protocol/core/random.ts";
+import { SimulationError } from "./errors.ts";
+import type { SimEvent } from "./link-ends.ts";
+import { type LatencyDraw, type LatencyRange, Paths } from "./paths.ts";
+import { type MakeCore, Process, type VirtualProcess, type World } from "./process.ts";
+import type { Machine } from "./processors/machine.ts";
+import type { ProcessorModel } from "./processors/model.ts";
+import { Processors } from "./processors/processors.ts";
+import { Tcp } from "./tcp.ts";
+import { Trace } from "./trace/trace.ts";
+import type { Bandwidth } from "./uplink.ts";
+import type { VirtualFiles } from "./virtual-file.ts";
 
 /** A message that has arrived. Times are milliseconds since 1970. */
 export interface Travel<Message> {

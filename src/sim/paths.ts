@@ -5,8 +5,8 @@
  * machine at either end. A process always reaches itself. Packets on their way when a path closes still arrive. A
  * clogged path is open, but holds its packets back until the clog ends.
  */
-import type { Address } from "../protocol/core/model/address.js";
-import type { Random } from "../protocol/core/random.js";
+import type { Address } from "../protocol/core/model/address.ts";
+import type { Random } from "../protocol/core/random.ts";
 
 /** One-way latency in milliseconds. Each packet draws an integer from min to max, with equal probability. */
 export type LatencyRange = readonly [min: number, max: number];

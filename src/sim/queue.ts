@@ -8,7 +8,7 @@
  * Events of one millisecond come out in the order in which they were scheduled. This needs no sorting: when time `t`
  * enters the ring, the heap's events for `t` move there at once, and all events that are added directly come later.
  */
-import { Heap } from "../protocol/core/collections/heap.js";
+import { Heap } from "../protocol/core/collections/heap.ts";
 
 /** The fields that the queue needs in each event. Keeping them there saves an object. Only the queue writes them. */
 export interface Queued<E> {

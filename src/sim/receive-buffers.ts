@@ -5,7 +5,7 @@
  * sender, and arrives too late for the next turn of the event loop. Acks for one window of the sender are then spread
  * over several turns, which looks much like a slow link.
  */
-import type { Endpoint, LinkEnd, SimEvent } from "./link-ends.js";
+import type { Endpoint, LinkEnd, SimEvent } from "./link-ends.ts";
 
 /**
  * The first and the largest size of a receive buffer, which are the defaults of `tcp_rmem` on Linux. The kernel is slow

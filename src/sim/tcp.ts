@@ -7,18 +7,18 @@
  * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 
-import type { Dialect, LinkId } from "../protocol/core/effects.js";
-import { type Address, joinAddress } from "../protocol/core/model/address.js";
-import type { AckTiming } from "../protocol/core/timing/ack-delay.js";
-import { frameHeadBytes } from "../protocol/wire/native/byte-writer.js";
-import { Alarms } from "./alarms.js";
-import { SimulationError } from "./errors.js";
-import { type CloseMode, type Endpoint, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
-import { LinkTable } from "./link-table.js";
-import type { Paths } from "./paths.js";
-import { EventQueue } from "./queue.js";
-import { giveUpMs, keepAliveMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.js";
-import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.js";
+import type { Dialect, LinkId } from "../protocol/core/effects.ts";
+import { type Address, joinAddress } from "../protocol/core/model/address.ts";
+import type { AckTiming } from "../protocol/core/timing/ack-delay.ts";
+import { frameHeadBytes } from "../protocol/wire/native/byte-writer.ts";
+import { Alarms } from "./alarms.ts";
+import { SimulationError } from "./errors.ts";
+import { type CloseMode, type Endpoint, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.ts";
+import { LinkTable } from "./link-table.ts";
+import type { Paths } from "./paths.ts";
+import { EventQueue } from "./queue.ts";
+import { giveUpMs, keepAliveMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.ts";
+import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.ts";
 
 /** The kernel of all processes in a network. Times use the clock of its event queue. */
 export class Tcp<Message> {

@@ -1,6 +1,6 @@
 /** Signatures without cryptography, which would take most of a run's time. */
-import { proofBytes } from "../protocol/core/model/record.js";
-import type { Signatures } from "../protocol/core/model/signatures.js";
+import { proofBytes } from "../protocol/core/model/record.ts";
+import type { Signatures } from "../protocol/core/model/signatures.ts";
 
 const emptyProof = new Uint8Array(proofBytes);
 

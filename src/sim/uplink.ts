@@ -10,12 +10,12 @@
  * of that is left. Above {@link queueHardMaxBytes}, it breaks.
  */
 
-import { progressBytes } from "../protocol/core/effects.js";
-import type { Address } from "../protocol/core/model/address.js";
-import { type LinkEnd, SimEvent } from "./link-ends.js";
-import { Pipe, type PipeItem } from "./pipe.js";
-import type { EventQueue } from "./queue.js";
-import { ReceiveBuffers } from "./receive-buffers.js";
+import { progressBytes } from "../protocol/core/effects.ts";
+import type { Address } from "../protocol/core/model/address.ts";
+import { type LinkEnd, SimEvent } from "./link-ends.ts";
+import { Pipe, type PipeItem } from "./pipe.ts";
+import type { EventQueue } from "./queue.ts";
+import { ReceiveBuffers } from "./receive-buffers.ts";
 
 /** Limits in bytes a second. Default: no limit. */
 export interface Bandwidth {

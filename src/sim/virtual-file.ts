@@ -1,7 +1,7 @@
 /** The file of a shared map in a virtual network. Each change is written to the virtual disk synchronously. */
-import { HearsayError } from "../peer/api/errors.js";
-import type { SavedMap, Snapshot } from "../peer/api/runner.js";
-import type { Entry } from "../protocol/core/model/message.js";
+import { HearsayError } from "../peer/api/errors.ts";
+import type { SavedMap, Snapshot } from "../peer/api/runner.ts";
+import type { Entry } from "../protocol/core/model/message.ts";
 
 /** The files of a virtual network, by path. */
 export type VirtualFiles = Map<string, { readonly map: string; readonly entries: Map<string, Entry> }>;

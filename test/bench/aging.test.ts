@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { trendOf } from "../../bench/aging/growth.js";
-import { deploymentRows, emptiedRows, usageRows } from "../../bench/aging/rows.js";
-import { seededRandom } from "../../src/protocol/core/random.js";
+import { trendOf } from "../../bench/aging/growth.ts";
+import { deploymentRows, emptiedRows, usageRows } from "../../bench/aging/rows.ts";
+import { seededRandom } from "../../src/protocol/core/random.ts";
 
 const series = <Value>(valueAt: (day: number) => Value) => Array.from({ length: 28 }, (_, day) => valueAt(day));
 const missed = (rows: { figure: string; met: boolean | null }[]) =>

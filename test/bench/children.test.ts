@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
-import { allKilled, ended, nextMessage, order } from "../../bench/children.js";
+import { allKilled, ended, nextMessage, order } from "../../bench/children.ts";
 
 /** Runs code in a process that has a channel to this one. */
 function start(code: string): ChildProcess {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type Call, emptyHistory, type History } from "../../bench/fleet/history.js";
-import { calmAfterMs, growthOf, knownDeadAfterMs, outcomesOf, wrongDeaths } from "../../bench/fleet/outcomes.js";
-import { rowsOf } from "../../bench/fleet/rows.js";
+import { type Call, emptyHistory, type History } from "../../bench/fleet/history.ts";
+import { calmAfterMs, growthOf, knownDeadAfterMs, outcomesOf, wrongDeaths } from "../../bench/fleet/outcomes.ts";
+import { rowsOf } from "../../bench/fleet/rows.ts";
 
 const life = (index: number, more: Partial<History> = {}): History => ({
   ...emptyHistory(index),

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ipOf } from "../../bench/gossip/hosts.js";
-import { delaysOf, Observations } from "../../bench/gossip/observations.js";
-import { p99Of } from "../../bench/gossip/parts.js";
-import { gossipTable } from "../../bench/gossip/rows.js";
-import { lackOf, readSerfLog } from "../../bench/gossip/systems.js";
-import { takeTurns } from "../../bench/gossip/turns.js";
+import { ipOf } from "../../bench/gossip/hosts.ts";
+import { delaysOf, Observations } from "../../bench/gossip/observations.ts";
+import { p99Of } from "../../bench/gossip/parts.ts";
+import { gossipTable } from "../../bench/gossip/rows.ts";
+import { lackOf, readSerfLog } from "../../bench/gossip/systems.ts";
+import { takeTurns } from "../../bench/gossip/turns.ts";
 
 const readings = { killNoticedS: { value: 1 } };
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { type AssignedRole, rolesOf } from "../../bench/harness/loads.js";
-import { lastDeliveryAt, type Measured, measuredOf, type Report } from "../../bench/harness/measured.js";
-import { orderOf, quantileOfRounds, ratioOf } from "../../bench/harness/rounds.js";
-import { type Row, rowsOf } from "../../bench/harness/rows.js";
-import { harnessTable } from "../../bench/harness/table.js";
-import { presets } from "../../bench/messaging/compare.js";
-import { sum } from "../../bench/statistics.js";
-import { catalog, rivalOf, type Systems, withBaseline } from "../../bench/systems/catalog.js";
+import { type AssignedRole, rolesOf } from "../../bench/harness/loads.ts";
+import { lastDeliveryAt, type Measured, measuredOf, type Report } from "../../bench/harness/measured.ts";
+import { orderOf, quantileOfRounds, ratioOf } from "../../bench/harness/rounds.ts";
+import { type Row, rowsOf } from "../../bench/harness/rows.ts";
+import { harnessTable } from "../../bench/harness/table.ts";
+import { presets } from "../../bench/messaging/compare.ts";
+import { sum } from "../../bench/statistics.ts";
+import { catalog, rivalOf, type Systems, withBaseline } from "../../bench/systems/catalog.ts";
 
 const { hearsay, unretained, jetstream, nats, mesh } = catalog;
 

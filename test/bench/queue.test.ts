@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { inTurns, valuesOf } from "../../bench/queue/defaults/plan.js";
-import { row } from "../../bench/queue/rows.js";
+import { inTurns, valuesOf } from "../../bench/queue/defaults/plan.ts";
+import { row } from "../../bench/queue/rows.ts";
 
 test("the systems take turns in changing order, and each gets the median of its own rounds", async () => {
   const turns: string[] = [];

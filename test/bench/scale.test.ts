@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { scalePicture } from "../../bench/scale/picture.js";
-import { rowOf, scaleTable } from "../../bench/scale/rows.js";
+import { scalePicture } from "../../bench/scale/picture.ts";
+import { rowOf, scaleTable } from "../../bench/scale/rows.ts";
 
 const sound = {
   phase: "kill",

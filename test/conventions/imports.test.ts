@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import * as library from "../../src/index.js";
-import * as simulator from "../../src/sim/index.js";
+import * as library from "../../src/index.ts";
+import * as simulator from "../../src/sim/index.ts";
 
 /** What an installed file loads: packages by name, also those within the files, and the sources that these were made of. */
 function loadedBy(entry: string): {

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { tempFolder } from "../support/cleanup.js";
+import { tempFolder } from "../support/cleanup.ts";
 
 type Planted = readonly [path: string, code: string, rule: string];
 
@@ -42,7 +42,7 @@ const refused: readonly Planted[] = [
   ["tools/lab/experiments/sockets.ts", 'import "../../../src/peer/net/x.js";', "plugin"],
   ["web/graph/page.ts", 'import "../dashboard/x.js";', "plugin"],
   ["web/dashboard/core.ts", 'import "../../src/protocol/core/x.js";', "plugin"],
-  ["web/dashboard/values.tsx", 'import { x } from "../../src/operate/http/schemas.js";\nx();', "plugin"],
+  ["web/dashboard/values.tsx", 'import { x } from "../../src/operate/http/schemas.ts";\nx();', "plugin"],
   ["web/dashboard/files.ts", 'import "node:fs";', "noNodejsModules"],
   ["src/protocol/core/session/node.ts", 'import "node:timers/promises";', "noRestrictedImports"],
   ["src/protocol/wire/package.ts", 'import "@scope/package";', "noRestrictedImports"],
@@ -64,7 +64,7 @@ const accepted = {
   "src/durable/queue/entry/open-queue.ts": 'import "../host/x.js";',
   "src/peer/net/security/fine.ts":
     'import "node:tls";\nimport "../../../protocol/wire/x.js";\nimport "../x.js";\nDate.now();',
-  "web/dashboard/fine.ts": 'import type { X } from "../../src/operate/http/schemas.js";\nexport type Y = X;',
+  "web/dashboard/fine.ts": 'import type { X } from "../../src/operate/http/schemas.ts";\nexport type Y = X;',
 };
 
 const folder = tempFolder();

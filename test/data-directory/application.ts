@@ -5,9 +5,9 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
-import type { Machine } from "../peer/net/namespaces/machines.js";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import type { Machine } from "../peer/net/namespaces/machines.ts";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 export const memberProgram = fileURLToPath(new URL("member.mjs", import.meta.url));
 

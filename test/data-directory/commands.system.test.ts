@@ -2,14 +2,14 @@ import { randomUUID } from "node:crypto";
 import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { createPeer, type Peer } from "../../src/index.js";
-import { networkOfDirectory } from "../../src/peer/storage/data-directory/layout.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
-import { diagnosisOf } from "../operate/cli/doctor-findings.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer, type Peer } from "../../src/index.ts";
+import { networkOfDirectory } from "../../src/peer/storage/data-directory/layout.ts";
+import { buildRelease, hasRelease, releases } from "../../tools/build/release.ts";
+import { diagnosisOf } from "../operate/cli/doctor-findings.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const workshop = new Workshop();
 

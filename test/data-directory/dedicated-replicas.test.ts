@@ -1,7 +1,7 @@
 /** Dedicated replicas with data directories, which are observers. */
 import { expect, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { createTestNetwork, type Peer } from "../../src/index.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer } from "../../src/index.ts";
 
 test("without any application, a replica that drains still passes its vote to the one that stays", async () => {
   const network = await createTestNetwork({ dataDir: ["a", "b", "c"], peers: 0, seeds: 1, latencyMs: [1, 2] });

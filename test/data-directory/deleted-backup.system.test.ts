@@ -5,12 +5,12 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { fileNameOf } from "../../src/durable/queue/file/file-names.js";
-import { deleteQueue, localQueues, openQueue } from "../../src/durable/queue/index.js";
-import { catalogNameOf } from "../../src/durable/queue/model/catalog-entry.js";
-import { createPeer, type Peer } from "../../src/index.js";
-import { Workshop } from "../operate/cli/running.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { fileNameOf } from "../../src/durable/queue/file/file-names.ts";
+import { deleteQueue, localQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { catalogNameOf } from "../../src/durable/queue/model/catalog-entry.ts";
+import { createPeer, type Peer } from "../../src/index.ts";
+import { Workshop } from "../operate/cli/running.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
 
 const queueFilesIn = (folder: string) =>
   readdirSync(folder).filter((name) => /\.queue(?!\.lock)/.test(name) && name !== fileNameOf(catalogNameOf()));

@@ -2,12 +2,12 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { openQueue, type Queue } from "../../src/durable/queue/index.js";
-import { createPeer, type Peer } from "../../src/index.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { Workshop } from "../operate/cli/running.js";
-import { closedAtEnd } from "../support/cleanup.js";
-import { Application, type Member, type Role } from "./application.js";
+import { openQueue, type Queue } from "../../src/durable/queue/index.ts";
+import { createPeer, type Peer } from "../../src/index.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { Workshop } from "../operate/cli/running.ts";
+import { closedAtEnd } from "../support/cleanup.ts";
+import { Application, type Member, type Role } from "./application.ts";
 
 export class Fleet {
   readonly app = new Application();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { Application } from "./application.js";
-import { containers, hasContainers, killAtRandom } from "./random-kills.js";
+import { Application } from "./application.ts";
+import { containers, hasContainers, killAtRandom } from "./random-kills.ts";
 
 test("simultaneous starts and random kills lose no accepted job", () => killAtRandom(1, 8));
 

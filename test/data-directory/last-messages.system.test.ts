@@ -4,11 +4,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { hiddenNameOf, writeEntry } from "../../src/peer/storage/data-directory/entries.js";
-import { ProcessList } from "../../src/peer/storage/data-directory/processes.js";
-import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import { createPeer } from "../../src/index.ts";
+import { hiddenNameOf, writeEntry } from "../../src/peer/storage/data-directory/entries.ts";
+import { ProcessList } from "../../src/peer/storage/data-directory/processes.ts";
+import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 /** A worker that blocks until it is released, and then publishes its results before it has read its sockets. */
 async function startWorker(dataDir: string) {

@@ -4,9 +4,9 @@ import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ProcessList } from "../../src/peer/storage/data-directory/processes.js";
-import { socketNameOf } from "../../src/peer/storage/data-directory/sockets.js";
-import { tempFolder } from "../support/cleanup.js";
+import { ProcessList } from "../../src/peer/storage/data-directory/processes.ts";
+import { socketNameOf } from "../../src/peer/storage/data-directory/sockets.ts";
+import { tempFolder } from "../support/cleanup.ts";
 
 test.skipIf(process.platform === "win32").each([
   ["removing", (list: ProcessList) => list.remove("dead")],

@@ -1,8 +1,8 @@
 /** The steps of docs/operate/queues.md, in real processes under load. */
 import { describe, expect, test } from "vitest";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { tempFolder } from "../support/cleanup.js";
-import { Fleet } from "./fleet.js";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { Fleet } from "./fleet.ts";
 
 test("one machine grows to three and five, shrinks to three, and is replaced twice, without a command", async () => {
   const fleet = await Fleet.create({ usesBullmq: true });

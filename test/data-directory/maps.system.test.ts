@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { Workshop } from "../operate/cli/running.js";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { Workshop } from "../operate/cli/running.ts";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
 
 const program = fileURLToPath(new URL("./maps-program.mjs", import.meta.url));
 

@@ -16,16 +16,16 @@ import {
 import { join } from "node:path";
 import { Queue } from "bullmq";
 import { describe, expect, test } from "vitest";
-import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/durable/queue/file/file-names.js";
-import { listQueues, localQueues, openQueue } from "../../src/durable/queue/index.js";
-import { createPeer, type PeerOptions } from "../../src/index.js";
-import { createBackendFactory } from "../../src/integrations/bullmq/index.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { passLock, readLock } from "../../src/peer/storage/data-directory/lock.js";
-import { listed } from "../durable/queue/support/world.js";
-import { Machine } from "../peer/net/namespaces/machines.js";
-import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/durable/queue/file/file-names.ts";
+import { listQueues, localQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer, type PeerOptions } from "../../src/index.ts";
+import { createBackendFactory } from "../../src/integrations/bullmq/index.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { passLock, readLock } from "../../src/peer/storage/data-directory/lock.ts";
+import { listed } from "../durable/queue/support/world.ts";
+import { Machine } from "../peer/net/namespaces/machines.ts";
+import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 const newPath = () => join(tempFolder(), "data");
 const isPosix = process.platform !== "win32";

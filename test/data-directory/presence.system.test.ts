@@ -6,17 +6,17 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { createPeer } from "../../src/index.js";
-import { writeEntry } from "../../src/peer/storage/data-directory/entries.js";
-import { heartbeatFileOf, renewHeartbeat, startHeartbeat } from "../../src/peer/storage/data-directory/heartbeat.js";
-import { passLock, readLock } from "../../src/peer/storage/data-directory/lock.js";
-import { ProcessList } from "../../src/peer/storage/data-directory/processes.js";
-import { listed } from "../durable/queue/support/world.js";
-import { Machine } from "../peer/net/namespaces/machines.js";
-import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
-import { Application } from "./application.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer } from "../../src/index.ts";
+import { writeEntry } from "../../src/peer/storage/data-directory/entries.ts";
+import { heartbeatFileOf, renewHeartbeat, startHeartbeat } from "../../src/peer/storage/data-directory/heartbeat.ts";
+import { passLock, readLock } from "../../src/peer/storage/data-directory/lock.ts";
+import { ProcessList } from "../../src/peer/storage/data-directory/processes.ts";
+import { listed } from "../durable/queue/support/world.ts";
+import { Machine } from "../peer/net/namespaces/machines.ts";
+import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
+import { Application } from "./application.ts";
 
 describe.runIf(process.platform !== "win32")("a busy service", () => {
   /** Longer than the default timeouts of a join and of a publication. */

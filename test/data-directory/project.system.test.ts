@@ -5,10 +5,10 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { createPeer } from "../../src/index.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer } from "../../src/index.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 const execute = promisify(execFile);
 const imported = (code: string) =>

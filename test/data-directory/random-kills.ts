@@ -3,10 +3,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { Machine, switchIp } from "../peer/net/namespaces/machines.js";
-import { until } from "../support/patience.js";
-import { Application, type Member } from "./application.js";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { Machine, switchIp } from "../peer/net/namespaces/machines.ts";
+import { until } from "../support/patience.ts";
+import { Application, type Member } from "./application.ts";
 
 const slots = 4;
 const isRequired = process.env.CI === "true" || process.env.HEARSAY_REQUIRE_NAMESPACES === "1";

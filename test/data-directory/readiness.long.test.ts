@@ -1,10 +1,10 @@
 /** How long a process that has just started waits for its directory's seat before it is ready. */
 import { expect, test, vi } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { registryOf } from "../../src/durable/queue/internal.js";
-import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.js";
-import { SeatReadiness } from "../../src/operate/http/seat-readiness.js";
-import { extensionKey } from "../../src/peer/api/extension.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { registryOf } from "../../src/durable/queue/internal.ts";
+import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.ts";
+import { SeatReadiness } from "../../src/operate/http/seat-readiness.ts";
+import { extensionKey } from "../../src/peer/api/extension.ts";
 
 /** Three machines with a backlog that takes many round trips to copy. */
 async function fleet() {

@@ -1,11 +1,11 @@
 /** `hearsay queue retire`, in real processes under load. */
 import { expect, test } from "vitest";
-import { reinstateDirectory, retireDirectory } from "../../src/durable/queue/index.js";
-import { createPeer } from "../../src/index.js";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { Workshop } from "../operate/cli/running.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { Fleet } from "./fleet.js";
+import { reinstateDirectory, retireDirectory } from "../../src/durable/queue/index.ts";
+import { createPeer } from "../../src/index.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { Workshop } from "../operate/cli/running.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { Fleet } from "./fleet.ts";
 
 test("three machines retire at once, and are then killed without the loss of a job", async () => {
   const fleet = await Fleet.create({ usesBullmq: true });

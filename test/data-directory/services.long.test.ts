@@ -2,12 +2,12 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { memberOf, queuePrefix } from "../../src/durable/queue/group/members.js";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { createPeer, createTestNetwork, type Peer } from "../../src/index.js";
-import { ProfileKeeper, readProfile } from "../../src/peer/storage/data-directory/profile.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import { memberOf, queuePrefix } from "../../src/durable/queue/group/members.ts";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer, createTestNetwork, type Peer } from "../../src/index.ts";
+import { ProfileKeeper, readProfile } from "../../src/peer/storage/data-directory/profile.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 afterEach(() => void vi.unstubAllEnvs());
 

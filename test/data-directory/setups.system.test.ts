@@ -1,11 +1,11 @@
 /** What `hearsay doctor` says about the number of a queue's data directories, and about other services' queues. */
 import { randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
-import { openQueue, type Queue } from "../../src/durable/queue/index.js";
-import { createPeer, type Peer } from "../../src/index.js";
-import { diagnosisOf } from "../operate/cli/doctor-findings.js";
-import { Workshop } from "../operate/cli/running.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { openQueue, type Queue } from "../../src/durable/queue/index.ts";
+import { createPeer, type Peer } from "../../src/index.ts";
+import { diagnosisOf } from "../operate/cli/doctor-findings.ts";
+import { Workshop } from "../operate/cli/running.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
 
 /** Starts one machine for each name. It opens the queue of that name. A name such as `shop@a` also gives its zone. */
 async function deployment(...names: string[]) {

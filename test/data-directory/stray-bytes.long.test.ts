@@ -3,13 +3,13 @@ import { readdirSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { localQueues, openQueue } from "../../src/durable/queue/index.js";
-import { createPeer } from "../../src/index.js";
-import { encodeFrame, noBytes } from "../../src/peer/api/short-path/frames.js";
-import { socketNameOf } from "../../src/peer/storage/data-directory/sockets.js";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { hooksOf } from "../durable/queue/support/world.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { localQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer } from "../../src/index.ts";
+import { encodeFrame, noBytes } from "../../src/peer/api/short-path/frames.ts";
+import { socketNameOf } from "../../src/peer/storage/data-directory/sockets.ts";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { hooksOf } from "../durable/queue/support/world.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
 
 async function start(dataDir: string, options = {}) {
   const peer = closedAtEnd(await createPeer({ dataDir, maxPauseMs: 60_000, ...options }));

@@ -1,9 +1,9 @@
 /** Three data directories in this process, which are the voters of a queue with ten jobs. */
 import { randomUUID } from "node:crypto";
 import { expect } from "vitest";
-import { openQueue, type Queue } from "../../src/durable/queue/index.js";
-import { createPeer, type Peer } from "../../src/index.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { openQueue, type Queue } from "../../src/durable/queue/index.ts";
+import { createPeer, type Peer } from "../../src/index.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
 
 export async function threeMachines() {
   const access = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };

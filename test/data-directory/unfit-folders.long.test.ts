@@ -3,10 +3,10 @@ import { readdirSync } from "node:fs";
 import { Server } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { checkDirectory } from "../../src/operate/cli/commands/doctor/data-directory.js";
-import { explainRefusal } from "../../src/peer/storage/data-directory/layout.js";
-import { tempFolder } from "../support/cleanup.js";
+import { createPeer } from "../../src/index.ts";
+import { checkDirectory } from "../../src/operate/cli/commands/doctor/data-directory.ts";
+import { explainRefusal } from "../../src/peer/storage/data-directory/layout.ts";
+import { tempFolder } from "../support/cleanup.ts";
 
 const system = vi.hoisted(() => ({ hasLinks: true }));
 const failure = (syscall: string, code: string) => Object.assign(new Error(`${syscall} ${code}`), { code, syscall });

@@ -3,12 +3,12 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import * as today from "../../src/index.js";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
-import { Application, memberProgram } from "./application.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import * as today from "../../src/index.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
+import { Application, memberProgram } from "./application.ts";
 
 describe.runIf(process.env.CI || hasRelease(lastRelease))(`with release ${lastRelease.version}`, () => {
   const libraries = { old: today, new: today };

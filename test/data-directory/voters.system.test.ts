@@ -1,15 +1,15 @@
 /** What the commands, the admin endpoint and the dashboard say and do while voters are missing. */
 import { randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
-import { localQueues, openQueue } from "../../src/durable/queue/index.js";
-import { createPeer, type PeerOptions } from "../../src/index.js";
-import { queueMetrics } from "../../src/operate/http/queue-metrics.js";
-import { diagnosisOf } from "../operate/cli/doctor-findings.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { expectAccessible } from "../web/accessibility.js";
-import { hasBrowser, launchBrowser, watchedPage } from "../web/browser.js";
-import { threeMachines } from "./three-machines.js";
+import { localQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer, type PeerOptions } from "../../src/index.ts";
+import { queueMetrics } from "../../src/operate/http/queue-metrics.ts";
+import { diagnosisOf } from "../operate/cli/doctor-findings.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { expectAccessible } from "../web/accessibility.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "../web/browser.ts";
+import { threeMachines } from "./three-machines.ts";
 
 const workshop = new Workshop();
 const matching = (pattern: RegExp | string) => expect.stringMatching(pattern);

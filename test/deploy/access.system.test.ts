@@ -3,9 +3,9 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { StatefulSet } from "kubernetes-types/apps/v1.js";
 import { expect, test } from "vitest";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { type ComposeFile, objectsIn, variablesOf } from "./shipped.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { type ComposeFile, objectsIn, variablesOf } from "./shipped.ts";
 
 interface Shipped {
   readonly path: string;

@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { tempFolder } from "../support/cleanup.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { tempFolder } from "../support/cleanup.ts";
 
 const hasPromtool = process.env.CI === "true" || spawnSync("which", ["promtool"]).status === 0;
 const rulesFile = resolve("deploy/prometheus-rules.yaml");

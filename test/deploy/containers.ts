@@ -7,10 +7,10 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
-import { atEnd, tempFolder } from "../support/cleanup.js";
-import { runToEnd } from "../support/exit-codes.js";
-import { patienceMs, until } from "../support/patience.js";
-import { type Steps, scriptOf } from "./dockerfile.js";
+import { atEnd, tempFolder } from "../support/cleanup.ts";
+import { runToEnd } from "../support/exit-codes.ts";
+import { patienceMs, until } from "../support/patience.ts";
+import { type Steps, scriptOf } from "./dockerfile.ts";
 
 const run = promisify(execFile);
 

@@ -3,11 +3,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { join, resolve } from "node:path";
 import type { StatefulSet } from "kubernetes-types/apps/v1.js";
 import { afterAll, describe, expect, test } from "vitest";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { tempFolder } from "../support/cleanup.js";
-import { freePorts } from "../support/ports.js";
-import { type ComposeFile, objectsIn, variablesOf } from "./shipped.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { freePorts } from "../support/ports.ts";
+import { type ComposeFile, objectsIn, variablesOf } from "./shipped.ts";
 
 type Variables = Record<string, string | undefined>;
 

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { hasNoMachines } from "../environments/programs.js";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { scriptOf } from "./dockerfile.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { hasNoMachines } from "../environments/programs.ts";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { scriptOf } from "./dockerfile.ts";
 
 const folder = tempFolder();
 const context = join(folder, "context");

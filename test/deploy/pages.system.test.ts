@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { Workshop } from "../operate/cli/running.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { Workshop } from "../operate/cli/running.ts";
 
 const workshop = new Workshop();
 

@@ -3,10 +3,10 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Container } from "kubernetes-types/core/v1.js";
 import { expect, test } from "vitest";
-import { hasNoMachines } from "../environments/programs.js";
-import { runToEnd } from "../support/exit-codes.js";
-import { patienceMs } from "../support/patience.js";
-import { objectsIn } from "./shipped.js";
+import { hasNoMachines } from "../environments/programs.ts";
+import { runToEnd } from "../support/exit-codes.ts";
+import { patienceMs } from "../support/patience.ts";
+import { objectsIn } from "./shipped.ts";
 
 const containers = readdirSync("deploy", { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".yaml"))

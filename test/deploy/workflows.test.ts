@@ -1,6 +1,6 @@
 import { readdirSync } from "node:fs";
 import { expect, test } from "vitest";
-import { objectsIn } from "./shipped.js";
+import { objectsIn } from "./shipped.ts";
 
 test("every job of the workflows names the version of its runner, so a new image can't break a release", () => {
   const runners = readdirSync(".github/workflows")

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import type { StatefulSet } from "kubernetes-types/apps/v1.js";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { localQueues, openQueue } from "../../src/durable/queue/index.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { tempFolder } from "../support/cleanup.js";
-import { variablesOf } from "./shipped.js";
+import { localQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { variablesOf } from "./shipped.ts";
 
 const folder = tempFolder();
 const objects = [

@@ -8,20 +8,20 @@ import cron from "node-cron";
 import { Registry } from "prom-client";
 import { Server } from "socket.io";
 import { expect, test } from "vitest";
-import * as keys from "../../src/durable/keys/index.js";
-import * as queue from "../../src/durable/queue/index.js";
-import * as shards from "../../src/durable/shards/index.js";
-import * as hearsay from "../../src/index.js";
-import * as crossws from "../../src/integrations/adapters/crossws.js";
-import * as graphql from "../../src/integrations/adapters/graphql.js";
-import * as nodeCron from "../../src/integrations/adapters/node-cron.js";
-import * as socketIo from "../../src/integrations/adapters/socket.io.js";
-import * as otel from "../../src/integrations/otel/index.js";
-import * as redis from "../../src/integrations/redis/index.js";
-import * as admin from "../../src/operate/admin/index.js";
-import * as sim from "../../src/sim/index.js";
-import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import * as keys from "../../src/durable/keys/index.ts";
+import * as queue from "../../src/durable/queue/index.ts";
+import * as shards from "../../src/durable/shards/index.ts";
+import * as hearsay from "../../src/index.ts";
+import * as crossws from "../../src/integrations/adapters/crossws.ts";
+import * as graphql from "../../src/integrations/adapters/graphql.ts";
+import * as nodeCron from "../../src/integrations/adapters/node-cron.ts";
+import * as socketIo from "../../src/integrations/adapters/socket.io.ts";
+import * as otel from "../../src/integrations/otel/index.ts";
+import * as redis from "../../src/integrations/redis/index.ts";
+import * as admin from "../../src/operate/admin/index.ts";
+import * as sim from "../../src/sim/index.ts";
+import { linkedPeers, startTestPeer } from "../support/api/loopback.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
 
 /** Files whose examples are not complete, with what the reader has to supply. */
 const fragments: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 /** The doc comments are the reference of the API: users read them in their editor, and the site is made from them. */
 import { expect, test } from "vitest";
-import { classicPeerDefaults, peerDefaults, seedDefaults } from "../../src/index.js";
-import { scenarioDefaults, workCosts } from "../../src/sim/index.js";
-import { type Declaration, publicDeclarations } from "./declarations.js";
+import { classicPeerDefaults, peerDefaults, seedDefaults } from "../../src/index.ts";
+import { scenarioDefaults, workCosts } from "../../src/sim/index.ts";
+import { type Declaration, publicDeclarations } from "./declarations.ts";
 
 // Retired tunables are still in the types, so that old programs compile, but there is nothing to say about them.
 const declarations = publicDeclarations(process.cwd());

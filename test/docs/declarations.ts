@@ -1,7 +1,7 @@
 /** The public declarations of all entry points, with the doc comments that an editor shows for them. */
 import { relative } from "node:path";
 import { type Checker, type Symbol as Declared, SignatureKind, SymbolFlags, type Type } from "typescript/sync";
-import { isOurs, isPublic, withEntries } from "../../tools/build/surface/entries.js";
+import { isOurs, isPublic, withEntries } from "../../tools/build/surface/entries.ts";
 
 /** An export, or a member of an exported type. */
 export interface Declaration {

@@ -5,8 +5,8 @@ import { Agent, request } from "node:http";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { inTime, patienceMs } from "../support/patience.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { inTime, patienceMs } from "../support/patience.ts";
 
 const run = promisify(execFile);
 

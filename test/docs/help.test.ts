@@ -1,8 +1,8 @@
 /** `--help` is the reference of the command line, so it must be complete. */
 import type { Option } from "commander";
 import { describe, expect, test } from "vitest";
-import { makeProgram } from "../../src/operate/cli/program.js";
-import { helpColumns, helpOf, withSubcommands } from "../../tools/build/help.js";
+import { makeProgram } from "../../src/operate/cli/program.ts";
+import { helpColumns, helpOf, withSubcommands } from "../../tools/build/help.ts";
 
 const commands = withSubcommands(makeProgram());
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path/posix";
-import { anchorOf } from "../../tools/build/anchors.js";
+import { anchorOf } from "../../tools/build/anchors.ts";
 
 /** A page without its blocks of code. */
 export const proseOf = (path: string) => readFileSync(path, "utf8").replace(/^ *```[\s\S]*?^ *```$/gm, "");

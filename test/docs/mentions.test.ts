@@ -1,7 +1,7 @@
 /** Messages, comments and deployment files send their readers to pages, which must not have moved. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { anchorsOf } from "./links.js";
+import { anchorsOf } from "./links.ts";
 
 /** Folders that are installed or generated. */
 const skipped = /(?:^|\/)(?:node_modules|dist)$|^tools\/site\/(?:pages|declarations|\.vitepress\/cache)$/;

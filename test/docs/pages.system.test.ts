@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { patienceMs, until } from "../support/patience.js";
+import { patienceMs, until } from "../support/patience.ts";
 
 const run = promisify(execFile);
 

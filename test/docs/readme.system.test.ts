@@ -6,9 +6,9 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
+import { tempFolder } from "../support/cleanup.ts";
+import { patienceMs } from "../support/patience.ts";
+import { freePorts } from "../support/ports.ts";
 
 const run = promisify(execFile);
 const readme = readFileSync("README.md", "utf8");

@@ -1,8 +1,8 @@
 /** The few tables that the manual keeps. All other reference is in doc comments and help texts. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import * as api from "../../src/index.js";
-import { peerConfig } from "../../src/protocol/core/config.js";
+import * as api from "../../src/index.ts";
+import { peerConfig } from "../../src/protocol/core/config.ts";
 
 function page(name: string): string {
   return readFileSync(`docs/${name}.md`, "utf8");

@@ -8,10 +8,10 @@ import { build as esbuild } from "esbuild";
 import { build as rolldown } from "rolldown";
 import { beforeAll, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
-import { projectWith } from "./project.js";
-import { hasNoOthers, within } from "./runtimes.js";
+import { tempFolder } from "../support/cleanup.ts";
+import { patienceMs } from "../support/patience.ts";
+import { projectWith } from "./project.ts";
+import { hasNoOthers, within } from "./runtimes.ts";
 
 const entries = Object.keys(manifest.exports)
   .filter((name) => name !== "./package.json")

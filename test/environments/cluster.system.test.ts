@@ -1,9 +1,9 @@
 /** Several processes of one program under `node:cluster`, which process managers use as well: each is a peer of its own. */
 import cluster from "node:cluster";
 import { expect, test } from "vitest";
-import { killedAtEnd } from "../support/cleanup.js";
-import { freePort } from "../support/ports.js";
-import { type Answer, answersOf, program, type Role } from "./programs.js";
+import { killedAtEnd } from "../support/cleanup.ts";
+import { freePort } from "../support/ports.ts";
+import { type Answer, answersOf, program, type Role } from "./programs.ts";
 
 function fork(role: Role): () => Promise<Answer> {
   cluster.setupPrimary({ exec: program, execArgv: [], args: [JSON.stringify(role)], silent: true });

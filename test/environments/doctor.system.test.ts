@@ -1,12 +1,12 @@
 /** `hearsay doctor` between machines of its own, where addresses and firewalls can be wrong. */
 import { execFileSync } from "node:child_process";
 import { beforeAll, describe, expect, test } from "vitest";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { diagnosisOf } from "../operate/cli/doctor-findings.js";
-import { type Running, until, Workshop } from "../operate/cli/running.js";
-import { Land } from "../peer/net/namespaces/land.js";
-import { atEnd } from "../support/cleanup.js";
-import { hasNoMachines } from "./programs.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { diagnosisOf } from "../operate/cli/doctor-findings.ts";
+import { type Running, until, Workshop } from "../operate/cli/running.ts";
+import { Land } from "../peer/net/namespaces/land.ts";
+import { atEnd } from "../support/cleanup.ts";
+import { hasNoMachines } from "./programs.ts";
 
 describe.skipIf(hasNoMachines)("hearsay doctor on other machines (needs Linux, root and nftables)", () => {
   const workshop = new Workshop();

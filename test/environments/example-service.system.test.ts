@@ -7,10 +7,10 @@ import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { createPeer } from "../../src/index.js";
-import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { installPacked } from "../support/pack.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { createPeer } from "../../src/index.ts";
+import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { installPacked } from "../support/pack.ts";
 
 /** An SDK that prints each span. */
 const tracing = `

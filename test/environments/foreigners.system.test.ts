@@ -8,25 +8,25 @@ import { spawn } from "node:child_process";
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { createIdentity } from "../../src/peer/net/security/keys.js";
-import { securityOf } from "../../src/peer/net/security/options.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import type { Proof } from "../../src/peer/net/security/security.js";
-import type { SecurityOptions } from "../../src/peer/net/security/security-options.js";
-import { splitAddress } from "../../src/protocol/core/model/address.js";
+import { createPeer } from "../../src/index.ts";
+import { createIdentity } from "../../src/peer/net/security/keys.ts";
+import { securityOf } from "../../src/peer/net/security/options.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import type { Proof } from "../../src/peer/net/security/security.ts";
+import type { SecurityOptions } from "../../src/peer/net/security/security-options.ts";
+import { splitAddress } from "../../src/protocol/core/model/address.ts";
 import {
   type Hello,
   heartbeatCapability,
   sessionCapability,
   topicsCapability,
-} from "../../src/protocol/core/model/message.js";
-import { distrustNotice, encodeNative, nativePreamble } from "../../src/protocol/wire/native.js";
-import { environment } from "../../src/runtime/environment.js";
-import { TestAuthority } from "../peer/net/security/test-authority.js";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { type Answer, answersOf, program, type Role } from "./programs.js";
-import { hasNoOthers, others, type Runtime } from "./runtimes.js";
+} from "../../src/protocol/core/model/message.ts";
+import { distrustNotice, encodeNative, nativePreamble } from "../../src/protocol/wire/native.ts";
+import { environment } from "../../src/runtime/environment.ts";
+import { TestAuthority } from "../peer/net/security/test-authority.ts";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { type Answer, answersOf, program, type Role } from "./programs.ts";
+import { hasNoOthers, others, type Runtime } from "./runtimes.ts";
 
 const runtimes: Readonly<Record<string, Runtime>> = { "this Node.js": [process.execPath], ...others };
 const folder = tempFolder();

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { patienceMs } from "../support/patience.js";
+import { patienceMs } from "../support/patience.ts";
 
 /** The application has loaded these first, so their own effects don't count. The snapshot includes their exports. */
 const librariesByEntry = {

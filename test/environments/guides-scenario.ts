@@ -7,10 +7,10 @@ import { once } from "node:events";
 import { copyFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { atEnd, tempFolder } from "../support/cleanup.js";
-import { installPacked } from "../support/pack.js";
-import { patienceMs } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
+import { atEnd, tempFolder } from "../support/cleanup.ts";
+import { installPacked } from "../support/pack.ts";
+import { patienceMs } from "../support/patience.ts";
+import { freePorts } from "../support/ports.ts";
 
 const places = [0, 1, 2];
 /** The index of the server that keeps no file. */

@@ -2,8 +2,8 @@
 import type { ChildProcess } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Land } from "../peer/net/namespaces/land.js";
-import { answersOf, hasNoMachines, runOn } from "./programs.js";
+import { Land } from "../peer/net/namespaces/land.ts";
+import { answersOf, hasNoMachines, runOn } from "./programs.ts";
 
 describe.skipIf(hasNoMachines)("machines that share one DNS name", () => {
   const children: ChildProcess[] = [];

@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { freePorts } from "../support/ports.js";
-import { hasNoMachines } from "./programs.js";
-import { projectWith } from "./project.js";
-import { hasNoOthers, others, type Runtime, within } from "./runtimes.js";
+import { createPeer } from "../../src/index.ts";
+import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { freePorts } from "../support/ports.ts";
+import { hasNoMachines } from "./programs.ts";
+import { projectWith } from "./project.ts";
+import { hasNoOthers, others, type Runtime, within } from "./runtimes.ts";
 
 const credential = randomBytes(24).toString("hex");
 const imports = `

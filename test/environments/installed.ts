@@ -5,9 +5,9 @@ import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { promisify } from "node:util";
 import { expect } from "vitest";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { installPacked } from "../support/pack.js";
-import { patienceMs } from "../support/patience.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { installPacked } from "../support/pack.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const news = `
   const listen = { host: "127.0.0.1" };

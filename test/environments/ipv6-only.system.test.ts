@@ -1,8 +1,8 @@
 /** Machines that have no IPv4 address: network namespaces with IPv6 alone. */
 import type { ChildProcess } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Land } from "../peer/net/namespaces/land.js";
-import { type Answer, answersOf, hasNoMachines, type Role, runOn } from "./programs.js";
+import { Land } from "../peer/net/namespaces/land.ts";
+import { type Answer, answersOf, hasNoMachines, type Role, runOn } from "./programs.ts";
 
 describe.skipIf(hasNoMachines)("machines with IPv6 only", () => {
   const children: ChildProcess[] = [];

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
-import { projectWith } from "./project.js";
+import { projectWith } from "./project.ts";
 
 const entries = ["", "/sim", "/queue", "/bullmq", "/bullmq/test", "/redis", "/admin"].map((name) => `hearsay${name}`);
 const service = `

@@ -11,10 +11,10 @@ import { minVersion, satisfies } from "semver";
 import { beforeAll, describe, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import lock from "../../package-lock.json" with { type: "json" };
-import { atFileEnd, tempFolder } from "../support/cleanup.js";
-import { pack } from "../support/pack.js";
-import { patienceMs } from "../support/patience.js";
-import { hasNoOthers, within } from "./runtimes.js";
+import { atFileEnd, tempFolder } from "../support/cleanup.ts";
+import { pack } from "../support/pack.ts";
+import { patienceMs } from "../support/patience.ts";
+import { hasNoOthers, within } from "./runtimes.ts";
 
 /** Ends a hung install of all development dependencies, which takes minutes on a busy host. */
 const realBuildMs = 840_000;

@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { installedProject } from "./installed.js";
-import { hasNoOthers, others, within } from "./runtimes.js";
+import { installedProject } from "./installed.ts";
+import { hasNoOthers, others, within } from "./runtimes.ts";
 
 const { folder, packed, run, expectServed } = await installedProject();
 const tarball = join(folder, packed.filename);

@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import type { CreateSeedOptions, PeerOptions } from "../../src/index.js";
-import { Land } from "../peer/net/namespaces/land.js";
+import type { CreateSeedOptions, PeerOptions } from "../../src/index.ts";
+import { Land } from "../peer/net/namespaces/land.ts";
 
 const isRequired = process.env.CI === "true" || process.env.HEARSAY_REQUIRE_NAMESPACES === "1";
 /** Whether tests with machines of their own are skipped here. */

@@ -1,7 +1,7 @@
 /** A project with a copy of the built package. Deno, Wine and permission models treat a linked one differently. */
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { tempFolder } from "../support/cleanup.js";
+import { tempFolder } from "../support/cleanup.ts";
 
 /** Creates the project with these files. @returns its folder */
 export function projectWith(files: Readonly<Record<string, string>>): string {

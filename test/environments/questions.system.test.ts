@@ -2,11 +2,11 @@
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { killedAtEnd } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
-import { answersOf, program, type Role } from "./programs.js";
+import { createPeer } from "../../src/index.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { killedAtEnd } from "../support/cleanup.ts";
+import { patienceMs } from "../support/patience.ts";
+import { answersOf, program, type Role } from "./programs.ts";
 
 test("a request names a stopped process once it is declared dead, instead of failing", async () => {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });

@@ -1,7 +1,7 @@
 /** Programs that run in a folder where they may write nothing, as in a container or as a service of another user. */
 import { chmodSync } from "node:fs";
 import { expect, test } from "vitest";
-import { until, Workshop } from "../operate/cli/running.js";
+import { until, Workshop } from "../operate/cli/running.ts";
 
 /** Root can write anywhere, so it runs the commands as the user `nobody`. */
 const nobody = 65_534;

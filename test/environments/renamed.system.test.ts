@@ -5,8 +5,8 @@ import { dirname, join, posix, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { patienceMs } from "../support/patience.ts";
 
 describe.each([
   ["@shop/gossip", "@shop/gossip", "1.0.0-shop.1"],

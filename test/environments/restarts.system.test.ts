@@ -2,12 +2,12 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { Seed } from "../../src/runtime/create-seed.js";
-import type { Report } from "../peer/net/actor.js";
-import { Actors } from "../peer/net/actors.js";
-import { untilAll } from "../peer/net/played.js";
-import { tempFolder } from "../support/cleanup.js";
-import { testRollingRestarts } from "./rolling-restarts.js";
+import { Seed } from "../../src/runtime/create-seed.ts";
+import type { Report } from "../peer/net/actor.ts";
+import { Actors } from "../peer/net/actors.ts";
+import { untilAll } from "../peer/net/played.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { testRollingRestarts } from "./rolling-restarts.ts";
 
 const actors = new Actors("as processes");
 /** For peers that need no process of their own, which start much faster. */

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Report } from "../peer/net/actor.js";
-import { Actors, type Played } from "../peer/net/actors.js";
-import { untilAll, untilAllSay } from "../peer/net/played.js";
-import { tempFolder } from "../support/cleanup.js";
-import { freePort } from "../support/ports.js";
+import type { Report } from "../peer/net/actor.ts";
+import { Actors, type Played } from "../peer/net/actors.ts";
+import { untilAll, untilAllSay } from "../peer/net/played.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { freePort } from "../support/ports.ts";
 
 const hourMs = 3_600_000;
 

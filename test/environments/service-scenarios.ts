@@ -6,8 +6,8 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { killedAtEnd } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import { killedAtEnd } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 const secret = randomBytes(32).toString("base64url");
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Service, testFaultsDuringCalls } from "./service-scenarios.js";
+import { Service, testFaultsDuringCalls } from "./service-scenarios.ts";
 
 testFaultsDuringCalls(10_000);
 

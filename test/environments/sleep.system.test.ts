@@ -3,9 +3,9 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { createPeer, type PeerOptions } from "../../src/index.js";
-import { killedAtEnd } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import { createPeer, type PeerOptions } from "../../src/index.ts";
+import { killedAtEnd } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 test("after a system sleep, a peer lists no departed peer as alive, and its messages have the right time", async () => {
   const optionsOf = (name: string, ...peers: string[]): PeerOptions => {

@@ -2,11 +2,11 @@
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
-import * as today from "../../src/index.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
+import * as today from "../../src/index.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const access = { listen: { host: "127.0.0.1" }, secret: createSecret() };
 

@@ -7,11 +7,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { buildRelease, lastRelease } from "../../tools/build/release.js";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { inTime, patienceMs } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { buildRelease, lastRelease } from "../../tools/build/release.ts";
+import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { inTime, patienceMs } from "../support/patience.ts";
+import { freePorts } from "../support/ports.ts";
 
 const script = fileURLToPath(new URL("./upgrade-program.mjs", import.meta.url));
 const places = [0, 1, 2];

@@ -1,11 +1,11 @@
 /** Upgrades from the last release. Only CI insists on a history that has it. */
 import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
-import * as today from "../../src/index.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { handOverLargeMap, upgradeAndRollBack } from "./upgrade-scenarios.js";
+import * as today from "../../src/index.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { handOverLargeMap, upgradeAndRollBack } from "./upgrade-scenarios.ts";
 
 describe.runIf(process.env.CI || hasRelease(lastRelease))(`release ${lastRelease.version} and this version`, () => {
   // The smoke tests have the case with seeds.

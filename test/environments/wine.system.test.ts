@@ -8,12 +8,12 @@ import { closeSync, cpSync, openSync, readdirSync, readFileSync, rmSync, writeFi
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { patienceMs, until } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
-import { openWire } from "../support/sockets.js";
-import { projectWith } from "./project.js";
+import { createPeer } from "../../src/index.ts";
+import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { patienceMs, until } from "../support/patience.ts";
+import { freePorts } from "../support/ports.ts";
+import { openWire } from "../support/sockets.ts";
+import { projectWith } from "./project.ts";
 
 const node = process.env.HEARSAY_WINDOWS_NODE;
 const execute = promisify(execFile);

@@ -1,8 +1,8 @@
 /** Native peers with their generated secret, among the original programs. */
 import { expect, test } from "vitest";
-import { startTestPeer } from "../support/api/loopback.js";
-import { freePorts } from "../support/ports.js";
-import { Programs } from "./programs.js";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { freePorts } from "../support/ports.ts";
+import { Programs } from "./programs.ts";
 
 const pace = { messages: 1_000, everyMs: 200, livenessMs: 1_000 };
 

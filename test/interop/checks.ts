@@ -1,8 +1,8 @@
 /** What the tests of mixed networks have in common. */
 import { expect } from "vitest";
-import { sample, seededRandom } from "../../src/protocol/core/random.js";
-import { until } from "../support/patience.js";
-import type { Pace, Program } from "./programs.js";
+import { sample, seededRandom } from "../../src/protocol/core/random.ts";
+import { until } from "../support/patience.ts";
+import type { Pace, Program } from "./programs.ts";
 
 /** The originals' pace, many times faster. Peers publish until the test ends, however long the others take to start. */
 export const pace: Pace = { messages: 10_000, everyMs: 250, livenessMs: 2_000 };

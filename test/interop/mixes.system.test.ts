@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { until } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
-import { startClassicPeer, startSeed } from "../support/sockets.js";
-import { complaintsOf, everyMessageReachesAll, isReply, leavesEveryList, pace, shuffled } from "./checks.js";
-import { type Program, Programs } from "./programs.js";
+import { until } from "../support/patience.ts";
+import { freePorts } from "../support/ports.ts";
+import { startClassicPeer, startSeed } from "../support/sockets.ts";
+import { complaintsOf, everyMessageReachesAll, isReply, leavesEveryList, pace, shuffled } from "./checks.ts";
+import { type Program, Programs } from "./programs.ts";
 
 let programs: Programs;
 beforeEach(() => {

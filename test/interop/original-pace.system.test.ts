@@ -3,11 +3,11 @@
  * test/protocol/classic/seed.sim.test.ts has the deadlines of 45 s and of three leases, in virtual time.
  */
 import { expect, test } from "vitest";
-import { seedDefaults } from "../../src/protocol/seed/seed-core.js";
-import { patienceMs, until } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
-import { everyMessageReachesAll, isReply, leavesEveryList, shuffled } from "./checks.js";
-import { type Pace, type Program, Programs } from "./programs.js";
+import { seedDefaults } from "../../src/protocol/seed/seed-core.ts";
+import { patienceMs, until } from "../support/patience.ts";
+import { freePorts } from "../support/ports.ts";
+import { everyMessageReachesAll, isReply, leavesEveryList, shuffled } from "./checks.ts";
+import { type Pace, type Program, Programs } from "./programs.ts";
 
 const original: Pace = { messages: 1_000, everyMs: 5_000, livenessMs: 13_000 };
 // A concurrent test must not end the programs of the others, so all end with the file.

@@ -6,9 +6,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
-import { atEnd, expectNoCrash, tempFolder } from "../support/cleanup.js";
-import { patienceMs, until } from "../support/patience.js";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.ts";
+import { atEnd, expectNoCrash, tempFolder } from "../support/cleanup.ts";
+import { patienceMs, until } from "../support/patience.ts";
 
 const loopback = "127.0.0.1";
 const ownProgram = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));

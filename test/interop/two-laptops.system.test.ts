@@ -6,9 +6,9 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { type Running, until, Workshop } from "../operate/cli/running.js";
-import { Machine, switchIp } from "../peer/net/namespaces/machines.js";
-import { skipsNat } from "../peer/net/nat.js";
+import { type Running, until, Workshop } from "../operate/cli/running.ts";
+import { Machine, switchIp } from "../peer/net/namespaces/machines.ts";
+import { skipsNat } from "../peer/net/nat.ts";
 
 const [firstIp, secondIp] = ["10.78.0.1", "10.78.0.2"];
 

@@ -1,6 +1,6 @@
 /** Uses of a peer that worked in earlier releases, and that no list of names can guard. */
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../src/index.js";
+import { createTestNetwork } from "../../src/index.ts";
 
 test("a peer keeps its id, address and network when it is serialized as JSON or copied", async () => {
   await using network = await createTestNetwork({ peers: 1 });

@@ -1,10 +1,10 @@
 /** What `fillReports` and `fillOrders` have stored, as today's code must read it. */
 import { Queue as BullQueue } from "bullmq";
 import { expect, onTestFinished } from "vitest";
-import type { Queue } from "../../src/durable/queue/index.js";
-import type { Peer } from "../../src/index.js";
-import { createBackendFactory } from "../../src/integrations/bullmq/index.js";
-import { everyByte, longDelayMs, queueSettings, writtenAt } from "./contents.js";
+import type { Queue } from "../../src/durable/queue/index.ts";
+import type { Peer } from "../../src/index.ts";
+import { createBackendFactory } from "../../src/integrations/bullmq/index.ts";
+import { everyByte, longDelayMs, queueSettings, writtenAt } from "./contents.ts";
 
 /** Checks the queue `reports`, and runs its due jobs. */
 export async function expectReports(queue: Queue, { isPaused }: { isPaused: boolean }): Promise<void> {

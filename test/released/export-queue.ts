@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { promisify } from "node:util";
-import type { Peer } from "../../src/index.js";
+import type { Peer } from "../../src/index.ts";
 
 /**
  * Exports a queue that the peer stores. The command gets the writer's clock, to which it converts the times of the jobs.

@@ -1,13 +1,13 @@
 /** The plain folders that `write-folders.ts` has let each release write open whole as data directories. */
 import { cpSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import { createTestNetwork, json, type PeerOptions } from "../../src/index.js";
-import { diskOf } from "../../src/sim/data-directory/virtual-disk.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { secret } from "./contents.js";
-import { expectOrders } from "./expected-queues.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import { createTestNetwork, json, type PeerOptions } from "../../src/index.ts";
+import { diskOf } from "../../src/sim/data-directory/virtual-disk.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { secret } from "./contents.ts";
+import { expectOrders } from "./expected-queues.ts";
 
 const options = { network: "shop", secret, listen: { host: "127.0.0.1" }, maxPauseMs: 60_000 };
 

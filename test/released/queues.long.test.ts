@@ -5,16 +5,16 @@
 import { copyFileSync, existsSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Transfer } from "../../src/durable/queue/client/transfer.js";
-import { listQueues, openQueue } from "../../src/durable/queue/index.js";
-import { ExportReader } from "../../src/operate/cli/commands/queue/export-reader.js";
-import { releases } from "../../tools/build/release.js";
-import { failedOf } from "../durable/queue/support/world.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { tempFolder } from "../support/cleanup.js";
-import { everyByte } from "./contents.js";
-import { expectOrders, expectReports } from "./expected-queues.js";
-import { restoreDirectory } from "./restore-directory.js";
+import { Transfer } from "../../src/durable/queue/client/transfer.ts";
+import { listQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { ExportReader } from "../../src/operate/cli/commands/queue/export-reader.ts";
+import { releases } from "../../tools/build/release.ts";
+import { failedOf } from "../durable/queue/support/world.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { everyByte } from "./contents.ts";
+import { expectOrders, expectReports } from "./expected-queues.ts";
+import { restoreDirectory } from "./restore-directory.ts";
 
 /** Moves a file into a new data directory, under the name that the refusal of the option `file` gives. */
 async function directoryWith(file: string, name: string): Promise<string> {

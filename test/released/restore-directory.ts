@@ -1,8 +1,8 @@
 /** Makes a stored data directory usable. */
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineId } from "../../src/peer/net/platform/machine.js";
-import { tempFolder } from "../support/cleanup.js";
+import { machineId } from "../../src/peer/net/platform/machine.ts";
+import { tempFolder } from "../support/cleanup.ts";
 
 /** @returns a copy, which looks as if its process had crashed on this machine */
 export function restoreDirectory(path: string): string {

@@ -2,11 +2,11 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
-import { Obliterations } from "../../src/durable/queue/host/obliterations.js";
-import { openQueue, reinstateDirectory } from "../../src/durable/queue/index.js";
-import { releasesSince } from "../../tools/build/release.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { restoreDirectory } from "./restore-directory.js";
+import { Obliterations } from "../../src/durable/queue/host/obliterations.ts";
+import { openQueue, reinstateDirectory } from "../../src/durable/queue/index.ts";
+import { releasesSince } from "../../tools/build/release.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { restoreDirectory } from "./restore-directory.ts";
 
 describe.each(releasesSince("1.0").map(({ version }) => version))("the retiring directory of release %s", (version) => {
   const stored = `test/released/${version}/retired`;

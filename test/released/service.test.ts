@@ -1,9 +1,9 @@
 /** The data directory of a named service that `write-service.ts` has let each release write. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { listQueues, openQueue } from "../../src/durable/queue/index.js";
-import { releasesSince } from "../../tools/build/release.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { restoreDirectory } from "./restore-directory.js";
+import { listQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { releasesSince } from "../../tools/build/release.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { restoreDirectory } from "./restore-directory.ts";
 
 const versions = releasesSince("0.9").map(({ version }) => version);
 

@@ -1,13 +1,13 @@
 /** The three voters that `write-voters.ts` has let each release write. `c` lacks the last confirmed job. */
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.js";
-import type { Peer } from "../../src/index.js";
-import { releasesSince } from "../../tools/build/release.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { tempFolder } from "../support/cleanup.js";
-import { secret, voterQueues } from "./contents.js";
-import { expectOrders, expectReports } from "./expected-queues.js";
-import { restoreDirectory } from "./restore-directory.js";
+import { openQueue } from "../../src/durable/queue/index.ts";
+import type { Peer } from "../../src/index.ts";
+import { releasesSince } from "../../tools/build/release.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { secret, voterQueues } from "./contents.ts";
+import { expectOrders, expectReports } from "./expected-queues.ts";
+import { restoreDirectory } from "./restore-directory.ts";
 
 const options = { network: "shop", secret, listen: { host: "127.0.0.1" }, maxPauseMs: 60_000 };
 /** A peer that stores nothing. The machines find each other through its address. */

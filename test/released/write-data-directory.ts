@@ -2,11 +2,11 @@
 import { cpSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { fillOrders, fillReports } from "./write-extended-queues.js";
+import { fillOrders, fillReports } from "./write-extended-queues.ts";
 
 /** The directory is copied while its holder runs, so it has the lock and the process entry that a crash would leave. */
 export async function writeDataDirectory(checkout: string, target: string): Promise<void> {
-  const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
+  const { createPeer }: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
   const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));
   const peer = await createPeer({ dataDir, network: "shop", listen: { host: "127.0.0.1" } });
   await fillReports(checkout, peer, { copies: 1 });

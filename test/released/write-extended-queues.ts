@@ -4,15 +4,15 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
-import type { QueueOptions } from "../../src/durable/queue/index.js";
-import type { Peer } from "../../src/index.js";
-import type { BackendOptions } from "../../src/integrations/bullmq/index.js";
-import { everyByte, longDelayMs, queueSettings } from "./contents.js";
-import { exportQueue } from "./export-queue.js";
+import type { QueueOptions } from "../../src/durable/queue/index.ts";
+import type { Peer } from "../../src/index.ts";
+import type { BackendOptions } from "../../src/integrations/bullmq/index.ts";
+import { everyByte, longDelayMs, queueSettings } from "./contents.ts";
+import { exportQueue } from "./export-queue.ts";
 
 /** The files are copied while their queues are open, as a crash would leave them. */
 export async function writeExtendedQueues(checkout: string, target: string): Promise<void> {
-  const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
+  const { createPeer }: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
   const peer = await createPeer({ dataDir: folder, network: "hearsay", listen: { host: "127.0.0.1" } });
   const cli = resolve(checkout, "lib/cli/main.js");
@@ -32,7 +32,7 @@ export async function writeExtendedQueues(checkout: string, target: string): Pro
 
 /** The queue is opened twice, so that both the snapshot and the changes after it have records of format 2. */
 export async function fillReports(checkout: string, peer: Peer, options: QueueOptions): Promise<void> {
-  const { openQueue }: typeof import("../../src/durable/queue/index.js") = await import(
+  const { openQueue }: typeof import("../../src/durable/queue/index.ts") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const before = await openQueue(peer, "reports", options);
@@ -62,7 +62,7 @@ export async function fillReports(checkout: string, peer: Peer, options: QueueOp
 
 /** Stores BullMQ jobs in every state. */
 export async function fillOrders(checkout: string, peer: Peer, options: BackendOptions): Promise<void> {
-  const { createBackendFactory }: typeof import("../../src/integrations/bullmq/index.js") = await import(
+  const { createBackendFactory }: typeof import("../../src/integrations/bullmq/index.ts") = await import(
     resolve(checkout, "lib/bullmq/index.js")
   );
   const backend = createBackendFactory(peer, options);

@@ -3,23 +3,23 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { secret, values, writtenAt } from "./contents.js";
-import { writeDataDirectory } from "./write-data-directory.js";
-import { writeExtendedQueues } from "./write-extended-queues.js";
-import { writeFolders } from "./write-folders.js";
-import { writeQueue } from "./write-queue.js";
-import { writeRetired } from "./write-retired.js";
-import { writeService } from "./write-service.js";
-import { writeVoters } from "./write-voters.js";
+import { secret, values, writtenAt } from "./contents.ts";
+import { writeDataDirectory } from "./write-data-directory.ts";
+import { writeExtendedQueues } from "./write-extended-queues.ts";
+import { writeFolders } from "./write-folders.ts";
+import { writeQueue } from "./write-queue.ts";
+import { writeRetired } from "./write-retired.ts";
+import { writeService } from "./write-service.ts";
+import { writeVoters } from "./write-voters.ts";
 
 const [checkout, folder] = process.argv.slice(2) as [string, string];
 mkdirSync(folder, { recursive: true });
 // A failed job keeps its stack, which would name the paths of the writer's machine.
 Error.stackTraceLimit = 0;
 Date.now = () => Math.floor(writtenAt + performance.now());
-const hearsay: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
+const hearsay: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
 const { createPeer } = hearsay;
-const sim: typeof import("../../src/sim/index.js") = await import(resolve(checkout, "lib/sim/index.js"));
+const sim: typeof import("../../src/sim/index.ts") = await import(resolve(checkout, "lib/sim/index.js"));
 
 for (const [name, security] of Object.entries({ plain: {}, signed: { secret } })) {
   const options = { ...security, network: "hearsay", listen: { host: "127.0.0.1" } };

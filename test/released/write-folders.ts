@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue } from "bullmq";
-import type { Peer } from "../../src/index.js";
-import { secret } from "./contents.js";
-import { fillOrders } from "./write-extended-queues.js";
+import type { Peer } from "../../src/index.ts";
+import { secret } from "./contents.ts";
+import { fillOrders } from "./write-extended-queues.ts";
 
 /**
  * - `a`, `b` and `c` are three replicas of `orders`. `c` stops first, so it lacks the job `last`.

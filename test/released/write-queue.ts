@@ -3,12 +3,12 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { everyByte, longDelayMs } from "./contents.js";
+import { everyByte, longDelayMs } from "./contents.ts";
 
 /** The file is copied while a job runs, so it is what a crash would leave: a snapshot, and the changes after it. */
 export async function writeQueue(
-  { createPeer }: typeof import("../../src/index.js"),
-  { openQueue }: typeof import("../../src/durable/queue/index.js"),
+  { createPeer }: typeof import("../../src/index.ts"),
+  { openQueue }: typeof import("../../src/durable/queue/index.ts"),
   target: string,
 ): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));

@@ -2,12 +2,12 @@
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { copyRunningDirectory } from "./write-data-directory.js";
+import { copyRunningDirectory } from "./write-data-directory.ts";
 
 /** The directory has the queue "mail" with one job. `trial.backup` is the file of a queue that was deleted afterward. */
 export async function writeRetired(checkout: string, target: string): Promise<void> {
-  const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
-  const { deleteQueue, openQueue, retireDirectory }: typeof import("../../src/durable/queue/index.js") = await import(
+  const { createPeer }: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
+  const { deleteQueue, openQueue, retireDirectory }: typeof import("../../src/durable/queue/index.ts") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));

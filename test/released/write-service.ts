@@ -2,15 +2,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { longDelayMs } from "./contents.js";
-import { copyRunningDirectory } from "./write-data-directory.js";
+import { longDelayMs } from "./contents.ts";
+import { copyRunningDirectory } from "./write-data-directory.ts";
 
 /** Stores the service's name, jobs with kept results, a schedule with data, and what a deleted queue leaves behind. */
 export async function writeService(checkout: string, target: string): Promise<void> {
-  const { AnswerError, createPeer }: typeof import("../../src/index.js") = await import(
+  const { AnswerError, createPeer }: typeof import("../../src/index.ts") = await import(
     resolve(checkout, "lib/index.js")
   );
-  const { deleteQueue, openQueue }: typeof import("../../src/durable/queue/index.js") = await import(
+  const { deleteQueue, openQueue }: typeof import("../../src/durable/queue/index.ts") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));

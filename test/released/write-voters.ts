@@ -3,18 +3,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Peer } from "../../src/index.js";
-import { secret, voterQueues } from "./contents.js";
-import { copyRunningDirectory } from "./write-data-directory.js";
-import { fillOrders, fillReports } from "./write-extended-queues.js";
+import type { Peer } from "../../src/index.ts";
+import { secret, voterQueues } from "./contents.ts";
+import { copyRunningDirectory } from "./write-data-directory.ts";
+import { fillOrders, fillReports } from "./write-extended-queues.ts";
 
 /**
  * Writes the data directories `a`, `b` and `c`, as crashes would leave them. `c` stops first, so it lacks the job `last`,
  * which the other two have confirmed.
  */
 export async function writeVoters(checkout: string, target: string): Promise<void> {
-  const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
-  const { openQueue }: typeof import("../../src/durable/queue/index.js") = await import(
+  const { createPeer }: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
+  const { openQueue }: typeof import("../../src/durable/queue/index.ts") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));

@@ -1,11 +1,11 @@
 import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { type CreateSeedOptions, createSeed } from "../../src/runtime/create-seed.js";
-import type { PeerOptions } from "../../src/runtime/peer-options.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { atEnd, tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
+import { type CreateSeedOptions, createSeed } from "../../src/runtime/create-seed.ts";
+import type { PeerOptions } from "../../src/runtime/peer-options.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { atEnd, tempFolder } from "../support/cleanup.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const start = (options: PeerOptions) => startTestPeer({ listen: { host: "127.0.0.1" }, ...options });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { startTestPeer } from "../support/api/loopback.js";
+import { startTestPeer } from "../support/api/loopback.ts";
 
 test("a long drain tells the logger what it is waiting for", async () => {
   const warnings: unknown[] = [];

@@ -2,11 +2,11 @@ import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { createSeed, type PeerEventMap, type PeerOptions } from "../../src/index.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { startPeer } from "../../src/runtime/start/start-peer.js";
-import { closedAtEnd } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
+import { createSeed, type PeerEventMap, type PeerOptions } from "../../src/index.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { startPeer } from "../../src/runtime/start/start-peer.ts";
+import { closedAtEnd } from "../support/cleanup.ts";
+import { until } from "../support/patience.ts";
 
 const listen = { host: "127.0.0.1" };
 const folder = mkdtempSync(join(tmpdir(), "hearsay-"));

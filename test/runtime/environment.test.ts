@@ -1,8 +1,8 @@
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { type Contacts, readContacts } from "../../src/operate/cli/options/contacts.js";
-import { createPeer } from "../../src/runtime/create-peer.js";
-import { createSeed } from "../../src/runtime/create-seed.js";
-import { environment, listenPlace, readListenPlace } from "../../src/runtime/environment.js";
+import { type Contacts, readContacts } from "../../src/operate/cli/options/contacts.ts";
+import { createPeer } from "../../src/runtime/create-peer.ts";
+import { createSeed } from "../../src/runtime/create-seed.ts";
+import { environment, listenPlace, readListenPlace } from "../../src/runtime/environment.ts";
 
 afterEach(() => void vi.unstubAllEnvs());
 

@@ -1,11 +1,11 @@
 /** What protects the application's process. `environments/host.system.test.ts` has real limits and other runtimes. */
 import { inspect } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createPeer, createSeed, type PeerOptions } from "../../src/index.js";
-import { serveRedis } from "../../src/integrations/redis/index.js";
-import { withoutKeys } from "../../src/peer/net/security/key-text.js";
-import { checkRuntime } from "../../src/peer/net/security/runtime-support.js";
-import { closedAtEnd } from "../support/cleanup.js";
+import { createPeer, createSeed, type PeerOptions } from "../../src/index.ts";
+import { serveRedis } from "../../src/integrations/redis/index.ts";
+import { withoutKeys } from "../../src/peer/net/security/key-text.ts";
+import { checkRuntime } from "../../src/peer/net/security/runtime-support.ts";
+import { closedAtEnd } from "../support/cleanup.ts";
 
 function collectWarnings(): string[] {
   const warnings: string[] = [];

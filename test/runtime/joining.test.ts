@@ -1,9 +1,9 @@
 /** Which refusals make a start fail with `wrong-network`. */
 import { expect, test } from "vitest";
-import { createSeed } from "../../src/index.js";
-import { Joining } from "../../src/runtime/joining.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { closedAtEnd } from "../support/cleanup.js";
+import { createSeed } from "../../src/index.ts";
+import { Joining } from "../../src/runtime/joining.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { closedAtEnd } from "../support/cleanup.ts";
 
 test("a peer whose contact is down starts alone, even if a peer of another network dials it", async () => {
   const joining = new Joining(["127.0.0.1:1"], false);

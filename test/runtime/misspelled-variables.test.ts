@@ -1,7 +1,7 @@
 /** Which misspelled variables keep a process from starting. */
 import { afterEach, expect, test, vi } from "vitest";
-import { createPeer, createSeed, type PeerOptions } from "../../src/index.js";
-import { checkVariableNames } from "../../src/runtime/setup-warnings.js";
+import { createPeer, createSeed, type PeerOptions } from "../../src/index.ts";
+import { checkVariableNames } from "../../src/runtime/setup-warnings.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -1,10 +1,10 @@
 /** What a real peer knows about the machines of its network, which decides whether its elections need a lock. */
 import { expect, test } from "vitest";
-import { createPeer, type Peer, type PeerOptions } from "../../src/index.js";
-import { type ExtensionHooks, extensionKey } from "../../src/peer/api/extension.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { settingsOf } from "../../src/runtime/peer-options.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { createPeer, type Peer, type PeerOptions } from "../../src/index.ts";
+import { type ExtensionHooks, extensionKey } from "../../src/peer/api/extension.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { settingsOf } from "../../src/runtime/peer-options.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
 
 const secret = createSecret();
 const listen = "127.0.0.1";

@@ -1,7 +1,7 @@
 /** Responders and workers that compute, on the real event loop. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { linkedPeers } from "../support/api/loopback.js";
-import { patienceMs } from "../support/patience.js";
+import { linkedPeers } from "../support/api/loopback.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 

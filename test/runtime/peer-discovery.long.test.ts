@@ -1,17 +1,17 @@
 /** `peers` as a function. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { extensionKey } from "../../src/peer/api/extension.js";
-import { peerConfig } from "../../src/protocol/core/config.js";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { PeerDiscovery } from "../../src/runtime/peer-discovery.js";
-import { virtualClassicSide } from "../../src/sim/classic-side.js";
-import { VirtualPeer } from "../../src/sim/virtual-peer.js";
-import { ApiWorld } from "../support/api/api-world.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { tempFolder } from "../support/cleanup.js";
-import { addressOf, idOf } from "../support/numbered.js";
-import { until } from "../support/patience.js";
+import { createPeer } from "../../src/index.ts";
+import { extensionKey } from "../../src/peer/api/extension.ts";
+import { peerConfig } from "../../src/protocol/core/config.ts";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { PeerDiscovery } from "../../src/runtime/peer-discovery.ts";
+import { virtualClassicSide } from "../../src/sim/classic-side.ts";
+import { VirtualPeer } from "../../src/sim/virtual-peer.ts";
+import { ApiWorld } from "../support/api/api-world.ts";
+import { startTestPeer } from "../support/api/loopback.ts";
+import { tempFolder } from "../support/cleanup.ts";
+import { addressOf, idOf } from "../support/numbered.ts";
+import { until } from "../support/patience.ts";
 
 const never = () => new Promise<never>(() => {});
 
@@ -260,7 +260,7 @@ describe("createPeer", () => {
   });
 
   test("without a secret, skips an address of another machine", async () => {
-    const used = vi.spyOn((await import("../../src/protocol/core/peer-core.js")).PeerCore.prototype, "discovered");
+    const used = vi.spyOn((await import("../../src/protocol/core/peer-core.ts")).PeerCore.prototype, "discovered");
     used.mockImplementation(() => {});
     onTestFinished(() => used.mockRestore());
     const warnings = [];

@@ -1,18 +1,18 @@
 import { describe, expect, test } from "vitest";
-import { Driver } from "../../src/peer/net/driver/driver.js";
-import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
-import type { Hello, Message } from "../../src/protocol/core/model/message.js";
-import { heartbeatCapability, sessionCapability } from "../../src/protocol/core/model/message.js";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../src/protocol/wire/native.js";
-import { createSeed } from "../../src/runtime/create-seed.js";
-import { environment } from "../../src/runtime/environment.js";
-import { helloOf, RegisteringCore } from "../protocol/seed/registering-peers.js";
-import { atEnd } from "../support/cleanup.js";
-import { idOf } from "../support/numbered.js";
-import { until } from "../support/patience.js";
-import { freePort } from "../support/ports.js";
-import { askOnce, openWire, startListener, startSeed, type Wire } from "../support/sockets.js";
+import { Driver } from "../../src/peer/net/driver/driver.ts";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.ts";
+import type { Hello, Message } from "../../src/protocol/core/model/message.ts";
+import { heartbeatCapability, sessionCapability } from "../../src/protocol/core/model/message.ts";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { encodeNative, NativeReader, nativePreamble } from "../../src/protocol/wire/native.ts";
+import { createSeed } from "../../src/runtime/create-seed.ts";
+import { environment } from "../../src/runtime/environment.ts";
+import { helloOf, RegisteringCore } from "../protocol/seed/registering-peers.ts";
+import { atEnd } from "../support/cleanup.ts";
+import { idOf } from "../support/numbered.ts";
+import { until } from "../support/patience.ts";
+import { freePort } from "../support/ports.ts";
+import { askOnce, openWire, startListener, startSeed, type Wire } from "../support/sockets.ts";
 
 const loopback = "127.0.0.1";
 

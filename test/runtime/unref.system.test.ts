@@ -2,8 +2,8 @@ import { execFile } from "node:child_process";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { patienceMs } from "../support/patience.js";
+import { createPeer } from "../../src/index.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const run = promisify(execFile);
 const library = pathToFileURL("lib/index.js").href;

@@ -1,6 +1,6 @@
 /** Which unknown variables count as a misspelled one of ours. */
 import { expect, test } from "vitest";
-import { closestVariable } from "../../src/runtime/variable-names.js";
+import { closestVariable } from "../../src/runtime/variable-names.ts";
 
 test.each(["ROLE", "HOME", "MODE", "NODE", "CODE", "LINE", "PHONE", "ZIP", "SIZE"])(
   "an application's own HEARSAY_%s is no misspelled HEARSAY_ZONE",

@@ -1,3 +1,3 @@
-import { testRandomCalls } from "../integrations/bullmq/random-calls.js";
+import { testRandomCalls } from "../integrations/bullmq/random-calls.ts";
 
 testRandomCalls(9, 100);

@@ -1,5 +1,5 @@
 import { test } from "vitest";
-import { containers, hasContainers, killAtRandom } from "../data-directory/random-kills.js";
+import { containers, hasContainers, killAtRandom } from "../data-directory/random-kills.ts";
 
 test("100 rounds of kills among processes lose no accepted job", () => killAtRandom(1, 100));
 

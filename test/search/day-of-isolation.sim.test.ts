@@ -1,3 +1,3 @@
-import { testIsolation } from "../protocol/core/directory/isolation.js";
+import { testIsolation } from "../protocol/core/directory/isolation.ts";
 
 testIsolation(24);

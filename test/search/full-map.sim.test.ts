@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { keysMax } from "../../src/protocol/core/maps/store.js";
-import { entryOf, stateScene } from "../protocol/core/maps/played-neighbors.js";
+import { keysMax } from "../../src/protocol/core/maps/store.ts";
+import { entryOf, stateScene } from "../protocol/core/maps/played-neighbors.ts";
 
 test("a peer with the maximum number of keys refuses a new key until one is deleted", () => {
   const { state, now } = stateScene([]);

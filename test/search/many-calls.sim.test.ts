@@ -1,3 +1,3 @@
-import { testCallGuarantees } from "../peer/api/calls/guarantees.js";
+import { testCallGuarantees } from "../peer/api/calls/guarantees.ts";
 
 testCallGuarantees(10_000);

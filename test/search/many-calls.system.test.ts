@@ -1,3 +1,3 @@
-import { testFaultsDuringCalls } from "../environments/service-scenarios.js";
+import { testFaultsDuringCalls } from "../environments/service-scenarios.ts";
 
 testFaultsDuringCalls(100_000);

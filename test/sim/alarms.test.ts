@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { Alarms } from "../../src/sim/alarms.js";
-import type { Endpoint, SimEvent } from "../../src/sim/link-ends.js";
-import { EventQueue } from "../../src/sim/queue.js";
+import { Alarms } from "../../src/sim/alarms.ts";
+import type { Endpoint, SimEvent } from "../../src/sim/link-ends.ts";
+import { EventQueue } from "../../src/sim/queue.ts";
 
 test("a crashed process is not woken, and its pending timer does not keep it in memory", () => {
   const queue = new EventQueue<SimEvent<string>>();

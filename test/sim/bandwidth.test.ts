@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { queueHardMaxBytes, queueMaxBytes } from "../../src/sim/uplink.js";
-import { addressOf } from "../support/numbered.js";
-import { Stage, say } from "./toys.js";
+import { queueHardMaxBytes, queueMaxBytes } from "../../src/sim/uplink.ts";
+import { addressOf } from "../support/numbered.ts";
+import { Stage, say } from "./toys.ts";
 
 /** A message names its size in bytes after a colon, as in `x:500`. */
 const measure = (message: string) => Number(message.split(":")[1]);

@@ -1,7 +1,7 @@
 /** Virtual time must not pass while the application has microtasks pending, or it would continue in a frozen process. */
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../src/sim/test-network.js";
-import { simulatePeers } from "../../tools/checker/common/virtual-cluster.js";
+import { createTestNetwork } from "../../src/sim/test-network.ts";
+import { simulatePeers } from "../../tools/checker/common/virtual-cluster.ts";
 
 test.each([
   [

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { listQueues, openQueue } from "../../src/durable/queue/index.js";
-import type { Peer } from "../../src/peer/api/peer.js";
-import { createTestNetwork, type TestNetworkOptions } from "../../src/sim/test-network.js";
+import { listQueues, openQueue } from "../../src/durable/queue/index.ts";
+import type { Peer } from "../../src/peer/api/peer.ts";
+import { createTestNetwork, type TestNetworkOptions } from "../../src/sim/test-network.ts";
 
 /** A network that must end without a warning, such as one about jobs that were not stored. */
 async function start(options: TestNetworkOptions) {

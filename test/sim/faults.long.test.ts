@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.js";
-import { type Random, sample, seededRandom } from "../../src/protocol/core/random.js";
-import { VirtualNetwork } from "../../src/sim/network.js";
-import type { VirtualProcess } from "../../src/sim/process.js";
-import { addressOf } from "../support/numbered.js";
-import { seededRuns } from "../support/seeded.js";
+import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.ts";
+import { type Random, sample, seededRandom } from "../../src/protocol/core/random.ts";
+import { VirtualNetwork } from "../../src/sim/network.ts";
+import type { VirtualProcess } from "../../src/sim/process.ts";
+import { addressOf } from "../support/numbered.ts";
+import { seededRuns } from "../support/seeded.ts";
 
 interface Numbered {
   readonly from: LinkId;

@@ -1,8 +1,8 @@
 /** Code under test that needs `process.nextTick` or `setImmediate`. */
 import Fastify from "fastify";
 import { expect, test, vi } from "vitest";
-import { createTestNetwork } from "../../src/index.js";
-import { atEnd, closedAtEnd } from "../support/cleanup.js";
+import { createTestNetwork } from "../../src/index.ts";
+import { atEnd, closedAtEnd } from "../support/cleanup.ts";
 
 async function shop() {
   const network = closedAtEnd(await createTestNetwork({ peers: 2 }));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lineText, TraceNames } from "../../src/sim/trace/trace-filter.js";
+import { lineText, TraceNames } from "../../src/sim/trace/trace-filter.ts";
 
 test("the line for a missing message names a keeper only if there is one", () => {
   const line = { at: 0, peer: 1, event: "lacks", origin: "abc", seq: 2 };

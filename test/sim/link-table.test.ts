@@ -1,8 +1,8 @@
 import { describe, expect } from "vitest";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { type Endpoint, LinkEnd } from "../../src/sim/link-ends.js";
-import { LinkTable } from "../../src/sim/link-table.js";
-import { seededRuns } from "../support/seeded.js";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { type Endpoint, LinkEnd } from "../../src/sim/link-ends.ts";
+import { LinkTable } from "../../src/sim/link-table.ts";
+import { seededRuns } from "../support/seeded.ts";
 
 describe("LinkTable", () => {
   seededRuns("matches a Map under random adds and removals, and keeps each owner's links in order", 2, (randomSeed) => {

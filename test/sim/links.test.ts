@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { addressOf } from "../support/numbered.js";
-import { seededRuns } from "../support/seeded.js";
-import { nobody, Stage, say } from "./toys.js";
+import { addressOf } from "../support/numbered.ts";
+import { seededRuns } from "../support/seeded.ts";
+import { nobody, Stage, say } from "./toys.ts";
 
 describe("dialing", () => {
   test("gives the acceptor its link after one latency and the dialer after a round trip", () => {

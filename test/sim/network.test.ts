@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import type { Effects } from "../../src/protocol/core/effects.js";
-import { VirtualNetwork } from "../../src/sim/network.js";
-import { addressOf } from "../support/numbered.js";
-import { repeatCommand, seededRuns } from "../support/seeded.js";
-import { Flooder, Stage, say } from "./toys.js";
+import type { Effects } from "../../src/protocol/core/effects.ts";
+import { VirtualNetwork } from "../../src/sim/network.ts";
+import { addressOf } from "../support/numbered.ts";
+import { repeatCommand, seededRuns } from "../support/seeded.ts";
+import { Flooder, Stage, say } from "./toys.ts";
 
 function flood(randomSeed: number, count: number) {
   const network = new VirtualNetwork<number>({ randomSeed, lossRate: 0.01 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { Effects } from "../../src/protocol/core/effects.js";
-import { addressOf } from "../support/numbered.js";
-import { Recorder, Stage, say } from "./toys.js";
+import type { Effects } from "../../src/protocol/core/effects.ts";
+import { addressOf } from "../support/numbered.ts";
+import { Recorder, Stage, say } from "./toys.ts";
 
 describe("a crash", () => {
   test("delivers what was sent before, then resets the link", () => {

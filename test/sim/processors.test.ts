@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
-import type { Core, Effects } from "../../src/protocol/core/effects.js";
-import { noSignatures } from "../../src/protocol/core/model/signatures.js";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { VirtualNetwork } from "../../src/sim/network.js";
-import { Machine } from "../../src/sim/processors/machine.js";
-import { type WorkCosts, workCosts } from "../../src/sim/processors/model.js";
-import { chargedSignatures } from "../../src/sim/processors/work.js";
-import { runScenario } from "../../src/sim/scenario/run.js";
-import { at, overload, scenario } from "../../src/sim/scenario/scenario.js";
-import { createTestNetwork } from "../../src/sim/test-network.js";
-import { addressOf } from "../support/numbered.js";
-import { seededRuns } from "../support/seeded.js";
+import type { Core, Effects } from "../../src/protocol/core/effects.ts";
+import { noSignatures } from "../../src/protocol/core/model/signatures.ts";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { VirtualNetwork } from "../../src/sim/network.ts";
+import { Machine } from "../../src/sim/processors/machine.ts";
+import { type WorkCosts, workCosts } from "../../src/sim/processors/model.ts";
+import { chargedSignatures } from "../../src/sim/processors/work.ts";
+import { runScenario } from "../../src/sim/scenario/run.ts";
+import { at, overload, scenario } from "../../src/sim/scenario/scenario.ts";
+import { createTestNetwork } from "../../src/sim/test-network.ts";
+import { addressOf } from "../support/numbered.ts";
+import { seededRuns } from "../support/seeded.ts";
 
 /** Notes its inputs with their times, and answers "ping". */
 class Recorder implements Core<string> {

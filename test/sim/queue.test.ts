@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { EventQueue, type Queued } from "../../src/sim/queue.js";
-import { propertyRuns } from "../support/seeded.js";
+import { EventQueue, type Queued } from "../../src/sim/queue.ts";
+import { propertyRuns } from "../support/seeded.ts";
 
 class Item implements Queued<Item> {
   at = 0;

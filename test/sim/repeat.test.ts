@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { VirtualNetwork } from "../../src/sim/network.js";
-import { addressOf } from "../support/numbered.js";
-import { Flooder } from "./toys.js";
+import { VirtualNetwork } from "../../src/sim/network.ts";
+import { addressOf } from "../support/numbered.ts";
+import { Flooder } from "./toys.ts";
 
 /** The hash of a run with toy cores, so that it changes only with the simulator, and not with the protocol. */
 function flooded(): number {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Stage, say } from "./toys.js";
+import { Stage, say } from "./toys.ts";
 
 describe("a slow process", () => {
   test("is busy with each input for its cost, and later inputs wait", () => {

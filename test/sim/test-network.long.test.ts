@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { json } from "../../src/peer/api/messages/payload.js";
-import type { Peer } from "../../src/peer/api/peer.js";
-import type { SubscribeOptions } from "../../src/peer/api/subscribe/subscription.js";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { createTestNetwork, type TestNetwork } from "../../src/sim/test-network.js";
-import { seededRuns } from "../support/seeded.js";
+import { json } from "../../src/peer/api/messages/payload.ts";
+import type { Peer } from "../../src/peer/api/peer.ts";
+import type { SubscribeOptions } from "../../src/peer/api/subscribe/subscription.ts";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { createTestNetwork, type TestNetwork } from "../../src/sim/test-network.ts";
+import { seededRuns } from "../support/seeded.ts";
 
 /** Subscribes each peer, and collects the messages that it receives as strings. */
 function listen(peers: readonly Peer[], topic?: string, options?: SubscribeOptions): string[][] {

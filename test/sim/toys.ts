@@ -1,9 +1,9 @@
-import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.js";
-import { type Address, joinAddress, parseAddress, splitAddress } from "../../src/protocol/core/model/address.js";
-import type { Random } from "../../src/protocol/core/random.js";
-import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.js";
-import type { VirtualProcess } from "../../src/sim/process.js";
-import { addressOf } from "../support/numbered.js";
+import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.ts";
+import { type Address, joinAddress, parseAddress, splitAddress } from "../../src/protocol/core/model/address.ts";
+import type { Random } from "../../src/protocol/core/random.ts";
+import { VirtualNetwork, type VirtualNetworkOptions } from "../../src/sim/network.ts";
+import type { VirtualProcess } from "../../src/sim/process.ts";
+import { addressOf } from "../support/numbered.ts";
 
 export const nobody = parseAddress("10.9.9.9:9")!;
 

@@ -1,12 +1,12 @@
 /** The faults that tests inject into the disk of a virtual data directory. */
 import { expect, onTestFinished, test } from "vitest";
-import { asLocked } from "../../src/durable/queue/file/locked-storage.js";
-import { openQueue, type Queue } from "../../src/durable/queue/index.js";
-import { createTestNetwork, type Peer } from "../../src/index.js";
-import { diskOf, VirtualDisk } from "../../src/sim/data-directory/virtual-disk.js";
-import { virtualFolder } from "../../src/sim/data-directory/virtual-folder.js";
-import { VirtualVolume } from "../../src/sim/data-directory/virtual-volume.js";
-import { listed, sleep } from "../durable/queue/support/world.js";
+import { asLocked } from "../../src/durable/queue/file/locked-storage.ts";
+import { openQueue, type Queue } from "../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer } from "../../src/index.ts";
+import { diskOf, VirtualDisk } from "../../src/sim/data-directory/virtual-disk.ts";
+import { virtualFolder } from "../../src/sim/data-directory/virtual-folder.ts";
+import { VirtualVolume } from "../../src/sim/data-directory/virtual-volume.ts";
+import { listed, sleep } from "../durable/queue/support/world.ts";
 
 /** One machine, whose queue has the job "first". */
 async function machine() {

@@ -3,10 +3,10 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
-import { type Program, Programs } from "../interop/programs.js";
-import { Workshop } from "../operate/cli/running.js";
-import { patienceMs, until } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
+import { type Program, Programs } from "../interop/programs.ts";
+import { Workshop } from "../operate/cli/running.ts";
+import { patienceMs, until } from "../support/patience.ts";
+import { freePorts } from "../support/ports.ts";
 
 // They gossip until they are killed: on a busy machine the first is through before the last is up, otherwise.
 const pace = { messages: 1_000, everyMs: 300, livenessMs: 300 };

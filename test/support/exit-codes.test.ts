@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { diagnosisOf } from "../operate/cli/doctor-findings.js";
-import { Workshop } from "../operate/cli/running.js";
-import { killedAtEnd, tempFolder } from "./cleanup.js";
-import { compilerErrors } from "./compiler.js";
-import { runToEnd } from "./exit-codes.js";
-import { until } from "./patience.js";
+import { diagnosisOf } from "../operate/cli/doctor-findings.ts";
+import { Workshop } from "../operate/cli/running.ts";
+import { killedAtEnd, tempFolder } from "./cleanup.ts";
+import { compilerErrors } from "./compiler.ts";
+import { runToEnd } from "./exit-codes.ts";
+import { until } from "./patience.ts";
 
 const killsItself = 'process.kill(process.pid, "SIGKILL")';
 

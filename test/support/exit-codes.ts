@@ -1,6 +1,6 @@
 /** Keeps a test from passing although a program that it ran has failed. */
 import { type ExecFileOptions, execFile } from "node:child_process";
-import { checkAtEnd } from "./cleanup.js";
+import { checkAtEnd } from "./cleanup.ts";
 
 /** What a program that has ended left behind. */
 export interface Ended {

@@ -1,10 +1,10 @@
 /** Ids, addresses, neighbors and batches for tests, made from numbers. */
 
-import type { LinkId } from "../../src/protocol/core/effects.js";
-import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
-import { type Batch, NewBatch } from "../../src/protocol/core/model/batch.js";
-import { type Contact, type Neighbor, type PeerId, parsePeerId } from "../../src/protocol/core/model/identity.js";
-import { type Random, seededRandom } from "../../src/protocol/core/random.js";
+import type { LinkId } from "../../src/protocol/core/effects.ts";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.ts";
+import { type Batch, NewBatch } from "../../src/protocol/core/model/batch.ts";
+import { type Contact, type Neighbor, type PeerId, parsePeerId } from "../../src/protocol/core/model/identity.ts";
+import { type Random, seededRandom } from "../../src/protocol/core/random.ts";
 
 /** Ids sort like their numbers. */
 export function idOf(number: number): PeerId {

@@ -6,7 +6,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { afterAll } from "vitest";
-import { endFile } from "./cleanup.js";
+import { endFile } from "./cleanup.ts";
 
 process.env.HEARSAY_NETWORK = `t${randomBytes(3).toString("hex")}`;
 // Vitest's configuration can only empty a variable, but the manual's programs use their default only if it is unset.

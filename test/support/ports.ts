@@ -1,7 +1,7 @@
 /** Ports for the servers of a test, and for the programs that it starts. */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { atEnd } from "./cleanup.js";
+import { atEnd } from "./cleanup.ts";
 
 /** Lets a server listen on a free port, and returns that. The server and its connections end with the test. */
 export async function serve(server: Server, host = "127.0.0.1"): Promise<number> {

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import configOf from "../../vitest.config.js";
+import configOf from "../../vitest.config.ts";
 
 // An arbitrary takes its size when it is created, which most files do before their first test.
 const arbitraries = {

@@ -5,7 +5,7 @@
  * elements, whatever `maxLength` says, so a test would never see the sizes that it states.
  */
 import * as fc from "fast-check";
-import { chosenSeeds, propertyRuns } from "./seeded.js";
+import { chosenSeeds, propertyRuns } from "./seeded.ts";
 
 fc.configureGlobal({
   seed: chosenSeeds()?.[0] ?? 1,

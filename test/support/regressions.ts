@@ -3,7 +3,7 @@
  * version.
  */
 import { readFileSync } from "node:fs";
-import { type Scenario, scenario } from "../../src/sim/scenario/scenario.js";
+import { type Scenario, scenario } from "../../src/sim/scenario/scenario.ts";
 
 /** Loads `test/sim/regressions/NAME.json`. `hearsay sim --scenario` runs the same file. */
 export function regression(name: string): Scenario {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runSeeds, statistically } from "./seeded.js";
+import { runSeeds, statistically } from "./seeded.ts";
 
 /** Five runs, of which one may miss. The first `failures` of them call `fail`. */
 const runWith = (failures: number, fail: () => void) =>

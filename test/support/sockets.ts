@@ -6,14 +6,14 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClassicPeerEvent } from "../../src/protocol/classic/classic-peer-core.js";
-import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
-import type { SeedEvent } from "../../src/protocol/seed/seed-core.js";
-import { ClassicPeer, type ClassicPeerOptions } from "../../src/runtime/classic-peer.js";
-import { Seed, type SeedOptions } from "../../src/runtime/create-seed.js";
-import { atEnd } from "./cleanup.js";
-import { patienceMs, until } from "./patience.js";
-import { serve } from "./ports.js";
+import type { ClassicPeerEvent } from "../../src/protocol/classic/classic-peer-core.ts";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.ts";
+import type { SeedEvent } from "../../src/protocol/seed/seed-core.ts";
+import { ClassicPeer, type ClassicPeerOptions } from "../../src/runtime/classic-peer.ts";
+import { Seed, type SeedOptions } from "../../src/runtime/create-seed.ts";
+import { atEnd } from "./cleanup.ts";
+import { patienceMs, until } from "./patience.ts";
+import { serve } from "./ports.ts";
 
 const loopback = "127.0.0.1";
 

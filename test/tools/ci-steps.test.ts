@@ -1,7 +1,7 @@
 /** The steps of `.ci/run` and `.ci/full`: no failure may get lost on the way to the last line. */
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { tempFolder } from "../support/cleanup.js";
+import { tempFolder } from "../support/cleanup.ts";
 
 function runScript(lines) {
   const { status, stdout } = spawnSync("bash", ["-c", `source .ci/steps.sh\n${lines}`], { encoding: "utf8" });

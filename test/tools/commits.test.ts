@@ -4,9 +4,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { lastRelease } from "../../tools/build/release.js";
-import { resolveCommit } from "../../tools/checker/compare/commits.js";
-import { tempFolder } from "../support/cleanup.js";
+import { lastRelease } from "../../tools/build/release.ts";
+import { resolveCommit } from "../../tools/checker/compare/commits.ts";
+import { tempFolder } from "../support/cleanup.ts";
 
 function git(cwd: string, ...words: string[]): string {
   const settings = ["user.name=Test", "user.email=test@example.com", "commit.gpgsign=false"];

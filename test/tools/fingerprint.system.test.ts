@@ -1,11 +1,11 @@
 /** Refactorings rely on `npm run check -- --compare`, so it must notice small changes, and nothing else. */
 import { expect, test } from "vitest";
-import { type Difference, firstDifference, recording } from "../../tools/checker/compare/fingerprints.js";
-import { openPair, type Pair } from "../../tools/checker/compare/pair.js";
-import { recordedWorkloads } from "../../tools/checker/compare/record.js";
-import { bundleWorkingTree } from "../../tools/checker/compare/sources.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { silentChanges } from "./silent-changes.js";
+import { type Difference, firstDifference, recording } from "../../tools/checker/compare/fingerprints.ts";
+import { openPair, type Pair } from "../../tools/checker/compare/pair.ts";
+import { recordedWorkloads } from "../../tools/checker/compare/record.ts";
+import { bundleWorkingTree } from "../../tools/checker/compare/sources.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { silentChanges } from "./silent-changes.ts";
 
 /** These seeds draw small networks. If a generator changes, the search continues with the next ones. */
 const firstSeeds = { swarm: 34, peers: 2, queues: 2 };

@@ -1,7 +1,7 @@
 /** Bugs that change what peers send or report, but not when. The simulator's own hash misses them. */
 
-import type { Run } from "../../tools/checker/compare/record.js";
-import type { Edit } from "../../tools/checker/edits.js";
+import type { Run } from "../../tools/checker/compare/record.ts";
+import type { Edit } from "../../tools/checker/edits.ts";
 
 interface SilentChange extends Edit {
   readonly name: string;

@@ -1,8 +1,8 @@
 import { cp, mkdir, mkdtemp, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { tempFolder } from "../support/cleanup.js";
-import { compilerErrors } from "../support/compiler.js";
+import { tempFolder } from "../support/cleanup.ts";
+import { compilerErrors } from "../support/compiler.ts";
 
 /** Programs of users. What must not compile shows that the types are there, and are no `any`. */
 const programs = {

@@ -1,9 +1,9 @@
 /** What the dashboard says about an action and its input. */
 import { afterEach, expect, test, vi } from "vitest";
-import { durationMaxMs } from "../../src/durable/queue/internal.js";
-import { Endpoint, type RequestError } from "../../web/dashboard/endpoint.js";
-import { fateOf, noteAction } from "../../web/dashboard/queues/job-fate.js";
-import { faultOf } from "../../web/dashboard/queues/job-numbers.js";
+import { durationMaxMs } from "../../src/durable/queue/internal.ts";
+import { Endpoint, type RequestError } from "../../web/dashboard/endpoint.ts";
+import { fateOf, noteAction } from "../../web/dashboard/queues/job-fate.ts";
+import { faultOf } from "../../web/dashboard/queues/job-numbers.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 

@@ -1,7 +1,7 @@
 /** Drives an installed browser in headless mode. */
 import { existsSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { patienceMs } from "../support/patience.js";
+import { patienceMs } from "../support/patience.ts";
 
 /** The usual paths of the browser on Debian and other systems. */
 const places = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];

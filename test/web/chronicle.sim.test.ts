@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { ScenarioRun } from "../../src/sim/scenario/run.js";
+import { ScenarioRun } from "../../src/sim/scenario/run.ts";
 import {
   at,
   corrupt,
@@ -12,12 +12,12 @@ import {
   scenario,
   share,
   these,
-} from "../../src/sim/scenario/scenario.js";
-import { Chronicle } from "../../web/playground/chronicle.js";
-import { ClassicTwin } from "../../web/playground/classic-twin.js";
-import { flightFields, linkFields } from "../../web/playground/frames.js";
-import { onTrees } from "../../web/playground/scenes.js";
-import { LiveStage } from "../../web/playground/stage.js";
+} from "../../src/sim/scenario/scenario.ts";
+import { Chronicle } from "../../web/playground/chronicle.ts";
+import { ClassicTwin } from "../../web/playground/classic-twin.ts";
+import { flightFields, linkFields } from "../../web/playground/frames.ts";
+import { onTrees } from "../../web/playground/scenes.ts";
+import { LiveStage } from "../../web/playground/stage.ts";
 
 /** A run of eight, as far as this time, with what the playground makes of it. */
 function played(steps: readonly Step[], until: number): { chronicle: Chronicle; twin: ClassicTwin } {

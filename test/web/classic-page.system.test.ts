@@ -1,12 +1,12 @@
 /** The dashboard of classic peers, in a real browser. */
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { NetworkAnswer } from "../../src/operate/http/schemas.js";
-import { palettes } from "../../web/graph/palette.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { expectAccessible } from "./accessibility.js";
-import { complaintsOf, hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
-import { countColors, savedPicture } from "./pixels.js";
+import type { NetworkAnswer } from "../../src/operate/http/schemas.ts";
+import { palettes } from "../../web/graph/palette.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { expectAccessible } from "./accessibility.ts";
+import { complaintsOf, hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.ts";
+import { countColors, savedPicture } from "./pixels.ts";
 
 const peers = 6;
 

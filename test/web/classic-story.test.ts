@@ -1,11 +1,11 @@
 /** The texts of the tutorial's classic steps make claims about a simulated run. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { MessageList } from "../../src/protocol/classic/message-list.js";
-import { joinAddress } from "../../src/protocol/core/model/address.js";
-import { classicPlaceOf } from "../../web/playground/story/address.js";
-import { framesOf } from "../../web/playground/story/classic/frames.js";
-import { ClassicRun } from "../../web/playground/story/classic/run.js";
-import { classicSteps } from "../../web/playground/story/classic/steps.js";
+import { MessageList } from "../../src/protocol/classic/message-list.ts";
+import { joinAddress } from "../../src/protocol/core/model/address.ts";
+import { classicPlaceOf } from "../../web/playground/story/address.ts";
+import { framesOf } from "../../web/playground/story/classic/frames.ts";
+import { ClassicRun } from "../../web/playground/story/classic/run.ts";
+import { classicSteps } from "../../web/playground/story/classic/steps.ts";
 
 const [joining, gossiping, dying] = classicSteps.map(framesOf);
 

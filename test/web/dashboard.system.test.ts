@@ -2,16 +2,16 @@
 import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { peerSubject } from "../../src/operate/http/peer-subject.js";
-import { type Endpoint, startEndpoint } from "../../src/operate/http/server.js";
-import { createSecret } from "../../src/peer/net/security/secret.js";
-import { splitAddress } from "../../src/protocol/core/model/address.js";
-import type { PeerStatus } from "../../src/protocol/core/model/record.js";
-import type { PeerOptions } from "../../src/runtime/peer-options.js";
-import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.js";
-import { type Running, until, Workshop } from "../operate/cli/running.js";
-import { freePort } from "../support/ports.js";
-import { browserPath, isBrowserRequired, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
+import { peerSubject } from "../../src/operate/http/peer-subject.ts";
+import { type Endpoint, startEndpoint } from "../../src/operate/http/server.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { splitAddress } from "../../src/protocol/core/model/address.ts";
+import type { PeerStatus } from "../../src/protocol/core/model/record.ts";
+import type { PeerOptions } from "../../src/runtime/peer-options.ts";
+import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.ts";
+import { type Running, until, Workshop } from "../operate/cli/running.ts";
+import { freePort } from "../support/ports.ts";
+import { browserPath, isBrowserRequired, launchBrowser, type WatchedPage, watchedPage } from "./browser.ts";
 
 /** Stricter than what the endpoint sends: nothing of the page may be inline, made of text, or from elsewhere. */
 const strictPolicy = "default-src 'self'; script-src 'self'; style-src 'self'; worker-src 'self'; object-src 'none'";

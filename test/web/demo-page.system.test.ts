@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Running, until, Workshop } from "../operate/cli/running.js";
-import { expectAccessible } from "./accessibility.js";
-import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import { type Running, until, Workshop } from "../operate/cli/running.ts";
+import { expectAccessible } from "./accessibility.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 const workshop = new Workshop();
 

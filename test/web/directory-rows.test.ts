@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.js";
-import { rowsOf, type SortKey, type TableSettings } from "../../web/dashboard/directory-rows.js";
+import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.ts";
+import { rowsOf, type SortKey, type TableSettings } from "../../web/dashboard/directory-rows.ts";
 
 const entry = (name: string, change: Partial<DirectoryEntryAnswer> = {}): DirectoryEntryAnswer => ({
   id: null,

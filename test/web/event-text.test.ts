@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { EventText } from "../../web/dashboard/event-text.js";
+import { EventText } from "../../web/dashboard/event-text.ts";
 
 const encoder = new TextEncoder();
 const frame = (id: string | undefined, value: object) =>

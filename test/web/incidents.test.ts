@@ -5,9 +5,9 @@ import type {
   NetworkPeer,
   OverviewAnswer,
   OverviewPeer,
-} from "../../src/operate/http/schemas.js";
-import { describeIncident, incidentsOf } from "../../web/dashboard/incidents.js";
-import { conditionsOf } from "../../web/dashboard/overview.js";
+} from "../../src/operate/http/schemas.ts";
+import { describeIncident, incidentsOf } from "../../web/dashboard/incidents.ts";
+import { conditionsOf } from "../../web/dashboard/overview.ts";
 
 const start = 1_700_000_000_000;
 /** p1 is 000000000001… */

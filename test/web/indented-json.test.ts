@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { indentedJson } from "../../web/dashboard/queues/indented-json.js";
+import { indentedJson } from "../../web/dashboard/queues/indented-json.ts";
 
 test("JSON is indented as usual, whatever its strings contain", () => {
   const value = { "a,b": [1, {}, [], { c: ' {"x": [\\ ' }], d: null };

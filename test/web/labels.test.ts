@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { labelsFor } from "../../web/graph/labels.js";
-import { LineBudget } from "../../web/graph/line-budget.js";
+import { labelsFor } from "../../web/graph/labels.ts";
+import { LineBudget } from "../../web/graph/line-budget.ts";
 
 describe("labels of many points", () => {
   const labelled = (

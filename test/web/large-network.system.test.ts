@@ -2,11 +2,11 @@
 import { fileURLToPath } from "node:url";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Endpoint, startEndpoint } from "../../src/operate/http/server.js";
-import { palettes } from "../../web/graph/palette.js";
-import { hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.js";
-import { madeNetwork } from "./made-network.js";
-import { countColors, savedPicture } from "./pixels.js";
+import { type Endpoint, startEndpoint } from "../../src/operate/http/server.ts";
+import { palettes } from "../../web/graph/palette.ts";
+import { hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.ts";
+import { madeNetwork } from "./made-network.ts";
+import { countColors, savedPicture } from "./pixels.ts";
 
 const peers = 1_000;
 const dead = 30;

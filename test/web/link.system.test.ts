@@ -1,9 +1,9 @@
 /** The link that `npm start` and `npm run classic` print. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { until, Workshop } from "../operate/cli/running.js";
-import { closedAtEnd } from "../support/cleanup.js";
-import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { closedAtEnd } from "../support/cleanup.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
 

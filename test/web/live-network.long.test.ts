@@ -1,7 +1,7 @@
 /** The site's first page makes claims about a running classic network. */
 import { expect, test } from "vitest";
-import { captionOf } from "../../web/playground/home/caption.js";
-import { LiveNetwork } from "../../web/playground/home/live-network.js";
+import { captionOf } from "../../web/playground/home/caption.ts";
+import { LiveNetwork } from "../../web/playground/home/live-network.ts";
 
 const names = ["1", "2", "3", "4", "5", "6", "7", "8"];
 

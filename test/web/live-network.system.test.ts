@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { build } from "esbuild";
 import { describe, expect, test } from "vitest";
-import { closedAtEnd } from "../support/cleanup.js";
-import { expectAccessible } from "./accessibility.js";
-import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import { closedAtEnd } from "../support/cleanup.ts";
+import { expectAccessible } from "./accessibility.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 const { outputFiles, metafile } = await build({
   entryPoints: ["web/playground/home/main.tsx"],

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { madeNetwork } from "./made-network.js";
+import { madeNetwork } from "./made-network.ts";
 
 test.each([
   { links: 20, expected: 20 },

@@ -9,10 +9,10 @@ import type {
   MessagePath,
   NetworkAnswer,
   StreamEvent,
-} from "../../src/operate/http/schemas.js";
-import type { PeerPages, Subject } from "../../src/operate/http/subject.js";
-import { seededRandom } from "../../src/protocol/core/random.js";
-import { createTestNetwork } from "../../src/sim/test-network.js";
+} from "../../src/operate/http/schemas.ts";
+import type { PeerPages, Subject } from "../../src/operate/http/subject.ts";
+import { seededRandom } from "../../src/protocol/core/random.ts";
+import { createTestNetwork } from "../../src/sim/test-network.ts";
 
 /** The pages need a peer to ask for queues. This one has none. */
 const idlePeer = (await createTestNetwork()).addPeer();

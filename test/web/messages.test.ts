@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { MessagePath, PeerRef, StreamEvent } from "../../src/operate/http/schemas.js";
-import { deliveredOf, Messages, messagesMax, numberedHopsOf } from "../../web/dashboard/messages.js";
+import type { MessagePath, PeerRef, StreamEvent } from "../../src/operate/http/schemas.ts";
+import { deliveredOf, Messages, messagesMax, numberedHopsOf } from "../../web/dashboard/messages.ts";
 
 const someone = (name: string): PeerRef => ({ id: null, name, address: "127.0.0.1:1" });
 const published = (id: string, publishedAt: number): StreamEvent => ({

@@ -8,12 +8,12 @@ import { fastify } from "fastify";
 import { Hono } from "hono";
 import { mount } from "hono/mount";
 import { expect, test } from "vitest";
-import type { Queue } from "../../src/durable/queue/index.js";
-import type { Peer } from "../../src/index.js";
-import type { Admin } from "../../src/operate/admin/index.js";
-import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { freePort, serve } from "../support/ports.js";
-import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import type { Queue } from "../../src/durable/queue/index.ts";
+import type { Peer } from "../../src/index.ts";
+import type { Admin } from "../../src/operate/admin/index.ts";
+import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { freePort, serve } from "../support/ports.ts";
+import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 const token = "correct-horse-battery-staple";
 const hasNginx = process.env.CI === "true" || spawnSync("nginx", ["-v"]).status === 0;

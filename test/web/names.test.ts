@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { formatTransit } from "../../web/dashboard/format.js";
-import { labelsOf, type Named } from "../../web/dashboard/names.js";
+import { formatTransit } from "../../web/dashboard/format.ts";
+import { labelsOf, type Named } from "../../web/dashboard/names.ts";
 
 function names(...peers: readonly (readonly [tag: string | undefined, status?: Named["status"]])[]): string[] {
   const named = peers.map(([tag, status = "alive"], at): Named => {

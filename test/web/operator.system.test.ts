@@ -1,14 +1,14 @@
 /** The dashboard cuts no input, shows every value whole, and claims nothing that has not happened. */
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Keys } from "../../src/durable/keys/index.js";
-import type { Queue } from "../../src/durable/queue/index.js";
-import type { Peer } from "../../src/index.js";
-import { until, Workshop } from "../operate/cli/running.js";
-import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
-import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { expectAccessible } from "./accessibility.js";
-import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import type { Keys } from "../../src/durable/keys/index.ts";
+import type { Queue } from "../../src/durable/queue/index.ts";
+import type { Peer } from "../../src/index.ts";
+import { until, Workshop } from "../operate/cli/running.ts";
+import { addCompletedJob, addFailedJobs } from "../support/api/queues.ts";
+import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { expectAccessible } from "./accessibility.ts";
+import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 const token = "correct-horse-battery-staple";
 

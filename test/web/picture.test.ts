@@ -5,9 +5,9 @@ import type {
   NetworkAnswer,
   NetworkPeer,
   SelfAnswer,
-} from "../../src/operate/http/schemas.js";
-import { componentCountOf, lineKey, markedIn, pictureOfNetwork, pictureOfPeer } from "../../web/graph/picture.js";
-import { placesInRings } from "../../web/graph/rings.js";
+} from "../../src/operate/http/schemas.ts";
+import { componentCountOf, lineKey, markedIn, pictureOfNetwork, pictureOfPeer } from "../../web/graph/picture.ts";
+import { placesInRings } from "../../web/graph/rings.ts";
 
 const peer = (name: string, change: Partial<NetworkPeer> = {}): NetworkPeer => ({
   name,

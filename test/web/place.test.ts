@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fragmentOf, type Place, placeOf, queueLink } from "../../web/dashboard/place.js";
+import { fragmentOf, type Place, placeOf, queueLink } from "../../web/dashboard/place.ts";
 
 const first: Place = { view: "wall", stage: "wall", dock: "directory", peer: undefined, inQueues: {} };
 const odd = "../a b+c&job=?#%\n\u202e😀";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { placesOf } from "../../web/playground/places.js";
+import { placesOf } from "../../web/playground/places.ts";
 
 test.each([
   [30, 30, 1],

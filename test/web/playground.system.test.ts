@@ -3,9 +3,9 @@ import { request } from "node:http";
 import { join } from "node:path";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { scenarioFragment } from "../../src/sim/scenario/fragment.js";
-import { scenarioOfFragment } from "../../src/sim/scenario/fragment-reader.js";
-import { runScenario } from "../../src/sim/scenario/run.js";
+import { scenarioFragment } from "../../src/sim/scenario/fragment.ts";
+import { scenarioOfFragment } from "../../src/sim/scenario/fragment-reader.ts";
+import { runScenario } from "../../src/sim/scenario/run.ts";
 import {
   at,
   count,
@@ -17,12 +17,12 @@ import {
   scenario,
   share,
   these,
-} from "../../src/sim/scenario/scenario.js";
-import { hasArrived, linkFields, statuses } from "../../web/playground/frames.js";
-import { ofScene, scenes } from "../../web/playground/scenes.js";
-import { LiveStage, TraceStage } from "../../web/playground/stage.js";
-import { type Running, until, Workshop } from "../operate/cli/running.js";
-import { complaintsOf, hasBrowser, launchBrowser } from "./browser.js";
+} from "../../src/sim/scenario/scenario.ts";
+import { hasArrived, linkFields, statuses } from "../../web/playground/frames.ts";
+import { ofScene, scenes } from "../../web/playground/scenes.ts";
+import { LiveStage, TraceStage } from "../../web/playground/stage.ts";
+import { type Running, until, Workshop } from "../operate/cli/running.ts";
+import { complaintsOf, hasBrowser, launchBrowser } from "./browser.ts";
 
 const small = scenario({
   name: "partition",

@@ -2,11 +2,11 @@
 import { copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Workshop } from "../operate/cli/running.js";
-import { addFailedJobs } from "../support/api/queues.js";
-import { closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { expectAccessible } from "./accessibility.js";
-import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import { Workshop } from "../operate/cli/running.ts";
+import { addFailedJobs } from "../support/api/queues.ts";
+import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { expectAccessible } from "./accessibility.ts";
+import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 test.skipIf(!hasBrowser()).each([1, 2])(
   "with %i processes, the first page shows failed jobs and trouble, and leads to retrying and deleting",

@@ -1,14 +1,14 @@
 /** Each numbered step of the tutorial names an effect and its cause. The effect must show in its run, and not without that cause. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { peerDefaults } from "../../src/protocol/core/config.js";
-import type { Scenario, Step } from "../../src/sim/scenario/model.js";
-import { at, cut, freeze, these } from "../../src/sim/scenario/parts.js";
-import { OriginalPeer } from "../../web/playground/original-peer.js";
-import { recordingOf } from "../../web/playground/recording.js";
-import type { Playback } from "../../web/playground/story/playback.js";
-import { outcomeOf, shownOf } from "../../web/playground/story/shown.js";
-import { runOf, steps } from "../../web/playground/story/steps.js";
-import { countBehind } from "../../web/playground/story/tree-places.js";
+import { peerDefaults } from "../../src/protocol/core/config.ts";
+import type { Scenario, Step } from "../../src/sim/scenario/model.ts";
+import { at, cut, freeze, these } from "../../src/sim/scenario/parts.ts";
+import { OriginalPeer } from "../../web/playground/original-peer.ts";
+import { recordingOf } from "../../web/playground/recording.ts";
+import type { Playback } from "../../web/playground/story/playback.ts";
+import { outcomeOf, shownOf } from "../../web/playground/story/shown.ts";
+import { runOf, steps } from "../../web/playground/story/steps.ts";
+import { countBehind } from "../../web/playground/story/tree-places.ts";
 
 /** A step at the end of these choices, with the text that the reader then sees. */
 function played(number: number, choices: number[], change = (all: readonly Step[]) => all, laterMs = 0) {

@@ -7,13 +7,13 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { fileServer } from "../../src/operate/http/file-server.js";
-import { fragmentOf, placeOf } from "../../web/playground/story/address.js";
-import { framesOf } from "../../web/playground/story/classic/frames.js";
-import { classicSteps } from "../../web/playground/story/classic/steps.js";
-import { lengthOf, momentAt, spansOf } from "../../web/playground/story/pace.js";
-import { steps } from "../../web/playground/story/steps.js";
-import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import { fileServer } from "../../src/operate/http/file-server.ts";
+import { fragmentOf, placeOf } from "../../web/playground/story/address.ts";
+import { framesOf } from "../../web/playground/story/classic/frames.ts";
+import { classicSteps } from "../../web/playground/story/classic/steps.ts";
+import { lengthOf, momentAt, spansOf } from "../../web/playground/story/pace.ts";
+import { steps } from "../../web/playground/story/steps.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 describe("the story's addresses and pace", () => {
   test("each moment of the story has a URL, and invalid values are ignored", () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { DirectoryEntryAnswer, PeerRef, StreamEvent } from "../../src/operate/http/schemas.js";
-import { linesMax, Timeline } from "../../web/dashboard/timeline.js";
+import type { DirectoryEntryAnswer, PeerRef, StreamEvent } from "../../src/operate/http/schemas.ts";
+import { linesMax, Timeline } from "../../web/dashboard/timeline.ts";
 
 const someone = (name: string): PeerRef => ({ id: null, name, address: "127.0.0.1:1" });
 const entry = (name: string): DirectoryEntryAnswer => ({

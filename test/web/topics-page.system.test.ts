@@ -3,10 +3,10 @@ import { createServer } from "node:http";
 import express from "express";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Peer } from "../../src/index.js";
-import { atEnd, closedAtEnd } from "../support/cleanup.js";
-import { serve } from "../support/ports.js";
-import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import type { Peer } from "../../src/index.ts";
+import { atEnd, closedAtEnd } from "../support/cleanup.ts";
+import { serve } from "../support/ports.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
 const token = "correct-horse-battery-staple";
 const markup = "<img src=x>";
@@ -22,8 +22,8 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
   beforeAll(async () => {
     // Only the built entry has the dashboard's files.
     const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
-    const { addMetrics, createPeer }: typeof import("../../src/index.js") = await built("index.js");
-    const { createAdmin }: typeof import("../../src/operate/admin/index.js") = await built("admin/index.js");
+    const { addMetrics, createPeer }: typeof import("../../src/index.ts") = await built("index.js");
+    const { createAdmin }: typeof import("../../src/operate/admin/index.ts") = await built("admin/index.js");
     const listen = { host: "127.0.0.1" };
     shop = closedAtEnd(await createPeer({ listen, tags: { name: "shop" } }));
     mail = closedAtEnd(await createPeer({ listen, tags: { name: "mail" }, zone: "eu-1a", peers: [shop.address] }));
@@ -96,7 +96,7 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
   });
 
   test("shows where the shards are, and searches their sets", async () => {
-    const { openShards }: typeof import("../../src/durable/shards/index.js") = await import(
+    const { openShards }: typeof import("../../src/durable/shards/index.ts") = await import(
       new URL("../../lib/shards/index.js", import.meta.url).href
     );
     const rooms = openShards(mail, "rooms", { count: 5 });

@@ -8,7 +8,7 @@ import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { basename, dirname, join, posix, resolve } from "node:path";
 import type { Plugin } from "rolldown";
-import { withLayer, withoutLayer } from "./layers.js";
+import { withLayer, withoutLayer } from "./layers.ts";
 
 const mainEntry = "index.d.ts";
 

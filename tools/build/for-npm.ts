@@ -3,7 +3,7 @@
  * neither name, because they belong to whoever publishes it.
  */
 import { readFileSync, statSync, writeFileSync } from "node:fs";
-import { withTargets } from "./links.js";
+import { withTargets } from "./links.ts";
 
 const [name = "", repository = ""] = process.argv.slice(2);
 if (!/^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/.test(name) || !/^[\w-]+\/[\w.-]+$/.test(repository)) {

@@ -1,6 +1,6 @@
 /** Builds the experiments into `dist/lab`. tsx would name every function at run time, which doubles the time of a simulation. */
 import { build } from "rolldown";
-import { isPackage } from "./packages.js";
+import { isPackage } from "./packages.ts";
 
 await build({
   input: {

@@ -9,10 +9,10 @@ import { chmodSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { build as buildPage } from "vite";
-import bundles from "../../rolldown.config.js";
-import { writeDashboardModule } from "./embed-dashboard.js";
-import { hashOfInputs, isBuiltFrom, markBuiltFrom } from "./inputs.js";
-import { writeBillOfMaterials } from "./packages.js";
+import bundles from "../../rolldown.config.ts";
+import { writeDashboardModule } from "./embed-dashboard.ts";
+import { hashOfInputs, isBuiltFrom, markBuiltFrom } from "./inputs.ts";
+import { writeBillOfMaterials } from "./packages.ts";
 
 /** Runs the compiler in a process of its own. It prints its errors itself. */
 async function compile(): Promise<boolean> {
@@ -24,8 +24,8 @@ async function compile(): Promise<boolean> {
 
 /** Routes and metrics have no type declarations, so a reader of the package needs these pages. */
 async function writeReference(): Promise<void> {
-  const { routesPage } = await import("./reference/routes.js");
-  const { metricsPage } = await import("./reference/metrics.js");
+  const { routesPage } = await import("./reference/routes.ts");
+  const { metricsPage } = await import("./reference/metrics.ts");
   mkdirSync("lib/reference");
   writeFileSync("lib/reference/routes.md", routesPage());
   writeFileSync("lib/reference/metrics.md", metricsPage());
@@ -40,7 +40,7 @@ const compiled = compile();
 // These builds run in sequence, because they append to one license file whose order must be deterministic.
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
 writeDashboardModule();
-await import("./lab.js");
+await import("./lab.ts");
 await writeReference();
 // The bundles take their declarations from the compiler.
 if (!(await compiled)) process.exit(1);

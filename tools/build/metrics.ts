@@ -1,8 +1,8 @@
 /** Lists the Prometheus metrics for the site, without starting a peer. */
 import { Registry } from "prom-client";
-import type { EventStream } from "../../src/operate/http/event-stream.js";
-import { Metrics } from "../../src/operate/http/metrics.js";
-import type { Subject } from "../../src/operate/http/subject.js";
+import type { EventStream } from "../../src/operate/http/event-stream.ts";
+import { Metrics } from "../../src/operate/http/metrics.ts";
+import type { Subject } from "../../src/operate/http/subject.ts";
 
 /** One metric, and the kinds of endpoints that serve it. */
 export interface MetricEntry {

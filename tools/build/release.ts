@@ -6,7 +6,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
-import { withLayer } from "./layers.js";
+import { withLayer } from "./layers.ts";
 
 /** A release, and its commit. */
 export interface Release {

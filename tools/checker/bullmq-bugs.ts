@@ -1,6 +1,6 @@
 /** The planted bugs of the workload `bullmq`: in the leader's claims, and in BullMQ's job schedulers. */
-import type { Guarantee } from "./common/checks/violation.js";
-import type { Edit } from "./edits.js";
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Edit } from "./edits.ts";
 
 const claims = "src/durable/queue/leader/commands/leader-claims.ts";
 const schedulers = "src/integrations/bullmq/schedulers.ts";

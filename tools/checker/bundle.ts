@@ -2,7 +2,7 @@
 import { relative } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "rolldown";
-import { applyEdits, type Edit } from "./edits.js";
+import { applyEdits, type Edit } from "./edits.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const watcher = fileURLToPath(new URL("rate-limits.ts", import.meta.url));

@@ -1,7 +1,7 @@
 /** The planted bugs of the workload `directories`. They affect which process holds the files, and takeovers. */
-import type { Guarantee } from "./common/checks/violation.js";
-import type { Plan } from "./common/plan.js";
-import type { Edit } from "./edits.js";
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import type { Edit } from "./edits.ts";
 
 const holder = "src/durable/queue/host/holder.ts";
 const journal = "src/durable/queue/file/journal.ts";

@@ -1,14 +1,14 @@
 /** Shrinks, saves and prints a run that has violated a guarantee. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Scenario } from "../../src/sim/scenario/scenario.js";
-import { shrinkScenario } from "../../src/sim/scenario/shrink.js";
-import type { Plan } from "./common/plan.js";
-import { checkCommand, type Options, shellWords, wordsOfVersions } from "./options.js";
-import type { Drawn } from "./plans.js";
-import { formatPlan, type Outcome, printViolations, writeHistory } from "./report.js";
-import { shrinkPlan } from "./shrink.js";
-import type { AnyWorkload } from "./workloads.js";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
+import { shrinkScenario } from "../../src/sim/scenario/shrink.ts";
+import type { Plan } from "./common/plan.ts";
+import { checkCommand, type Options, shellWords, wordsOfVersions } from "./options.ts";
+import type { Drawn } from "./plans.ts";
+import { formatPlan, type Outcome, printViolations, writeHistory } from "./report.ts";
+import { shrinkPlan } from "./shrink.ts";
+import type { AnyWorkload } from "./workloads.ts";
 
 /** A run that has failed. */
 export interface FailedRun extends Drawn, Pick<Outcome, "violations" | "history"> {

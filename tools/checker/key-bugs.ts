@@ -1,9 +1,9 @@
 /** The planted bugs of the workloads `keys` and `locks`. Each drops one rule of stores. */
-import type { Guarantee } from "./common/checks/violation.js";
-import type { Plan } from "./common/plan.js";
-import type { Edit } from "./edits.js";
-import type { StoreWorkload } from "./keys/plan.js";
-import { isMachinePlan, type Operation } from "./machines/plan.js";
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import type { Edit } from "./edits.ts";
+import type { StoreWorkload } from "./keys/plan.ts";
+import { isMachinePlan, type Operation } from "./machines/plan.ts";
 
 const table = "src/durable/queue/model/key-table.ts";
 const merge = "src/durable/queue/recovery/key-merge.ts";

@@ -1,13 +1,13 @@
 /** The command line of `npm run check`. */
 import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
-import { exitFine, exitUsage } from "../../src/operate/cli/exit-codes.js";
-import { countValue, durationValue } from "../../src/operate/cli/options/values.js";
-import { lastRelease } from "../build/release.js";
-import { recordedWorkloads } from "./compare/record.js";
-import { plantedBugs } from "./planted-bugs.js";
-import { type SubjectName, subjectNames } from "./programs/subjects/index.js";
-import { type AnyWorkload, simulatedWorkloads, workloads } from "./workloads.js";
+import { exitFine, exitUsage } from "../../src/operate/cli/exit-codes.ts";
+import { countValue, durationValue } from "../../src/operate/cli/options/values.ts";
+import { lastRelease } from "../build/release.ts";
+import { recordedWorkloads } from "./compare/record.ts";
+import { plantedBugs } from "./planted-bugs.ts";
+import { type SubjectName, subjectNames } from "./programs/subjects/index.ts";
+import { type AnyWorkload, simulatedWorkloads, workloads } from "./workloads.ts";
 
 /** The flags, by their names. */
 export interface Options {

@@ -1,16 +1,16 @@
 /** The plans that the flags ask for. */
 import { readFileSync } from "node:fs";
-import type { Scenario } from "../../src/sim/scenario/scenario.js";
-import { swarmScenario } from "../../src/sim/scenario/swarm.js";
-import type { Plan } from "./common/plan.js";
-import { isStorePlan } from "./keys/plan.js";
-import { isMachinePlan } from "./machines/plan.js";
-import { checkVersions, type Options, refuse } from "./options.js";
-import { plantedBugs } from "./planted-bugs.js";
-import type { Outcome } from "./report.js";
-import { isShardPlan } from "./shards/plan.js";
-import { isServedPlan } from "./shards/served-plan.js";
-import { type AnyWorkload, type Workload, workloads } from "./workloads.js";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
+import { swarmScenario } from "../../src/sim/scenario/swarm.ts";
+import type { Plan } from "./common/plan.ts";
+import { isStorePlan } from "./keys/plan.ts";
+import { isMachinePlan } from "./machines/plan.ts";
+import { checkVersions, type Options, refuse } from "./options.ts";
+import { plantedBugs } from "./planted-bugs.ts";
+import type { Outcome } from "./report.ts";
+import { isShardPlan } from "./shards/plan.ts";
+import { isServedPlan } from "./shards/served-plan.ts";
+import { type AnyWorkload, type Workload, workloads } from "./workloads.ts";
 
 /** The complete input of one run, and the seed that it was drawn from. */
 export interface Drawn {

@@ -1,18 +1,18 @@
 /** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
 
-import { bullmqBugs } from "./bullmq-bugs.js";
-import type { Guarantee } from "./common/checks/violation.js";
-import type { Call, Plan } from "./common/plan.js";
-import { hasSharedAddress } from "./common/shared-addresses.js";
-import { directoryBugs } from "./directory-bugs.js";
-import type { Edit } from "./edits.js";
-import { incidentBugs } from "./incident-bugs.js";
-import { keyBugs } from "./key-bugs.js";
-import { queueRuleBugs } from "./queue-rule-bugs.js";
-import { shardBugs } from "./shard-bugs.js";
-import { voterRuleBugs } from "./voter-rule-bugs.js";
-import type { Workload } from "./workloads.js";
-import { zoneBugs } from "./zone-bugs.js";
+import { bullmqBugs } from "./bullmq-bugs.ts";
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Call, Plan } from "./common/plan.ts";
+import { hasSharedAddress } from "./common/shared-addresses.ts";
+import { directoryBugs } from "./directory-bugs.ts";
+import type { Edit } from "./edits.ts";
+import { incidentBugs } from "./incident-bugs.ts";
+import { keyBugs } from "./key-bugs.ts";
+import { queueRuleBugs } from "./queue-rule-bugs.ts";
+import { shardBugs } from "./shard-bugs.ts";
+import { voterRuleBugs } from "./voter-rule-bugs.ts";
+import type { Workload } from "./workloads.ts";
+import { zoneBugs } from "./zone-bugs.ts";
 
 /** A change to the sources, and the guarantee that it violates. */
 export interface PlantedBug {

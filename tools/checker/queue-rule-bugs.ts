@@ -1,6 +1,6 @@
 /** Planted bugs for the three rules by which a queue behaves like a single server, and for its founding. */
-import type { Plan } from "./common/plan.js";
-import { isFoundingSeed } from "./queues/draw-foundings.js";
+import type { Plan } from "./common/plan.ts";
+import { isFoundingSeed } from "./queues/draw-foundings.ts";
 
 function hasCompetingCalls({ steps }: Plan): boolean {
   return steps.some((step) => step.do === "calls" && step.stages.flat().some(({ kind }) => kind === "update"));

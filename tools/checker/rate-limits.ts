@@ -1,5 +1,5 @@
 /** Notes which rate limits a run exhausts. Code behind a limit that no run exhausts has not been checked. */
-import type { Throttle, TokenBucket } from "../../src/protocol/core/timing/rate-limits.js";
+import type { Throttle, TokenBucket } from "../../src/protocol/core/timing/rate-limits.ts";
 
 /** The limits that have refused or delayed something since the set was cleared. */
 export const exhausted = new Set<string>();

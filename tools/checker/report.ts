@@ -1,13 +1,13 @@
 /** The outcome of a run, and how it is printed. */
 import { writeFileSync } from "node:fs";
-import type { Violation } from "./common/checks/violation.js";
-import type { Plan } from "./common/plan.js";
-import type { PeerTally } from "./common/run.js";
-import type { Facts } from "./programs/facts.js";
-import type { JobTally } from "./queues/durability.js";
-import type { Coverage } from "./queues/model/single-server.js";
-import type { QueueTally } from "./queues/phases.js";
-import type { Ending } from "./stories/story.js";
+import type { Violation } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import type { PeerTally } from "./common/run.ts";
+import type { Facts } from "./programs/facts.ts";
+import type { JobTally } from "./queues/durability.ts";
+import type { Coverage } from "./queues/model/single-server.ts";
+import type { QueueTally } from "./queues/phases.ts";
+import type { Ending } from "./stories/story.ts";
 
 /** The counts of a run. Which of them it has depends on its workload. */
 export type Tally = Partial<PeerTally & QueueTally>;

@@ -1,12 +1,12 @@
 /** Runs plans, in the simulator or in real processes, and checks each against the guarantees. */
 import { join } from "node:path";
-import { bundle } from "./bundle.js";
-import { reportFailure } from "./failures.js";
-import { bundleRelease } from "./machines/release-library.js";
-import { type Options, refuse } from "./options.js";
-import { type Drawn, plansOf, type Runner, runsOf } from "./plans.js";
-import { plantedBugs } from "./planted-bugs.js";
-import { realRunner } from "./real/runner.js";
+import { bundle } from "./bundle.ts";
+import { reportFailure } from "./failures.ts";
+import { bundleRelease } from "./machines/release-library.ts";
+import { type Options, refuse } from "./options.ts";
+import { type Drawn, plansOf, type Runner, runsOf } from "./plans.ts";
+import { plantedBugs } from "./planted-bugs.ts";
+import { realRunner } from "./real/runner.ts";
 import {
   addCoverage,
   excusedShare,
@@ -15,9 +15,9 @@ import {
   printExcused,
   printJobs,
   sumOfJobs,
-} from "./report.js";
-import { inParallel, SimulatorPool } from "./simulator-pool.js";
-import type { AnyWorkload } from "./workloads.js";
+} from "./report.ts";
+import { inParallel, SimulatorPool } from "./simulator-pool.ts";
+import type { AnyWorkload } from "./workloads.ts";
 
 async function simulatedRunner(options: Options, folder: string, workload: AnyWorkload): Promise<Runner> {
   const fail = (error: Error): never => refuse(error.message);

@@ -1,8 +1,8 @@
 /** Planted bugs of `hearsay/shards` and of elections. Each drops one rule of their protocols. */
-import type { Guarantee } from "./common/checks/violation.js";
-import type { Plan } from "./common/plan.js";
-import type { Edit } from "./edits.js";
-import { isShardPlan, type ShardOperation } from "./shards/plan.js";
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import type { Edit } from "./edits.ts";
+import { isShardPlan, type ShardOperation } from "./shards/plan.ts";
 
 interface ShardBug {
   readonly violates: Guarantee;

@@ -1,9 +1,9 @@
 /** Reduces a failing plan to one that a person can read. */
-import { droppingItems, reduce, tryingVariants } from "../../src/sim/scenario/delta-debugging.js";
-import type { Call, Plan, Stages, Step } from "./common/plan.js";
-import { isMachinePlan, type MachinePlan, type Operation } from "./machines/plan.js";
-import { isShardPlan } from "./shards/plan.js";
-import { isServedPlan } from "./shards/served-plan.js";
+import { droppingItems, reduce, tryingVariants } from "../../src/sim/scenario/delta-debugging.ts";
+import type { Call, Plan, Stages, Step } from "./common/plan.ts";
+import { isMachinePlan, type MachinePlan, type Operation } from "./machines/plan.ts";
+import { isShardPlan } from "./shards/plan.ts";
+import { isServedPlan } from "./shards/served-plan.ts";
 
 /** The fields that are never removed, because a call or a slot would be invalid or endless without them. */
 const requiredFields: readonly string[] = [

@@ -1,8 +1,8 @@
 /** Runs the plans that need no cluster of their own. */
-import type { Plan } from "./common/plan.js";
-import { type SimulatedReport, simulatePeers } from "./common/virtual-cluster.js";
-import { simulateQueue } from "./queues/simulate.js";
-import type { Tally } from "./report.js";
+import type { Plan } from "./common/plan.ts";
+import { type SimulatedReport, simulatePeers } from "./common/virtual-cluster.ts";
+import { simulateQueue } from "./queues/simulate.ts";
+import type { Tally } from "./report.ts";
 
 /** Runs a plan of the workload `peers`, `queues` or `stalls` in the simulator. */
 export function simulate(plan: Plan): Promise<SimulatedReport & Tally> {

@@ -1,6 +1,6 @@
 /** Spreads runs over several threads. */
-import type { Outcome } from "./report.js";
-import { Simulator } from "./simulator.js";
+import type { Outcome } from "./report.ts";
+import { Simulator } from "./simulator.ts";
 
 /** A fixed number of simulators. A run waits for the next free one. */
 export class SimulatorPool {

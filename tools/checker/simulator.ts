@@ -1,10 +1,10 @@
 /** Simulates plans in a worker thread, so that an endless loop or an uncaught error is a violation like any other. */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { Scenario } from "../../src/sim/scenario/scenario.js";
-import type { Plan } from "./common/plan.js";
-import type { Comparable } from "./compare/thread.js";
-import type { Outcome } from "./report.js";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
+import type { Plan } from "./common/plan.ts";
+import type { Comparable } from "./compare/thread.ts";
+import type { Outcome } from "./report.ts";
 
 /** The library of another commit, to run instead of the one in the thread's bundle. */
 export interface OtherLibrary {

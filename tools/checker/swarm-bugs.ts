@@ -1,6 +1,6 @@
 /** Bugs that the swarm's random scenarios must find. `planted-bugs.ts` has those for the checker's plans. */
-import type { PromiseName } from "../../src/sim/index.js";
-import type { Edit } from "./edits.js";
+import type { PromiseName } from "../../src/sim/index.ts";
+import type { Edit } from "./edits.ts";
 
 /** A change to the sources, and the guarantee that it violates. */
 export interface SwarmBug extends Edit {

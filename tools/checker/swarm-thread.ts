@@ -1,8 +1,8 @@
 /** Like `thread.ts`, for the scenarios of the swarm. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
-import { ScenarioRun } from "../../src/sim/scenario/run.js";
-import type { Scenario } from "../../src/sim/scenario/scenario.js";
+import { ScenarioRun } from "../../src/sim/scenario/run.ts";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
 
 /** The heartbeat needs turns of the event loop. */
 const sliceMs = 100;

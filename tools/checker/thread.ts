@@ -1,23 +1,23 @@
 /** The worker thread that simulates plans for `simulator.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
-import { isBullPlan } from "./bullmq/plan.js";
-import { simulateBullmq } from "./bullmq/simulate.js";
-import type { Plan } from "./common/plan.js";
-import { type SimulatedReport, simulateMixedPeers } from "./common/virtual-cluster.js";
-import { isDirectoryPlan } from "./directories/plan.js";
-import { simulateDirectories } from "./directories/simulate.js";
-import { isStorePlan } from "./keys/plan.js";
-import { simulateStore } from "./keys/simulate.js";
-import { isMachinePlan } from "./machines/plan.js";
-import { simulateMachines } from "./machines/simulate.js";
-import { exhausted } from "./rate-limits.js";
-import { type Outcome, type Tally, writeHistory } from "./report.js";
-import { isShardPlan } from "./shards/plan.js";
-import { isServedPlan } from "./shards/served-plan.js";
-import { simulateServed } from "./shards/served-run.js";
-import { simulateShards } from "./shards/simulate.js";
-import { simulate } from "./simulate.js";
-import type { OtherLibrary } from "./simulator.js";
+import { isBullPlan } from "./bullmq/plan.ts";
+import { simulateBullmq } from "./bullmq/simulate.ts";
+import type { Plan } from "./common/plan.ts";
+import { type SimulatedReport, simulateMixedPeers } from "./common/virtual-cluster.ts";
+import { isDirectoryPlan } from "./directories/plan.ts";
+import { simulateDirectories } from "./directories/simulate.ts";
+import { isStorePlan } from "./keys/plan.ts";
+import { simulateStore } from "./keys/simulate.ts";
+import { isMachinePlan } from "./machines/plan.ts";
+import { simulateMachines } from "./machines/simulate.ts";
+import { exhausted } from "./rate-limits.ts";
+import { type Outcome, type Tally, writeHistory } from "./report.ts";
+import { isShardPlan } from "./shards/plan.ts";
+import { isServedPlan } from "./shards/served-plan.ts";
+import { simulateServed } from "./shards/served-run.ts";
+import { simulateShards } from "./shards/simulate.ts";
+import { simulate } from "./simulate.ts";
+import type { OtherLibrary } from "./simulator.ts";
 
 interface Task {
   readonly plan: Plan;

@@ -2,10 +2,10 @@
  * Planted bugs for the six safety rules in `src/durable/queue/consensus/consensus.ts`, and for the rules that decide who gets a
  * seat.
  */
-import type { Guarantee } from "./common/checks/violation.js";
-import type { Plan } from "./common/plan.js";
-import type { Edit } from "./edits.js";
-import type { MachinePlan, Operation, Role } from "./machines/plan.js";
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import type { Edit } from "./edits.ts";
+import type { MachinePlan, Operation, Role } from "./machines/plan.ts";
 
 function edit(file: string, from: string, to: string): Edit {
   return { file: `src/durable/queue/${file}.ts`, from, to };

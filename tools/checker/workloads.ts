@@ -1,23 +1,23 @@
 /** The values of `--workload`, and the generators of their plans. */
-import { drawBullPlan } from "./bullmq/draw-plan.js";
-import { drawExitPlan, isExitSeed } from "./common/draw-exits.js";
-import { drawFleetPlan, isFleetSeed } from "./common/draw-fleets.js";
-import { withDrawnIncident } from "./common/draw-incidents.js";
-import { drawPlan } from "./common/draw-plan.js";
-import { drawZonePlan, isZoneSeed } from "./common/draw-zones.js";
-import { withDrawnHandoffs } from "./common/handoffs.js";
-import type { Plan } from "./common/plan.js";
-import { withDrawnSharedAddress } from "./common/shared-addresses.js";
-import { drawDirectoryPlan } from "./directories/draw-plan.js";
-import { drawStorePlan } from "./keys/draw-plan.js";
-import { drawMachinePlan } from "./machines/draw-plan.js";
-import { drawQueuePlan } from "./queues/draw-plan.js";
-import { drawStallPlan } from "./queues/draw-stalls.js";
-import { withDrawnWaits } from "./queues/waits.js";
-import { drawLockPlan, isLockSeed } from "./shards/draw-locks.js";
-import { drawUnhealthyPlan, isUnhealthySeed } from "./shards/draw-unhealthy.js";
-import { drawShardPlan } from "./shards/plan.js";
-import { drawServedPlan, isServedSeed } from "./shards/served-plan.js";
+import { drawBullPlan } from "./bullmq/draw-plan.ts";
+import { drawExitPlan, isExitSeed } from "./common/draw-exits.ts";
+import { drawFleetPlan, isFleetSeed } from "./common/draw-fleets.ts";
+import { withDrawnIncident } from "./common/draw-incidents.ts";
+import { drawPlan } from "./common/draw-plan.ts";
+import { drawZonePlan, isZoneSeed } from "./common/draw-zones.ts";
+import { withDrawnHandoffs } from "./common/handoffs.ts";
+import type { Plan } from "./common/plan.ts";
+import { withDrawnSharedAddress } from "./common/shared-addresses.ts";
+import { drawDirectoryPlan } from "./directories/draw-plan.ts";
+import { drawStorePlan } from "./keys/draw-plan.ts";
+import { drawMachinePlan } from "./machines/draw-plan.ts";
+import { drawQueuePlan } from "./queues/draw-plan.ts";
+import { drawStallPlan } from "./queues/draw-stalls.ts";
+import { withDrawnWaits } from "./queues/waits.ts";
+import { drawLockPlan, isLockSeed } from "./shards/draw-locks.ts";
+import { drawUnhealthyPlan, isUnhealthySeed } from "./shards/draw-unhealthy.ts";
+import { drawShardPlan } from "./shards/plan.ts";
+import { drawServedPlan, isServedSeed } from "./shards/served-plan.ts";
 
 /** A workload that has plans. */
 export type Workload =

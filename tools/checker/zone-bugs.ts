@@ -1,7 +1,7 @@
 /** Planted bugs that only plans with zones reveal. */
-import type { Guarantee } from "./common/checks/violation.js";
-import type { Plan } from "./common/plan.js";
-import type { Edit } from "./edits.js";
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import type { Edit } from "./edits.ts";
 
 interface ZoneBug {
   readonly violates: Guarantee;

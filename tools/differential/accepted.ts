@@ -5,10 +5,10 @@
  */
 
 import type { JobSchedulerJson } from "bullmq";
-import type { QueueEvent } from "./calls/event-log.js";
-import { isNextRun, type Situation } from "./calls/situation.js";
-import { hourMs } from "./clock.js";
-import { type JobView, type Snapshot, states } from "./side.js";
+import type { QueueEvent } from "./calls/event-log.ts";
+import { isNextRun, type Situation } from "./calls/situation.ts";
+import { hourMs } from "./clock.ts";
+import { type JobView, type Snapshot, states } from "./side.ts";
 
 /** What an application has seen of one call, normalized. */
 export interface Seen {

@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { type BackendFactory, createRedisBackend } from "bullmq";
 import { Redis } from "ioredis";
-import { createPeer } from "../../src/index.js";
-import { createBackendFactory } from "../../src/integrations/bullmq/index.js";
-import { createTestBackendFactory } from "../../src/integrations/bullmq/test/index.js";
-import { type RedisAddress, startRedisServer } from "../redis-server.js";
-import { Clock } from "./clock.js";
+import { createPeer } from "../../src/index.ts";
+import { createBackendFactory } from "../../src/integrations/bullmq/index.ts";
+import { createTestBackendFactory } from "../../src/integrations/bullmq/test/index.ts";
+import { type RedisAddress, startRedisServer } from "../redis-server.ts";
+import { Clock } from "./clock.ts";
 
 /** What BullMQ's objects need to reach a backend. */
 export interface Backend {

@@ -10,20 +10,20 @@ import {
   exitInterrupted,
   exitTimeout,
   exitUsage,
-} from "../../src/operate/cli/exit-codes.js";
-import { countValue } from "../../src/operate/cli/options/values.js";
-import { accepted } from "./accepted.js";
-import { type Store, startWorld, stores } from "./backends.js";
-import type { Setting } from "./calls/pair.js";
-import { callKinds } from "./calls/table.js";
-import { stepsMax } from "./clock.js";
-import { type DifferentialEvent, describe, linesOf } from "./output.js";
-import { drawPlan, type Plan } from "./plan.js";
-import { planted, plants } from "./planted.js";
-import { HungError, runPlan } from "./run.js";
-import { shrink } from "./shrink.js";
-import { Totals } from "./totals.js";
-import { type Workload, workloads } from "./workloads.js";
+} from "../../src/operate/cli/exit-codes.ts";
+import { countValue } from "../../src/operate/cli/options/values.ts";
+import { accepted } from "./accepted.ts";
+import { type Store, startWorld, stores } from "./backends.ts";
+import type { Setting } from "./calls/pair.ts";
+import { callKinds } from "./calls/table.ts";
+import { stepsMax } from "./clock.ts";
+import { type DifferentialEvent, describe, linesOf } from "./output.ts";
+import { drawPlan, type Plan } from "./plan.ts";
+import { planted, plants } from "./planted.ts";
+import { HungError, runPlan } from "./run.ts";
+import { shrink } from "./shrink.ts";
+import { Totals } from "./totals.ts";
+import { type Workload, workloads } from "./workloads.ts";
 
 interface Replay {
   readonly path: string;

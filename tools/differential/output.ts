@@ -1,6 +1,6 @@
 /** The lines of `--json`, and their human-readable form. */
-import type { Finding } from "./shrink.js";
-import type { Totals } from "./totals.js";
+import type { Finding } from "./shrink.ts";
+import type { Totals } from "./totals.ts";
 
 /** A run with a difference. Its plan can be saved, and given to `--replay`. */
 export interface DifferenceEvent extends Finding {

@@ -1,8 +1,8 @@
 /** A plan is all that a run needs. It is drawn from a random seed, and can be saved as JSON. */
-import { Draw } from "./calls/draw.js";
-import { type Call, drawProgram } from "./calls/program.js";
-import { drawMove, type MovePlan } from "./moves/move-plan.js";
-import type { Workload } from "./workloads.js";
+import { Draw } from "./calls/draw.ts";
+import { type Call, drawProgram } from "./calls/program.ts";
+import { drawMove, type MovePlan } from "./moves/move-plan.ts";
+import type { Workload } from "./workloads.ts";
 
 /** A program, and for `moves` what follows it. */
 export interface Plan {

@@ -1,11 +1,11 @@
 /** Runs one plan on new queues. */
-import type { Backend } from "./backends.js";
-import { runOnBoth, type Setting } from "./calls/pair.js";
-import { runMaxMs } from "./clock.js";
-import type { Difference } from "./compare.js";
-import { runMove } from "./moves/run-move.js";
-import type { Plan } from "./plan.js";
-import { Side } from "./side.js";
+import type { Backend } from "./backends.ts";
+import { runOnBoth, type Setting } from "./calls/pair.ts";
+import { runMaxMs } from "./clock.ts";
+import type { Difference } from "./compare.ts";
+import { runMove } from "./moves/run-move.ts";
+import type { Plan } from "./plan.ts";
+import { Side } from "./side.ts";
 
 /** A run has not ended. It may still be using the clock and the server, so no other can follow in this process. */
 export class HungError extends Error {}

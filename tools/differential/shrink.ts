@@ -1,7 +1,7 @@
 /** Makes a plan as small as it can be while it shows the same difference. */
-import { droppingItems, reduce, tryingVariants } from "../../src/sim/scenario/delta-debugging.js";
-import type { Difference } from "./compare.js";
-import type { Plan } from "./plan.js";
+import { droppingItems, reduce, tryingVariants } from "../../src/sim/scenario/delta-debugging.ts";
+import type { Difference } from "./compare.ts";
+import type { Plan } from "./plan.ts";
 
 /** A plan with the difference that it shows. */
 export interface Finding {

@@ -10,8 +10,8 @@ import {
   Worker,
   type WorkerOptions,
 } from "bullmq";
-import type { Backend } from "./backends.js";
-import { type Clock, dayMs, hourMs } from "./clock.js";
+import type { Backend } from "./backends.ts";
+import { type Clock, dayMs, hourMs } from "./clock.ts";
 
 /** BullMQ's states, apart from those of flows. */
 export const states = ["waiting", "prioritized", "delayed", "active", "completed", "failed"] as const;

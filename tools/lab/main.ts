@@ -3,12 +3,12 @@
  * project.
  */
 import { Command, CommanderError, Option } from "commander";
-import { exitFine } from "../../src/operate/cli/exit-codes.js";
-import { refusalOf } from "../../src/operate/cli/failure.js";
-import { countsValue, countValue } from "../../src/operate/cli/options/values.js";
-import { printFailure } from "../../src/operate/cli/terminal/output.js";
-import { fleetCommand } from "./fleet/command.js";
-import { type LabOptions, runExperiment } from "./run.js";
+import { exitFine } from "../../src/operate/cli/exit-codes.ts";
+import { refusalOf } from "../../src/operate/cli/failure.ts";
+import { countsValue, countValue } from "../../src/operate/cli/options/values.ts";
+import { printFailure } from "../../src/operate/cli/terminal/output.ts";
+import { fleetCommand } from "./fleet/command.ts";
+import { type LabOptions, runExperiment } from "./run.ts";
 
 const program = new Command("npm run lab --")
   .description(

@@ -3,16 +3,16 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { createLogUpdate } from "log-update";
-import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../src/operate/cli/exit-codes.js";
-import { Failure, usageFailure } from "../../src/operate/cli/failure.js";
-import { Output, type OutputOptions } from "../../src/operate/cli/terminal/output.js";
-import { ShutdownSignal } from "../../src/operate/cli/terminal/shutdown-signal.js";
-import type { Experiment, ExperimentOptions } from "./experiments/experiment.js";
-import { experimentNamed, experiments } from "./experiments/registry.js";
-import type { ExperimentRow } from "./experiments/rows.js";
-import { svgOf } from "./picture/svg.js";
-import { experimentLines, experimentTable, lackOf } from "./table.js";
-import type { ExperimentNews, ExperimentTask } from "./worker.js";
+import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../src/operate/cli/exit-codes.ts";
+import { Failure, usageFailure } from "../../src/operate/cli/failure.ts";
+import { Output, type OutputOptions } from "../../src/operate/cli/terminal/output.ts";
+import { ShutdownSignal } from "../../src/operate/cli/terminal/shutdown-signal.ts";
+import type { Experiment, ExperimentOptions } from "./experiments/experiment.ts";
+import { experimentNamed, experiments } from "./experiments/registry.ts";
+import type { ExperimentRow } from "./experiments/rows.ts";
+import { svgOf } from "./picture/svg.ts";
+import { experimentLines, experimentTable, lackOf } from "./table.ts";
+import type { ExperimentNews, ExperimentTask } from "./worker.ts";
 
 /** The options of `npm run lab`. */
 export interface LabOptions extends OutputOptions {

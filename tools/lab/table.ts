@@ -1,7 +1,7 @@
 /** Formats experiments and their figures as text. */
 import stringWidth from "string-width";
-import type { Experiment } from "./experiments/experiment.js";
-import type { ExperimentRow } from "./experiments/rows.js";
+import type { Experiment } from "./experiments/experiment.ts";
+import type { ExperimentRow } from "./experiments/rows.ts";
 
 /** All experiments, with their sources and kinds. */
 export function experimentLines(experiments: readonly Experiment[]): string[] {

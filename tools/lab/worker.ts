@@ -1,8 +1,8 @@
 /** Runs an experiment in a thread, and sends each row to the main thread, which stays free to handle Ctrl-C. */
 import { workerData as given, parentPort } from "node:worker_threads";
-import type { ExperimentOptions } from "./experiments/experiment.js";
-import { experimentNamed } from "./experiments/registry.js";
-import type { ExperimentRow } from "./experiments/rows.js";
+import type { ExperimentOptions } from "./experiments/experiment.ts";
+import { experimentNamed } from "./experiments/registry.ts";
+import type { ExperimentRow } from "./experiments/rows.ts";
 
 /** The input of the thread. */
 export interface ExperimentTask {

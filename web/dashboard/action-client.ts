@@ -10,12 +10,12 @@ import type {
   PublishedAnswer,
   PurgedJobsAnswer,
   RetriedJobsAnswer,
-} from "../../src/operate/http/schemas.js";
-import { type Endpoint, RequestError } from "./endpoint.js";
-import { printableText } from "./escapes.js";
-import { counted, sentence } from "./format.js";
-import { noteAction } from "./queues/job-fate.js";
-import { ending, type Note, selected, showNote } from "./state.js";
+} from "../../src/operate/http/schemas.ts";
+import { type Endpoint, RequestError } from "./endpoint.ts";
+import { printableText } from "./escapes.ts";
+import { counted, sentence } from "./format.ts";
+import { noteAction } from "./queues/job-fate.ts";
+import { ending, type Note, selected, showNote } from "./state.ts";
 
 /** The actions on one peer. */
 export type PeerAction = Extract<ActionName, "kill" | "freeze" | "thaw" | "leave">;

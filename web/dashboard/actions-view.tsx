@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
-import type { ActionName } from "../../src/operate/http/schemas.js";
-import { isLivingPeer } from "../graph/picture.js";
-import type { ActionClient } from "./action-client.js";
-import { actions, disabledReason, isClassic, network, picture, selected, self } from "./state.js";
+import type { ActionName } from "../../src/operate/http/schemas.ts";
+import { isLivingPeer } from "../graph/picture.ts";
+import type { ActionClient } from "./action-client.ts";
+import { actions, disabledReason, isClassic, network, picture, selected, self } from "./state.ts";
 
 /** The network-wide actions that this endpoint supports. They are disabled while it is disconnected. */
 export function ActionsView({ actionClient }: { readonly actionClient: ActionClient }) {

@@ -1,23 +1,23 @@
 import { useEffect } from "preact/hooks";
-import type { SelfAnswer } from "../../src/operate/http/schemas.js";
-import { StatusIcon, statusLabels } from "../graph/status-icon.js";
-import { theme, toggleTheme } from "../graph/theme.js";
-import type { ActionClient } from "./action-client.js";
-import { ActionsView } from "./actions-view.js";
-import { CustomMetrics } from "./custom-metrics.js";
-import { DirectoryView } from "./directory-view.js";
-import type { Endpoint } from "./endpoint.js";
-import { formatDuration, formatNumber } from "./format.js";
-import { GraphView } from "./graph-view.js";
-import { Help } from "./help.js";
-import { listenToKeys } from "./keys.js";
-import { MessagesView } from "./messages-view.js";
-import { now } from "./now.js";
-import { PeerPanel } from "./peer-panel.js";
-import { docks, stages, type View } from "./place.js";
-import { QueuesView } from "./queues/queues-view.js";
-import { Reader } from "./reader.js";
-import { SeedsView } from "./seeds-view.js";
+import type { SelfAnswer } from "../../src/operate/http/schemas.ts";
+import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
+import { theme, toggleTheme } from "../graph/theme.ts";
+import type { ActionClient } from "./action-client.ts";
+import { ActionsView } from "./actions-view.tsx";
+import { CustomMetrics } from "./custom-metrics.tsx";
+import { DirectoryView } from "./directory-view.tsx";
+import type { Endpoint } from "./endpoint.ts";
+import { formatDuration, formatNumber } from "./format.ts";
+import { GraphView } from "./graph-view.tsx";
+import { Help } from "./help.tsx";
+import { listenToKeys } from "./keys.ts";
+import { MessagesView } from "./messages-view.tsx";
+import { now } from "./now.ts";
+import { PeerPanel } from "./peer-panel.tsx";
+import { docks, stages, type View } from "./place.ts";
+import { QueuesView } from "./queues/queues-view.tsx";
+import { Reader } from "./reader.tsx";
+import { SeedsView } from "./seeds-view.tsx";
 import {
   connection,
   counters,
@@ -36,13 +36,13 @@ import {
   stage,
   totals,
   view,
-} from "./state.js";
-import { StoresView } from "./stores/stores-view.js";
-import { TimelineView } from "./timeline-view.js";
-import { TokenForm } from "./token-form.js";
-import { TopicsView } from "./topics-view.js";
-import { ValuesView } from "./values-view.js";
-import { WallView } from "./wall-view.js";
+} from "./state.ts";
+import { StoresView } from "./stores/stores-view.tsx";
+import { TimelineView } from "./timeline-view.tsx";
+import { TokenForm } from "./token-form.tsx";
+import { TopicsView } from "./topics-view.tsx";
+import { ValuesView } from "./values-view.tsx";
+import { WallView } from "./wall-view.tsx";
 
 /** The endpoint that the page shows, and its actions. */
 export interface AppProps {

@@ -1,12 +1,12 @@
 import { useEffect, useState } from "preact/hooks";
-import type { ClassicPeerAnswer, MessageListEntryAnswer, NetworkPeer } from "../../src/operate/http/schemas.js";
-import { missesMax } from "../graph/picture.js";
-import { type ActionClient, open } from "./action-client.js";
-import { ActionButton } from "./actions-view.js";
-import type { Endpoint } from "./endpoint.js";
-import { counted, formatLatency, formatNumber, formatTime } from "./format.js";
-import { Poller } from "./poller.js";
-import { ending, messages, network, timeline, toggleTrace, traced } from "./state.js";
+import type { ClassicPeerAnswer, MessageListEntryAnswer, NetworkPeer } from "../../src/operate/http/schemas.ts";
+import { missesMax } from "../graph/picture.ts";
+import { type ActionClient, open } from "./action-client.ts";
+import { ActionButton } from "./actions-view.tsx";
+import type { Endpoint } from "./endpoint.ts";
+import { counted, formatLatency, formatNumber, formatTime } from "./format.ts";
+import { Poller } from "./poller.ts";
+import { ending, messages, network, timeline, toggleTrace, traced } from "./state.ts";
 
 interface ClassicDetailsProps {
   readonly peer: NetworkPeer;

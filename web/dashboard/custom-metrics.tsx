@@ -1,5 +1,5 @@
-import { formatNumber } from "./format.js";
-import { counters } from "./state.js";
+import { formatNumber } from "./format.ts";
+import { counters } from "./state.ts";
 
 /** The numbers that other code in the peer's process has added with `addMetrics`. */
 export function CustomMetrics() {

@@ -1,6 +1,6 @@
 /** The rows of the member list's table: searched and sorted. */
-import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.js";
-import { titleOf } from "../graph/picture.js";
+import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.ts";
+import { titleOf } from "../graph/picture.ts";
 
 /** The column that rows are sorted by. */
 export type SortKey = "name" | "status" | "since" | "rtt" | "tags";

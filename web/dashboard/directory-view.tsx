@@ -1,13 +1,13 @@
 import { signal } from "@preact/signals";
-import type { DirectoryEntryAnswer, RegistrationAnswer } from "../../src/operate/http/schemas.js";
-import { keyOf } from "../graph/picture.js";
-import { StatusIcon, statusLabels } from "../graph/status-icon.js";
-import { open } from "./action-client.js";
-import { rowsOf, type SortKey, type TableSettings, tagText } from "./directory-rows.js";
-import { formatDuration, formatLatency, formatNumber } from "./format.js";
-import { now } from "./now.js";
-import { Rows } from "./rows.js";
-import { directory, nameOf, registrations, selected, self, shownStatusOf } from "./state.js";
+import type { DirectoryEntryAnswer, RegistrationAnswer } from "../../src/operate/http/schemas.ts";
+import { keyOf } from "../graph/picture.ts";
+import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
+import { open } from "./action-client.ts";
+import { rowsOf, type SortKey, type TableSettings, tagText } from "./directory-rows.ts";
+import { formatDuration, formatLatency, formatNumber } from "./format.ts";
+import { now } from "./now.ts";
+import { Rows } from "./rows.tsx";
+import { directory, nameOf, registrations, selected, self, shownStatusOf } from "./state.ts";
 
 const statuses = ["alive", "suspect", "unreachable", "frozen", "dead", "left"] as const;
 const rowHeight = 34;

@@ -1,6 +1,6 @@
-import type { ErrorAnswer } from "../../src/operate/http/schemas.js";
-import { printableJson } from "./escapes.js";
-import { formatNumber } from "./format.js";
+import type { ErrorAnswer } from "../../src/operate/http/schemas.ts";
+import { printableJson } from "./escapes.ts";
+import { formatNumber } from "./format.ts";
 
 /** The codes of the status 503 that promise that nothing has happened. */
 const refusals: ReadonlySet<string> = new Set(["alone", "busy", "not-ready"]);

@@ -1,7 +1,7 @@
 /** Reads server-sent events. The browser's own EventSource can't send a token. */
 import { createParser } from "eventsource-parser";
-import type { StreamEvent } from "../../src/operate/http/schemas.js";
-import { printableJson } from "./escapes.js";
+import type { StreamEvent } from "../../src/operate/http/schemas.ts";
+import { printableJson } from "./escapes.ts";
 
 /** An event, and its id if it has one. */
 export interface ReceivedEvent {

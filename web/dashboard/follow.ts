@@ -19,18 +19,18 @@ import type {
   RegistrationsAnswer,
   SelfAnswer,
   StreamEvent,
-} from "../../src/operate/http/schemas.js";
-import { backoffMs } from "../../src/protocol/core/timing/backoff.js";
-import { isEnded, keyOf } from "../graph/picture.js";
-import { type Endpoint, RequestError } from "./endpoint.js";
-import { EventText, type ReceivedEvent } from "./event-text.js";
-import { emitHop } from "./hops.js";
-import { hasLocation } from "./location.js";
-import { Messages } from "./messages.js";
-import { changedBy } from "./network-changes.js";
-import { Poller } from "./poller.js";
-import * as state from "./state.js";
-import { Timeline } from "./timeline.js";
+} from "../../src/operate/http/schemas.ts";
+import { backoffMs } from "../../src/protocol/core/timing/backoff.ts";
+import { isEnded, keyOf } from "../graph/picture.ts";
+import { type Endpoint, RequestError } from "./endpoint.ts";
+import { EventText, type ReceivedEvent } from "./event-text.ts";
+import { emitHop } from "./hops.ts";
+import { hasLocation } from "./location.ts";
+import { Messages } from "./messages.ts";
+import { changedBy } from "./network-changes.ts";
+import { Poller } from "./poller.ts";
+import * as state from "./state.ts";
+import { Timeline } from "./timeline.ts";
 
 const firstRetryMs = 500;
 const lastRetryMs = 10_000;

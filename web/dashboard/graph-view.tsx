@@ -1,16 +1,16 @@
 import { computed, effect } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { imageOf } from "../graph/image.js";
-import { legendOf } from "../graph/legend.js";
-import { OverlayGraph } from "../graph/overlay-graph.js";
-import { componentCountOf, isLivingPeer, isTroubled, sparseMax } from "../graph/picture.js";
-import type { PulseHop } from "../graph/pulses.js";
-import { StatusIcon, statusLabels } from "../graph/status-icon.js";
-import { theme } from "../graph/theme.js";
-import { counted } from "./format.js";
-import { onHop } from "./hops.js";
-import { saveFile } from "./save-file.js";
-import { network, picture, selected, self, sendsStraight, showNote, tracedMessage } from "./state.js";
+import { imageOf } from "../graph/image.ts";
+import { legendOf } from "../graph/legend.ts";
+import { OverlayGraph } from "../graph/overlay-graph.ts";
+import { componentCountOf, isLivingPeer, isTroubled, sparseMax } from "../graph/picture.ts";
+import type { PulseHop } from "../graph/pulses.ts";
+import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
+import { theme } from "../graph/theme.ts";
+import { counted } from "./format.ts";
+import { onHop } from "./hops.ts";
+import { saveFile } from "./save-file.ts";
+import { network, picture, selected, self, sendsStraight, showNote, tracedMessage } from "./state.ts";
 
 const pieces = computed(() => componentCountOf(picture.value));
 

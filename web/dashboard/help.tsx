@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
-import { keysHere } from "./keys.js";
-import { isHelpOpen, self } from "./state.js";
+import { keysHere } from "./keys.ts";
+import { isHelpOpen, self } from "./state.ts";
 
 /** A dialog that lists the keyboard shortcuts. */
 export function Help() {

@@ -1,5 +1,5 @@
 /** Passes hops on to the graph. They are not kept in signals, because there may be thousands a second. */
-import type { StreamEvent } from "../../src/operate/http/schemas.js";
+import type { StreamEvent } from "../../src/operate/http/schemas.ts";
 
 /** One hop of a message. */
 export type HopEvent = Extract<StreamEvent, { type: "hop" }>;

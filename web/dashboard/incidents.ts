@@ -5,7 +5,7 @@
  * - A frozen process does not answer. When it runs again, it reports how long it was stopped.
  * - Several peers that become silent at the same time are the other side of a split network.
  */
-import type { Change, OverviewAnswer, OverviewPeer } from "../../src/operate/http/schemas.js";
+import type { Change, OverviewAnswer, OverviewPeer } from "../../src/operate/http/schemas.ts";
 
 /**
  * `killed`: the process ended without leaving. `frozen`: it was stopped or blocked. `lost`: it can't be reached.

@@ -1,7 +1,7 @@
-import { toggleTheme } from "../graph/theme.js";
-import { open } from "./action-client.js";
-import type { View } from "./place.js";
-import { hasPart, isHelpOpen, selected, show, traced } from "./state.js";
+import { toggleTheme } from "../graph/theme.ts";
+import { open } from "./action-client.ts";
+import type { View } from "./place.ts";
+import { hasPart, isHelpOpen, selected, show, traced } from "./state.ts";
 
 /** The global keyboard shortcuts, their descriptions, and the parts of the page that they need. */
 const keys: readonly (readonly [key: string, does: string, part?: View])[] = [

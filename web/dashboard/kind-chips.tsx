@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { formatNumber } from "./format.js";
+import { formatNumber } from "./format.ts";
 
 /** Buttons that choose the kinds of rows in a list, with the number of rows of each kind. */
 export function KindChips<Kind extends string>(props: {

@@ -1,4 +1,4 @@
-import type { NeighborAnswer } from "../../src/operate/http/schemas.js";
+import type { NeighborAnswer } from "../../src/operate/http/schemas.ts";
 
 type Secured = Pick<NeighborAnswer, "security" | "secret">;
 

@@ -1,7 +1,7 @@
 /** Keeps the URL and the page in agreement, so that links, reloads and the Back button work. */
 import { batch, computed, effect } from "@preact/signals";
-import { docks, fragmentOf, type Place, placeOf } from "./place.js";
-import { dock, followedTopic, hasPart, inQueues, inStores, isOnStage, selected, self, stage, view } from "./state.js";
+import { docks, fragmentOf, type Place, placeOf } from "./place.ts";
+import { dock, followedTopic, hasPart, inQueues, inStores, isOnStage, selected, self, stage, view } from "./state.ts";
 
 function currentPlace(): Place {
   return {

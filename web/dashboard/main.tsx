@@ -1,11 +1,11 @@
 import { render } from "preact";
-import { ActionClient } from "./action-client.js";
-import { App } from "./app.js";
-import { Endpoint } from "./endpoint.js";
-import { EndpointFollower } from "./follow.js";
-import { followLocation } from "./location.js";
-import { connection } from "./state.js";
-import { storedToken, storeToken, takeLinkToken } from "./token.js";
+import { ActionClient } from "./action-client.ts";
+import { App } from "./app.tsx";
+import { Endpoint } from "./endpoint.ts";
+import { EndpointFollower } from "./follow.ts";
+import { followLocation } from "./location.ts";
+import { connection } from "./state.ts";
+import { storedToken, storeToken, takeLinkToken } from "./token.ts";
 
 const linkToken = takeLinkToken();
 const endpoint = new Endpoint(new URL(".", document.baseURI).href, linkToken ?? storedToken(), askForToken);

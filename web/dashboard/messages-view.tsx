@@ -1,12 +1,12 @@
 import { scaleLinear } from "d3-scale";
 import { curveStepAfter, line } from "d3-shape";
 import { useState } from "preact/hooks";
-import type { MessageAnswer } from "../../src/operate/http/schemas.js";
-import type { Endpoint } from "./endpoint.js";
-import { formatLatency, formatNumber, formatTime, formatTransit } from "./format.js";
-import { deliveredOf, type Message, numberedHopsOf } from "./messages.js";
-import { read } from "./reader.js";
-import { followedTopic, isClassic, messages, nameOf, self, toggleTrace, traced, tracedMessage } from "./state.js";
+import type { MessageAnswer } from "../../src/operate/http/schemas.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { formatLatency, formatNumber, formatTime, formatTransit } from "./format.ts";
+import { deliveredOf, type Message, numberedHopsOf } from "./messages.ts";
+import { read } from "./reader.tsx";
+import { followedTopic, isClassic, messages, nameOf, self, toggleTrace, traced, tracedMessage } from "./state.ts";
 
 /** How many messages have a curve. More curves would hide each other. */
 const curvesMax = 8;

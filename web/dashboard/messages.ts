@@ -1,4 +1,4 @@
-import type { Hop, MessagePath, PeerRef, StreamEvent } from "../../src/operate/http/schemas.js";
+import type { Hop, MessagePath, PeerRef, StreamEvent } from "../../src/operate/http/schemas.ts";
 
 /** A message, and its path. */
 export interface Message {

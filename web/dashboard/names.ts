@@ -1,7 +1,7 @@
 /** The names of peers on the page. */
-import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.js";
-import { isEnded } from "../graph/picture.js";
-import { shortIdOf } from "./incidents.js";
+import type { DirectoryEntryAnswer } from "../../src/operate/http/schemas.ts";
+import { isEnded } from "../graph/picture.ts";
+import { shortIdOf } from "./incidents.ts";
 
 /** What a peer's name is made of. */
 export type Named = Pick<DirectoryEntryAnswer, "id" | "name" | "address" | "status" | "tags">;

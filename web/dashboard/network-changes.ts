@@ -1,4 +1,4 @@
-import type { NetworkAnswer, NetworkPeer, StreamEvent } from "../../src/operate/http/schemas.js";
+import type { NetworkAnswer, NetworkPeer, StreamEvent } from "../../src/operate/http/schemas.ts";
 
 /**
  * Applies an event to the state of a network, so that the page shows it at once. The next answer of the endpoint brings

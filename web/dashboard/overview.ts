@@ -4,9 +4,9 @@ import type {
   OverviewAnswer,
   OverviewPeer,
   OverviewReport,
-} from "../../src/operate/http/schemas.js";
-import type { Marker } from "../graph/markers.js";
-import { type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
+} from "../../src/operate/http/schemas.ts";
+import type { Marker } from "../graph/markers.ts";
+import { type Incident, type IncidentKind, shortIdOf } from "./incidents.ts";
 
 /** A process is late if its event loop was blocked for this long. */
 const lateMs = 250;

@@ -8,18 +8,18 @@ import type {
   NetworkSeed,
   PeerRef,
   TreesAnswer,
-} from "../../src/operate/http/schemas.js";
-import { isEnded, keyIn, keyOf, type Point } from "../graph/picture.js";
-import { StatusIcon, statusLabels } from "../graph/status-icon.js";
-import { type ActionClient, open } from "./action-client.js";
-import { ActionButton } from "./actions-view.js";
-import { ClassicDetails, OutsideDetails } from "./classic-details.js";
-import type { Endpoint } from "./endpoint.js";
-import { counted, formatBytes, formatDuration, formatLatency, formatNumber } from "./format.js";
-import { Lock, securityText } from "./link-security.js";
-import { now } from "./now.js";
-import { SeedList } from "./seeds-view.js";
-import { directory, ending, neighbors as linked, nameOf, network, overview, picture, self } from "./state.js";
+} from "../../src/operate/http/schemas.ts";
+import { isEnded, keyIn, keyOf, type Point } from "../graph/picture.ts";
+import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
+import { type ActionClient, open } from "./action-client.ts";
+import { ActionButton } from "./actions-view.tsx";
+import { ClassicDetails, OutsideDetails } from "./classic-details.tsx";
+import type { Endpoint } from "./endpoint.ts";
+import { counted, formatBytes, formatDuration, formatLatency, formatNumber } from "./format.ts";
+import { Lock, securityText } from "./link-security.tsx";
+import { now } from "./now.ts";
+import { SeedList } from "./seeds-view.tsx";
+import { directory, ending, neighbors as linked, nameOf, network, overview, picture, self } from "./state.ts";
 
 interface Details {
   readonly neighbors: NeighborsAnswer;

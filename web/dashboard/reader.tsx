@@ -1,9 +1,9 @@
 /** A dialog that shows the whole of a value for which a list has too little space. */
 import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import { printableText } from "./escapes.js";
-import { formatBytes, sentence } from "./format.js";
-import { indentedJson } from "./queues/indented-json.js";
+import { printableText } from "./escapes.ts";
+import { formatBytes, sentence } from "./format.ts";
+import { indentedJson } from "./queues/indented-json.ts";
 
 /** Bytes as the endpoint sends them: as text, or else in Base64. */
 export interface Value {

@@ -1,9 +1,9 @@
 import { computed, signal } from "@preact/signals";
-import { statusOf } from "../graph/picture.js";
-import { StatusIcon, statusLabels } from "../graph/status-icon.js";
-import { open } from "./action-client.js";
-import { counted, formatNumber } from "./format.js";
-import { network, removals } from "./state.js";
+import { statusOf } from "../graph/picture.ts";
+import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
+import { open } from "./action-client.ts";
+import { counted, formatNumber } from "./format.ts";
+import { network, removals } from "./state.ts";
 
 /** How many peers of one list are shown. The search finds the others. */
 const listedMax = 60;

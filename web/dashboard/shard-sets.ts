@@ -1,5 +1,5 @@
 /** Reads the presence entries in which the hosts of `hearsay/shards` list their shards. */
-import type { EntryAnswer, PeerRef } from "../../src/operate/http/schemas.js";
+import type { EntryAnswer, PeerRef } from "../../src/operate/http/schemas.ts";
 
 /** The start of the names of those presence lists, and of the topics on which hosts answer. */
 export const shardsPrefix = "hearsay/shards/";

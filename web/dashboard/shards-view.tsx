@@ -1,13 +1,13 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { EntriesAnswer } from "../../src/operate/http/schemas.js";
-import { keyOf } from "../graph/picture.js";
-import { open } from "./action-client.js";
-import type { Endpoint } from "./endpoint.js";
-import { counted, formatNumber } from "./format.js";
-import { Poller } from "./poller.js";
-import { type ShardSet, shardSetsOf, shardsPrefix } from "./shard-sets.js";
-import { nameOf } from "./state.js";
+import type { EntriesAnswer } from "../../src/operate/http/schemas.ts";
+import { keyOf } from "../graph/picture.ts";
+import { open } from "./action-client.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { counted, formatNumber } from "./format.ts";
+import { Poller } from "./poller.ts";
+import { type ShardSet, shardSetsOf, shardsPrefix } from "./shard-sets.ts";
+import { nameOf } from "./state.ts";
 
 const pace = { soonMs: 200, restMs: 2_000 };
 /** Limit for the hosts that are read, over all sets. */

@@ -10,7 +10,7 @@ import type {
   PeerRef,
   RegistrationsAnswer,
   SelfAnswer,
-} from "../../src/operate/http/schemas.js";
+} from "../../src/operate/http/schemas.ts";
 import {
   countsOf,
   emptyPicture,
@@ -24,14 +24,14 @@ import {
   pictureOfSeed,
   statusOf,
   titleOf,
-} from "../graph/picture.js";
-import type { ListedStatus } from "./directory-rows.js";
-import { incidentsOf, shortIdOf } from "./incidents.js";
-import type { Message } from "./messages.js";
-import { labelsOf } from "./names.js";
-import { conditionsOf } from "./overview.js";
-import { docks, type Place, type QueuePlace, type StorePlace, stages, type View } from "./place.js";
-import type { TimelineLine } from "./timeline.js";
+} from "../graph/picture.ts";
+import type { ListedStatus } from "./directory-rows.ts";
+import { incidentsOf, shortIdOf } from "./incidents.ts";
+import type { Message } from "./messages.ts";
+import { labelsOf } from "./names.ts";
+import { conditionsOf } from "./overview.ts";
+import { docks, type Place, type QueuePlace, type StorePlace, stages, type View } from "./place.ts";
+import type { TimelineLine } from "./timeline.ts";
 
 /** The state of the connection to the endpoint. */
 export type Connection =

@@ -1,11 +1,11 @@
 import { signal } from "@preact/signals";
-import { open } from "./action-client.js";
-import { formatNumber, formatTime } from "./format.js";
-import { KindChips } from "./kind-chips.js";
-import { read } from "./reader.js";
-import { Rows } from "./rows.js";
-import { self, timeline } from "./state.js";
-import type { TimelineKind, TimelineLine } from "./timeline.js";
+import { open } from "./action-client.ts";
+import { formatNumber, formatTime } from "./format.ts";
+import { KindChips } from "./kind-chips.tsx";
+import { read } from "./reader.tsx";
+import { Rows } from "./rows.tsx";
+import { self, timeline } from "./state.ts";
+import type { TimelineKind, TimelineLine } from "./timeline.ts";
 
 const kinds: readonly (readonly [kind: TimelineKind, words: string])[] = [
   ["join", "joins"],

@@ -1,5 +1,5 @@
-import type { PeerRef, StreamEvent } from "../../src/operate/http/schemas.js";
-import { keyOf, missesMax, titleOf } from "../graph/picture.js";
+import type { PeerRef, StreamEvent } from "../../src/operate/http/schemas.ts";
+import { keyOf, missesMax, titleOf } from "../graph/picture.ts";
 
 /** The kinds of lines in the timeline. */
 export type TimelineKind = "join" | "suspicion" | "death" | "leave" | "link" | "action" | "notice";

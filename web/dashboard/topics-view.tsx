@@ -1,14 +1,14 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { PeerRef, TopicAnswer, TopicPeers, TopicsAnswer } from "../../src/operate/http/schemas.js";
-import { keyOf } from "../graph/picture.js";
-import { open } from "./action-client.js";
-import type { Endpoint } from "./endpoint.js";
-import { counted, formatBytes, formatNumber, formatRate } from "./format.js";
-import { Poller } from "./poller.js";
-import { shardsPrefix } from "./shard-sets.js";
-import { ShardsView } from "./shards-view.js";
-import { connection, followedTopic, nameOf, show } from "./state.js";
+import type { PeerRef, TopicAnswer, TopicPeers, TopicsAnswer } from "../../src/operate/http/schemas.ts";
+import { keyOf } from "../graph/picture.ts";
+import { open } from "./action-client.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { counted, formatBytes, formatNumber, formatRate } from "./format.ts";
+import { Poller } from "./poller.ts";
+import { shardsPrefix } from "./shard-sets.ts";
+import { ShardsView } from "./shards-view.tsx";
+import { connection, followedTopic, nameOf, show } from "./state.ts";
 
 /** The maximum number of topics shown. The others can be found by searching. */
 const shownMax = 100;

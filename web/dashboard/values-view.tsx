@@ -1,16 +1,16 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { EntriesAnswer, EntryAnswer } from "../../src/operate/http/schemas.js";
-import { keyOf } from "../graph/picture.js";
-import { open } from "./action-client.js";
-import type { Endpoint } from "./endpoint.js";
-import { formatDuration, formatNumber, startOf } from "./format.js";
-import { KindChips } from "./kind-chips.js";
-import { now } from "./now.js";
-import { Poller } from "./poller.js";
-import { read } from "./reader.js";
-import { Rows } from "./rows.js";
-import { connection, dock, nameOf, self, view } from "./state.js";
+import type { EntriesAnswer, EntryAnswer } from "../../src/operate/http/schemas.ts";
+import { keyOf } from "../graph/picture.ts";
+import { open } from "./action-client.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { formatDuration, formatNumber, startOf } from "./format.ts";
+import { KindChips } from "./kind-chips.tsx";
+import { now } from "./now.ts";
+import { Poller } from "./poller.ts";
+import { read } from "./reader.tsx";
+import { Rows } from "./rows.tsx";
+import { connection, dock, nameOf, self, view } from "./state.ts";
 
 type Kind = EntryAnswer["kind"];
 

@@ -1,22 +1,22 @@
 import { signal } from "@preact/signals";
 import { Fragment } from "preact";
-import type { OverviewPeer } from "../../src/operate/http/schemas.js";
-import type { Marker } from "../graph/markers.js";
-import { keyOf } from "../graph/picture.js";
-import { StatusIcon } from "../graph/status-icon.js";
-import { open } from "./action-client.js";
-import type { Endpoint } from "./endpoint.js";
-import { printableText } from "./escapes.js";
-import { counted, formatBytes, formatLatency, formatNumber, formatRate } from "./format.js";
-import { describeIncident, type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
-import { conditionIcons, figuresOf, groupingTags, groupsOf, isLate, type PeerCondition } from "./overview.js";
-import { areQueuesFine, QueueIncidents } from "./queues/queue-incidents.js";
-import { queues, useQueues } from "./queues/queue-state.js";
-import { Troubles } from "./queues/queue-troubles.js";
-import { useSurvey } from "./queues/surveyed.js";
-import { saveFile } from "./save-file.js";
-import { conditions, incidents, labels, overview, overviewBefore, self } from "./state.js";
-import { areStoresFine, stores } from "./stores/store-state.js";
+import type { OverviewPeer } from "../../src/operate/http/schemas.ts";
+import type { Marker } from "../graph/markers.ts";
+import { keyOf } from "../graph/picture.ts";
+import { StatusIcon } from "../graph/status-icon.tsx";
+import { open } from "./action-client.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { printableText } from "./escapes.ts";
+import { counted, formatBytes, formatLatency, formatNumber, formatRate } from "./format.ts";
+import { describeIncident, type Incident, type IncidentKind, shortIdOf } from "./incidents.ts";
+import { conditionIcons, figuresOf, groupingTags, groupsOf, isLate, type PeerCondition } from "./overview.ts";
+import { areQueuesFine, QueueIncidents } from "./queues/queue-incidents.tsx";
+import { queues, useQueues } from "./queues/queue-state.ts";
+import { Troubles } from "./queues/queue-troubles.tsx";
+import { useSurvey } from "./queues/surveyed.ts";
+import { saveFile } from "./save-file.ts";
+import { conditions, incidents, labels, overview, overviewBefore, self } from "./state.ts";
+import { areStoresFine, stores } from "./stores/store-state.ts";
 
 const signs: Readonly<Record<IncidentKind, Marker>> = {
   killed: "dead",

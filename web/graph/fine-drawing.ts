@@ -2,9 +2,9 @@
  * Draws points, lines and labels on a 2D canvas, with widths and dashes. It draws all of a small network. In a large
  * one it draws only the selected point and its lines, and `webgl-renderer.ts` draws the rest.
  */
-import { type Marker, outlined, outlineWidth, shapes } from "./markers.js";
-import { type Palette, palettes } from "./palette.js";
-import { isEnded, type Line, type Point } from "./picture.js";
+import { type Marker, outlined, outlineWidth, shapes } from "./markers.ts";
+import { type Palette, palettes } from "./palette.ts";
+import { isEnded, type Line, type Point } from "./picture.ts";
 
 /** Converts the graph's coordinates to pixels: multiply by `scale`, and add `x` and `y`. */
 export interface Projection {

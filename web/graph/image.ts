@@ -13,14 +13,14 @@ import {
   type Projection,
   radiusFor,
   stylesOf,
-} from "./fine-drawing.js";
-import { labelsFor } from "./labels.js";
-import type { Legend } from "./legend.js";
-import { type Palette, palettes } from "./palette.js";
-import { isTroubled, markedIn, type Picture, sparseMax } from "./picture.js";
-import type { Place, Placed } from "./place.js";
-import { drawPath, type PulseHop } from "./pulses.js";
-import { statusLabels } from "./status-icon.js";
+} from "./fine-drawing.ts";
+import { labelsFor } from "./labels.ts";
+import type { Legend } from "./legend.ts";
+import { type Palette, palettes } from "./palette.ts";
+import { isTroubled, markedIn, type Picture, sparseMax } from "./picture.ts";
+import type { Place, Placed } from "./place.ts";
+import { drawPath, type PulseHop } from "./pulses.ts";
+import { statusLabels } from "./status-icon.tsx";
 
 /** What an image shows. */
 export interface ImageContent {

@@ -1,5 +1,5 @@
 /** Chooses which points get a label, where there is no space for all. */
-import type { Place } from "./place.js";
+import type { Place } from "./place.ts";
 
 const letterPx = 7.5;
 /** Extra width of a label, for space at its sides. */

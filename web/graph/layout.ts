@@ -1,8 +1,8 @@
 /** Computes the position of each point. Known points start where they are, and new ones next to a neighbor. */
-import type { LayoutStep, LayoutTask } from "./layout-worker.js";
-import type { Picture } from "./picture.js";
-import type { Placed } from "./place.js";
-import { placesInRings } from "./rings.js";
+import type { LayoutStep, LayoutTask } from "./layout-worker.ts";
+import type { Picture } from "./picture.ts";
+import type { Placed } from "./place.ts";
+import { placesInRings } from "./rings.ts";
 
 /** How strongly links pull their ends together. Eager links pull most, so that trees can be seen. */
 const weights = { eager: 1.5, lazy: 0.7, classic: 1, registered: 1 } as const;

@@ -1,6 +1,6 @@
 /** The meaning of the shapes and lines of a picture, for the page and for a saved image. */
-import type { Marker } from "./markers.js";
-import type { Line, Picture } from "./picture.js";
+import type { Marker } from "./markers.ts";
+import type { Line, Picture } from "./picture.ts";
 
 /** The shapes and kinds of lines that are in a picture. */
 export interface Legend {

@@ -2,7 +2,7 @@
  * The shapes of points on a canvas. Seeds are squares. Each status of a peer has its own shape, so that it can be
  * recognized without colours. `status-icon.tsx` has the same shapes as SVG icons.
  */
-import type { MarkerStatus } from "./palette.js";
+import type { MarkerStatus } from "./palette.ts";
 
 /** The name of a shape. */
 export type Marker = MarkerStatus | "seed";

@@ -8,16 +8,16 @@
  * 4. The suspects and dead peers of a crowded picture, and labels, where there is space for them.
  */
 
-import { drawFine, drawLabels, drawMarks, type FineLine, markerOf, radiusFor } from "./fine-drawing.js";
-import { labelsFor } from "./labels.js";
-import { Layout } from "./layout.js";
-import { LineBudget } from "./line-budget.js";
-import { type Palette, palettes, type Theme } from "./palette.js";
-import { emptyPicture, markedIn, type Picture, sparseMax } from "./picture.js";
-import type { Place, Placed } from "./place.js";
-import { type PulseHop, Pulses } from "./pulses.js";
-import { Viewport } from "./viewport.js";
-import { type LineGroup, WebGlRenderer } from "./webgl-renderer.js";
+import { drawFine, drawLabels, drawMarks, type FineLine, markerOf, radiusFor } from "./fine-drawing.ts";
+import { labelsFor } from "./labels.ts";
+import { Layout } from "./layout.ts";
+import { LineBudget } from "./line-budget.ts";
+import { type Palette, palettes, type Theme } from "./palette.ts";
+import { emptyPicture, markedIn, type Picture, sparseMax } from "./picture.ts";
+import type { Place, Placed } from "./place.ts";
+import { type PulseHop, Pulses } from "./pulses.ts";
+import { Viewport } from "./viewport.ts";
+import { type LineGroup, WebGlRenderer } from "./webgl-renderer.ts";
 
 /** With more lines than this, the network is drawn with WebGL. */
 const fineLinesMax = 400;

@@ -2,7 +2,7 @@
  * Colours of the drawings. The statuses have those of Okabe and Ito (https://jfly.uni-koeln.de/color/), which
  * colour-blind people can tell apart.
  */
-import type { Line, PointStatus } from "./picture.js";
+import type { Line, PointStatus } from "./picture.ts";
 
 /** The statuses of peers that have a colour. Only the simulator knows `slow`. */
 export type MarkerStatus = PointStatus | "slow";

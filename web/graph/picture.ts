@@ -9,7 +9,7 @@ import type {
   PeerRef,
   RegistrationsAnswer,
   SelfAnswer,
-} from "../../src/operate/http/schemas.js";
+} from "../../src/operate/http/schemas.ts";
 
 /**
  * The status of a point. `killed`: the process has ended, but most other peers have not noticed it yet.

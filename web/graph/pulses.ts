@@ -2,7 +2,7 @@
  * Animates messages on the graph, along their real paths. A real hop takes about a millisecond. Here it takes a third
  * of a second, and starts when the previous hop of the message has ended.
  */
-import type { Palette } from "./palette.js";
+import type { Palette } from "./palette.ts";
 
 /** One hop of a message. `from` is null for the peer that published it. */
 export interface PulseHop {

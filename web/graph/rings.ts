@@ -1,6 +1,6 @@
 /** Places for a picture with a center: its neighbors are placed in rings around it, and all others outside. */
-import type { Picture } from "./picture.js";
-import type { Placed } from "./place.js";
+import type { Picture } from "./picture.ts";
+import type { Placed } from "./place.ts";
 
 /** Least distance between two points of a ring, as a share of the distance between two rings. */
 const spacing = 0.7;

@@ -1,6 +1,6 @@
 /** The shapes of `markers.ts` as SVG icons, for legends and tables. */
 import type { JSX } from "preact";
-import type { Marker } from "./markers.js";
+import type { Marker } from "./markers.ts";
 
 /** The name of each status on the page. */
 export const statusLabels: Readonly<Record<Marker, string>> = {

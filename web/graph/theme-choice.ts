@@ -1,5 +1,5 @@
 /** The theme of the page: that of the system, until the user chooses one. */
-import type { Theme } from "./palette.js";
+import type { Theme } from "./palette.ts";
 
 const place = "hearsay-theme";
 const system = matchMedia("(prefers-color-scheme: light)");

@@ -1,7 +1,7 @@
 /** Converts the graph's coordinates to those of the screen. Lets the user zoom and drag. */
 import { select } from "d3-selection";
 import { type ZoomTransform, zoom, zoomIdentity } from "d3-zoom";
-import type { Bounds, Place } from "./place.js";
+import type { Bounds, Place } from "./place.ts";
 
 const nearest = 40;
 const farthest = 0.2;

@@ -3,7 +3,7 @@
  * with a texture, lines are one pixel wide, and each colour of lines takes one call. Without a graphics card, as in
  * virtual machines, the CPU draws. A line then costs some five microseconds, so a frame may leave out lines.
  */
-import { type Marker, markers, outlined, outlineWidth, shapes } from "./markers.js";
+import { type Marker, markers, outlined, outlineWidth, shapes } from "./markers.ts";
 
 /** Lines of one colour. Each is two indices of points. */
 export interface LineGroup {

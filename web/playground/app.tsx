@@ -1,14 +1,14 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { heal, join, partition, share } from "../../src/sim/scenario/scenario.js";
-import { theme, toggleTheme } from "../graph/theme.js";
-import { Drawing } from "./drawing.js";
-import type { Frame } from "./frames.js";
-import { NetworkPane } from "./network-pane.js";
-import { ofScene, scenes } from "./scenes.js";
-import { Session } from "./session.js";
-import { Side } from "./side.js";
-import { type Tool, tools } from "./tools.js";
-import { Transport } from "./transport.js";
+import { heal, join, partition, share } from "../../src/sim/scenario/scenario.ts";
+import { theme, toggleTheme } from "../graph/theme.ts";
+import { Drawing } from "./drawing.ts";
+import type { Frame } from "./frames.ts";
+import { NetworkPane } from "./network-pane.tsx";
+import { ofScene, scenes } from "./scenes.ts";
+import { Session } from "./session.ts";
+import { Side } from "./side.tsx";
+import { type Tool, tools } from "./tools.ts";
+import { Transport } from "./transport.tsx";
 
 /** The numbers on the page change at most this often, in real milliseconds. */
 const numbersEveryMs = 120;

@@ -1,5 +1,5 @@
 /** Which scenario runs beside a classic network. The worker needs only this of the scenes, and not their texts. */
-import type { Scenario } from "../../src/sim/scenario/scenario.js";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
 
 /** The name of that scenario, and of its scene. */
 export const besideClassic = "beside-classic";

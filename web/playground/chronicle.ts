@@ -2,8 +2,8 @@
  * The state of a run, computed from the lines of its trace. It works the same for a live run and for a trace file. All
  * times are virtual milliseconds since the start.
  */
-import type { TraceLine, TraceWriter } from "../../src/sim/trace/trace-lines.js";
-import { type MessageSpread, type Remark, type Status, statuses } from "./frames.js";
+import type { TraceLine, TraceWriter } from "../../src/sim/trace/trace-lines.ts";
+import { type MessageSpread, type Remark, type Status, statuses } from "./frames.ts";
 
 interface TrackedPeer {
   readonly number: number;

@@ -3,21 +3,21 @@
  * packet loss and latency. Peer 7 of one network starts, publishes and dies at the same time as peer 7 of the other.
  */
 
-import type { ClassicMessage } from "../../src/protocol/core/classic.js";
-import type { Effects } from "../../src/protocol/core/effects.js";
-import { type Address, joinAddress } from "../../src/protocol/core/model/address.js";
-import { parsePeerId } from "../../src/protocol/core/model/identity.js";
-import { SeedCore, seedDefaults } from "../../src/protocol/seed/seed-core.js";
-import { VirtualNetwork } from "../../src/sim/network.js";
-import type { VirtualProcess } from "../../src/sim/process.js";
-import { entryOf } from "../../src/sim/scenario/entry-of.js";
-import { latencyDraw } from "../../src/sim/scenario/latency.js";
-import { Overrides } from "../../src/sim/scenario/overrides.js";
-import type { Scenario } from "../../src/sim/scenario/scenario.js";
-import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
-import type { AnyMessage } from "../../src/sim/virtual-peer.js";
-import { Chronicle } from "./chronicle.js";
-import { addressOf, type OriginalEvent, OriginalPeer } from "./original-peer.js";
+import type { ClassicMessage } from "../../src/protocol/core/classic.ts";
+import type { Effects } from "../../src/protocol/core/effects.ts";
+import { type Address, joinAddress } from "../../src/protocol/core/model/address.ts";
+import { parsePeerId } from "../../src/protocol/core/model/identity.ts";
+import { SeedCore, seedDefaults } from "../../src/protocol/seed/seed-core.ts";
+import { VirtualNetwork } from "../../src/sim/network.ts";
+import type { VirtualProcess } from "../../src/sim/process.ts";
+import { entryOf } from "../../src/sim/scenario/entry-of.ts";
+import { latencyDraw } from "../../src/sim/scenario/latency.ts";
+import { Overrides } from "../../src/sim/scenario/overrides.ts";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.ts";
+import type { AnyMessage } from "../../src/sim/virtual-peer.ts";
+import { Chronicle } from "./chronicle.ts";
+import { addressOf, type OriginalEvent, OriginalPeer } from "./original-peer.ts";
 
 const originMs = 1_704_067_200_000;
 const port = 5000;

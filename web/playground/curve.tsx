@@ -1,5 +1,5 @@
-import { type Frame, hasArrived, type MessageSpread, type NetworkFrame } from "./frames.js";
-import { expectedShares, roundsOf } from "./theory.js";
+import { type Frame, hasArrived, type MessageSpread, type NetworkFrame } from "./frames.ts";
+import { expectedShares, roundsOf } from "./theory.ts";
 
 const width = 300;
 const height = 132;

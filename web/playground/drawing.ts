@@ -1,8 +1,8 @@
 /** Draws frames on two canvases: links below, since they change seldom; peers and messages above. */
-import { outlined, outlineWidth, shapes } from "../graph/markers.js";
-import { type Palette, palettes, type Theme } from "../graph/palette.js";
-import { type Frame, flightFields, linkFields, statuses } from "./frames.js";
-import { placesOf } from "./places.js";
+import { outlined, outlineWidth, shapes } from "../graph/markers.ts";
+import { type Palette, palettes, type Theme } from "../graph/palette.ts";
+import { type Frame, flightFields, linkFields, statuses } from "./frames.ts";
+import { placesOf } from "./places.ts";
 
 const marginPx = 32;
 /** How long peers move to new places, in real milliseconds. */

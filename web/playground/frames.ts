@@ -1,5 +1,5 @@
 /** The messages between the page and its worker. All times are virtual milliseconds since the start of the run. */
-import type { Fault, Scenario } from "../../src/sim/scenario/scenario.js";
+import type { Fault, Scenario } from "../../src/sim/scenario/scenario.ts";
 
 /** The states of a peer; frames hold their indices. A killed peer becomes `dead` when most others consider it dead. */
 export const statuses = ["joining", "alive", "suspect", "frozen", "killed", "dead", "left", "slow"] as const;

@@ -1,5 +1,5 @@
 import type { RefObject } from "preact";
-import type { NetworkFrame } from "./frames.js";
+import type { NetworkFrame } from "./frames.ts";
 
 /** What is drawn, and on which canvases. */
 export interface NetworkPaneProps {

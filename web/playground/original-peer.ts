@@ -7,11 +7,11 @@
  * - Liveness tests run one after the other, without a timeout.
  */
 
-import { composeGossip } from "../../src/protocol/classic/texts.js";
-import { type ClassicMessage, classicTimestamp, type Gossip } from "../../src/protocol/core/classic.js";
-import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.js";
-import { type Address, joinAddress, splitAddress } from "../../src/protocol/core/model/address.js";
-import { type Random, sample } from "../../src/protocol/core/random.js";
+import { composeGossip } from "../../src/protocol/classic/texts.ts";
+import { type ClassicMessage, classicTimestamp, type Gossip } from "../../src/protocol/core/classic.ts";
+import type { Core, DownReason, Effects, LinkId } from "../../src/protocol/core/effects.ts";
+import { type Address, joinAddress, splitAddress } from "../../src/protocol/core/model/address.ts";
+import { type Random, sample } from "../../src/protocol/core/random.ts";
 
 /** Events of an original peer. */
 export type OriginalEvent =

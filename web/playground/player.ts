@@ -1,7 +1,7 @@
-import type { Chronicle } from "./chronicle.js";
-import type { ClassicTwin } from "./classic-twin.js";
-import type { Frame, NetworkFrame, WorkerCommand, WorkerReply } from "./frames.js";
-import { LiveStage, type Stage, TraceStage } from "./stage.js";
+import type { Chronicle } from "./chronicle.ts";
+import type { ClassicTwin } from "./classic-twin.ts";
+import type { Frame, NetworkFrame, WorkerCommand, WorkerReply } from "./frames.ts";
+import { LiveStage, type Stage, TraceStage } from "./stage.ts";
 
 /** Length of a slice of work, in real milliseconds. After it, the worker reads the page's commands. */
 const sliceMs = 12;

@@ -1,9 +1,9 @@
 /** Records a whole run in advance. The story can then show it at any speed, forwards and backwards. */
-import type { Scenario } from "../../src/sim/scenario/scenario.js";
-import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
-import type { ClassicTwin } from "./classic-twin.js";
-import { flightFields, flightKinds } from "./frames.js";
-import { LiveStage, type Stage } from "./stage.js";
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
+import type { TraceLine } from "../../src/sim/trace/trace-lines.ts";
+import type { ClassicTwin } from "./classic-twin.ts";
+import { flightFields, flightKinds } from "./frames.ts";
+import { LiveStage, type Stage } from "./stage.ts";
 
 /** What happened in one network. */
 export interface NetworkRecording {

@@ -1,6 +1,6 @@
 /** The texts of the scenes. They are apart from `scenes.ts`, because the tutorial loads that file and shows none of them. */
 
-import { besideClassic } from "./beside-classic.js";
+import { besideClassic } from "./beside-classic.ts";
 
 /** What happens in each scene and what to look at, by the scene's name. */
 export const sceneDescriptions: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 /** The scenarios of the playground. */
 
-import type { Scenario } from "../../src/sim/scenario/model.js";
+import type { Scenario } from "../../src/sim/scenario/model.ts";
 import {
   at,
   count,
@@ -14,8 +14,8 @@ import {
   share,
   slow,
   withDefaults,
-} from "../../src/sim/scenario/parts.js";
-import { besideClassic } from "./beside-classic.js";
+} from "../../src/sim/scenario/parts.ts";
+import { besideClassic } from "./beside-classic.ts";
 
 /** A scenario with a title. `scene-descriptions.ts` has its text. */
 export interface Scene {

@@ -1,8 +1,8 @@
 /** The page's connection to the worker that runs the simulator. */
-import { scenarioFragment } from "../../src/sim/scenario/fragment.js";
-import { scenarioOfFragment } from "../../src/sim/scenario/fragment-reader.js";
-import type { Fault, Scenario } from "../../src/sim/scenario/scenario.js";
-import type { Frame, WorkerCommand, WorkerReply } from "./frames.js";
+import { scenarioFragment } from "../../src/sim/scenario/fragment.ts";
+import { scenarioOfFragment } from "../../src/sim/scenario/fragment-reader.ts";
+import type { Fault, Scenario } from "../../src/sim/scenario/scenario.ts";
+import type { Frame, WorkerCommand, WorkerReply } from "./frames.ts";
 
 /** Callbacks of the page. */
 export interface SessionOwner {

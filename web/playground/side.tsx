@@ -1,10 +1,10 @@
-import { StatusIcon, statusLabels } from "../graph/status-icon.js";
-import { Copies, Coverages, Curve } from "./curve.js";
-import { type Frame, type Status, statuses } from "./frames.js";
-import { sceneDescriptions } from "./scene-descriptions.js";
-import { ofScene, sceneOf, scenes } from "./scenes.js";
-import type { Session } from "./session.js";
-import { medianOf, sliders, withSlider } from "./sliders.js";
+import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
+import { Copies, Coverages, Curve } from "./curve.tsx";
+import { type Frame, type Status, statuses } from "./frames.ts";
+import { sceneDescriptions } from "./scene-descriptions.ts";
+import { ofScene, sceneOf, scenes } from "./scenes.ts";
+import type { Session } from "./session.ts";
+import { medianOf, sliders, withSlider } from "./sliders.ts";
 
 /** The sidebar: scenario, numbers, guarantees, sliders and the event log. */
 export function Side({ session, onTrace }: { readonly session: Session; onTrace(file: File): void }) {

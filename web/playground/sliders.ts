@@ -1,5 +1,5 @@
 /** The sliders that change a scenario of the playground. */
-import { type LatencyModel, type Scenario, type ScenarioParts, scenario } from "../../src/sim/scenario/scenario.js";
+import { type LatencyModel, type Scenario, type ScenarioParts, scenario } from "../../src/sim/scenario/scenario.ts";
 
 /** A slider that changes one value of the scenario. */
 export interface Slider {

@@ -1,12 +1,12 @@
 /** What the player plays: a live run of the simulator, or a trace file. */
 
-import { ScenarioRun } from "../../src/sim/scenario/run.js";
-import { scenario as checked, type Fault, type Scenario } from "../../src/sim/scenario/scenario.js";
-import { type TraceLine, traceLineExcess } from "../../src/sim/trace/trace-lines.js";
-import { isComparedWithClassic } from "./beside-classic.js";
-import { Chronicle } from "./chronicle.js";
-import { ClassicTwin } from "./classic-twin.js";
-import type { ShownViolation } from "./frames.js";
+import { ScenarioRun } from "../../src/sim/scenario/run.ts";
+import { scenario as checked, type Fault, type Scenario } from "../../src/sim/scenario/scenario.ts";
+import { type TraceLine, traceLineExcess } from "../../src/sim/trace/trace-lines.ts";
+import { isComparedWithClassic } from "./beside-classic.ts";
+import { Chronicle } from "./chronicle.ts";
+import { ClassicTwin } from "./classic-twin.ts";
+import type { ShownViolation } from "./frames.ts";
 
 /** A run that can be played forwards, and from the start again. */
 export interface Stage {

@@ -1,5 +1,5 @@
 /** The tools of the playground: what a click on a peer does. */
-import { crash, cut, type Fault, freeze, leave, publish, these } from "../../src/sim/scenario/scenario.js";
+import { crash, cut, type Fault, freeze, leave, publish, these } from "../../src/sim/scenario/scenario.ts";
 
 /** One tool. */
 export interface Tool {

@@ -1,5 +1,5 @@
-import type { Step } from "../../src/sim/scenario/scenario.js";
-import type { Frame } from "./frames.js";
+import type { Step } from "../../src/sim/scenario/scenario.ts";
+import type { Frame } from "./frames.ts";
 
 const speeds = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 20];
 

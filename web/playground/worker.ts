@@ -1,7 +1,7 @@
 /** Runs the simulator in a worker, so that the page stays responsive. */
-import type { WorkerCommand, WorkerReply } from "./frames.js";
-import { Player } from "./player.js";
-import { type RecordCommand, type Recorded, recordingOf } from "./recording.js";
+import type { WorkerCommand, WorkerReply } from "./frames.ts";
+import { Player } from "./player.ts";
+import { type RecordCommand, type Recorded, recordingOf } from "./recording.ts";
 
 /** Pause between two slices of work, in real milliseconds. Commands from the page are read then. */
 const pauseMs = 4;

@@ -8,10 +8,10 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { quantile } from "../../../tools/lab/experiments/rows.js";
-import type { Host, Network } from "../network.js";
-import { runAfterExit } from "../watchdog.js";
-import { BenchError } from "../workspace.js";
+import { quantile } from "../../../tools/lab/experiments/rows.ts";
+import type { Host, Network } from "../network.ts";
+import { runAfterExit } from "../watchdog.ts";
+import { BenchError } from "../workspace.ts";
 
 const startTimeoutMs = 10_000;
 const relay = fileURLToPath(new URL("./relay.pl", import.meta.url));

@@ -2,10 +2,10 @@
 
 import type { ChildProcess } from "node:child_process";
 import { readdirSync, readlinkSync } from "node:fs";
-import { ended, nextMessage } from "../../children.js";
-import { unlessGone } from "../../fleet/proc.js";
-import { killWithParent } from "../../harness/watchdog.js";
-import type { Commands } from "./program/application.js";
+import { ended, nextMessage } from "../../children.ts";
+import { unlessGone } from "../../fleet/proc.ts";
+import { killWithParent } from "../../harness/watchdog.ts";
+import type { Commands } from "./program/application.ts";
 
 /** Enough to close a large queue and to write a large profile. */
 const exitTimeoutMs = 60_000;

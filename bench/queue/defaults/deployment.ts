@@ -13,16 +13,16 @@ import { createRequire } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { profileFlags } from "../../children.js";
-import { freePorts } from "../../harness/ports.js";
-import { usageOf } from "../../harness/usage.js";
-import { inWorkspace, workerEnvironment } from "../../harness/workspace.js";
-import { sum } from "../../statistics.js";
-import { type Server, startPostgres, startRedis } from "../../systems/servers.js";
-import { ownBuild } from "../../systems/setup.js";
-import { ApplicationProcess } from "./application-process.js";
-import type { Role } from "./program/application.js";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { profileFlags } from "../../children.ts";
+import { freePorts } from "../../harness/ports.ts";
+import { usageOf } from "../../harness/usage.ts";
+import { inWorkspace, workerEnvironment } from "../../harness/workspace.ts";
+import { sum } from "../../statistics.ts";
+import { type Server, startPostgres, startRedis } from "../../systems/servers.ts";
+import { ownBuild } from "../../systems/setup.ts";
+import { ApplicationProcess } from "./application-process.ts";
+import type { Role } from "./program/application.ts";
 
 /** Where the application keeps its jobs. `baseline` is another build of Hearsay. */
 export type Backend = "hearsay" | "baseline" | "redis-everysec" | "redis-always" | "postgres";

@@ -5,10 +5,10 @@
  * which stays in the page cache. For the backlog, `addBulk` and `getJobs` take 1,000 jobs at a time, and the memory per
  * job is the peak beyond the resident memory at the start.
  */
-import { type QueueRow, row } from "../rows.js";
-import { type Deployment, withDeployments } from "./deployment.js";
-import { buildsOf, type DefaultsPlan, inTurns, valuesOf } from "./plan.js";
-import type { Role } from "./program/application.js";
+import { type QueueRow, row } from "../rows.ts";
+import { type Deployment, withDeployments } from "./deployment.ts";
+import { buildsOf, type DefaultsPlan, inTurns, valuesOf } from "./plan.ts";
+import type { Role } from "./program/application.ts";
 
 /** Writing the history is not measured, so it need not run one job at a time. */
 const historyConcurrency = 100;

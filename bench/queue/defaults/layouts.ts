@@ -8,13 +8,13 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { medianOfRounds } from "../../harness/rounds.js";
-import { findPostgres } from "../../systems/servers.js";
-import { type Goal, type QueueRow, row } from "../rows.js";
-import type { ApplicationProcess } from "./application-process.js";
-import { withDeployments } from "./deployment.js";
-import { availableRivals, buildsOf, type DefaultsPlan, inTurns, type Rival, valuesOf } from "./plan.js";
-import type { Role } from "./program/application.js";
+import { medianOfRounds } from "../../harness/rounds.ts";
+import { findPostgres } from "../../systems/servers.ts";
+import { type Goal, type QueueRow, row } from "../rows.ts";
+import type { ApplicationProcess } from "./application-process.ts";
+import { withDeployments } from "./deployment.ts";
+import { availableRivals, buildsOf, type DefaultsPlan, inTurns, type Rival, valuesOf } from "./plan.ts";
+import type { Role } from "./program/application.ts";
 
 const figureNames = { addMs: "add p50, ms", resultMs: "add to result p50, ms", rate: "jobs per second" } as const;
 type Figure = keyof typeof figureNames;

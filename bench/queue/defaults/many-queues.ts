@@ -8,11 +8,11 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { medianOfRounds } from "../../harness/rounds.js";
-import { type QueueRow, row } from "../rows.js";
-import { type Backend, type Deployment, withDeployments } from "./deployment.js";
-import { availableRivals, buildsOf, type DefaultsPlan, inTurns, valuesOf } from "./plan.js";
-import type { Role } from "./program/application.js";
+import { medianOfRounds } from "../../harness/rounds.ts";
+import { type QueueRow, row } from "../rows.ts";
+import { type Backend, type Deployment, withDeployments } from "./deployment.ts";
+import { availableRivals, buildsOf, type DefaultsPlan, inTurns, valuesOf } from "./plan.ts";
+import type { Role } from "./program/application.ts";
 
 const processes = 3;
 const rival = "redis-everysec";

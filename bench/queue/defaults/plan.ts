@@ -1,9 +1,9 @@
 /** The options of the measurements with BullMQ's defaults, the choice of backends, and their turns. */
-import { medianOfRounds, orderOf } from "../../harness/rounds.js";
-import { missingProgram } from "../../systems/install.js";
-import { findPostgres } from "../../systems/servers.js";
-import type { Values } from "../rows.js";
-import type { Backend, DeploymentOptions } from "./deployment.js";
+import { medianOfRounds, orderOf } from "../../harness/rounds.ts";
+import { missingProgram } from "../../systems/install.ts";
+import { findPostgres } from "../../systems/servers.ts";
+import type { Values } from "../rows.ts";
+import type { Backend, DeploymentOptions } from "./deployment.ts";
 
 /** Options of the measurements. */
 export interface DefaultsPlan extends DeploymentOptions {

@@ -1,6 +1,6 @@
 /** Reads and writes the backup of a store from any process. Its times are on this machine's clock, not on the store's. */
 
-import { HearsayError } from "../../peer/api/errors.js";
+import { HearsayError } from "../../peer/api/errors.ts";
 import {
   type ArgsOf,
   type KeyImportCounts,
@@ -8,8 +8,8 @@ import {
   recordBytes,
   titleOf,
   type ValueRecord,
-} from "../queue/internal.js";
-import type { StoreClient } from "./store-client.js";
+} from "../queue/internal.ts";
+import type { StoreClient } from "./store-client.ts";
 
 /** A key in a backup. */
 export interface SavedKey {

@@ -1,9 +1,9 @@
 /** What `openKeys` returns. */
 
-import { jsonText } from "../../peer/api/messages/payload.js";
-import { checkNames, type Known } from "../../peer/api/options/option-names.js";
-import { Locks } from "./locks.js";
-import type { StoreClient } from "./store-client.js";
+import { jsonText } from "../../peer/api/messages/payload.ts";
+import { checkNames, type Known } from "../../peer/api/options/option-names.ts";
+import { Locks } from "./locks.ts";
+import type { StoreClient } from "./store-client.ts";
 import type {
   DeleteOptions,
   IncrementOptions,
@@ -15,7 +15,7 @@ import type {
   Lock,
   LockOptions,
   SetOptions,
-} from "./types.js";
+} from "./types.ts";
 
 const call = { waitMs: true, signal: true } satisfies Known<KeyCallOptions>;
 const optionsOf = {

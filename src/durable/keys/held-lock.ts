@@ -1,10 +1,10 @@
 /** A lock that this process holds. */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Schedule } from "../../peer/api/scheduling/schedule.js";
-import { titleOf } from "../queue/internal.js";
-import type { StoreClient } from "./store-client.js";
-import type { Lock } from "./types.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Schedule } from "../../peer/api/scheduling/schedule.ts";
+import { titleOf } from "../queue/internal.ts";
+import type { StoreClient } from "./store-client.ts";
+import type { Lock } from "./types.ts";
 
 /** The holder trusts this part of a lease, which leaves time for late timers and for clocks that run at other rates. */
 const trustedShare = 0.9;

@@ -1,9 +1,9 @@
 /** `hearsay/keys`: a small linearizable store of keys and locks, in the data directories. */
-import { keyStores } from "../../peer/api/data-directory.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { KeysHandle } from "./handle.js";
-import { openStore } from "./open-store.js";
-import type { Keys, KeysOptions } from "./types.js";
+import { keyStores } from "../../peer/api/data-directory.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { KeysHandle } from "./handle.ts";
+import { openStore } from "./open-store.ts";
+import type { Keys, KeysOptions } from "./types.ts";
 
 export type {
   DeletionResult,
@@ -14,10 +14,10 @@ export type {
   ReplicaStatus,
   VoterStatus,
   VotingStatus,
-} from "../queue/index.js";
-export { deleteStore, listStores, recoverStore } from "./operations.js";
-export type { LocalStore, StoreListing, StoreStatus } from "./store-status.js";
-export { localStores } from "./store-status.js";
+} from "../queue/index.ts";
+export { deleteStore, listStores, recoverStore } from "./operations.ts";
+export type { LocalStore, StoreListing, StoreStatus } from "./store-status.ts";
+export { localStores } from "./store-status.ts";
 export type {
   DeleteOptions,
   IncrementOptions,
@@ -30,7 +30,7 @@ export type {
   Lock,
   LockOptions,
   SetOptions,
-} from "./types.js";
+} from "./types.ts";
 
 /**
  * Opens a store of keys and locks.

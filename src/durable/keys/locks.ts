@@ -1,8 +1,8 @@
 /** Takes the locks of one handle. */
 
-import { abortError, HearsayError } from "../../peer/api/errors.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { onAbort } from "../../peer/api/scheduling/waiting.js";
+import { abortError, HearsayError } from "../../peer/api/errors.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { onAbort } from "../../peer/api/scheduling/waiting.ts";
 import {
   badOption,
   checkedKey,
@@ -13,10 +13,10 @@ import {
   queueClosedError,
   titleOf,
   waitMsOf,
-} from "../queue/internal.js";
-import { type Claim, HeldLock, withdraw } from "./held-lock.js";
-import type { StoreClient } from "./store-client.js";
-import type { Lock, LockOptions } from "./types.js";
+} from "../queue/internal.ts";
+import { type Claim, HeldLock, withdraw } from "./held-lock.ts";
+import type { StoreClient } from "./store-client.ts";
+import type { Lock, LockOptions } from "./types.ts";
 
 /** Long enough for a lock to outlast the failover of its store's leader. */
 const defaultTtlMs = 8_000;

@@ -1,9 +1,9 @@
 /** Opens a store, for applications and for Hearsay's own modules. */
 
-import { closedError, HearsayError } from "../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import type { Peer } from "../../peer/api/peer.js";
+import { closedError, HearsayError } from "../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
 import {
   checkName,
   type Endpoint,
@@ -11,9 +11,9 @@ import {
   queueOfStore,
   registryOf,
   storeNameMaxBytes,
-} from "../queue/internal.js";
-import { StoreClient } from "./store-client.js";
-import type { KeysOptions } from "./types.js";
+} from "../queue/internal.ts";
+import { StoreClient } from "./store-client.ts";
+import type { KeysOptions } from "./types.ts";
 
 /** @throws HearsayError `bad-topic` */
 export function checkStoreName(name: string): void {

@@ -1,8 +1,8 @@
 /** What operators do to whole stores. None of it creates a store. */
 
-import { checkNames } from "../../peer/api/options/option-names.js";
-import type { Peer } from "../../peer/api/peer.js";
-import type { DeletionResult, QueueListing, RecoveryOptions, RecoveryResult } from "../queue/index.js";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { DeletionResult, QueueListing, RecoveryOptions, RecoveryResult } from "../queue/index.ts";
 import {
   checkHasReplica,
   deleteVisited,
@@ -13,11 +13,11 @@ import {
   recoverQueue,
   storeOfQueue,
   waitMsOf,
-} from "../queue/internal.js";
-import { checkStoreName, openStore } from "./open-store.js";
-import type { StoreClient } from "./store-client.js";
-import type { StoreListing } from "./store-status.js";
-import type { KeyCallOptions } from "./types.js";
+} from "../queue/internal.ts";
+import { checkStoreName, openStore } from "./open-store.ts";
+import type { StoreClient } from "./store-client.ts";
+import type { StoreListing } from "./store-status.ts";
+import type { KeyCallOptions } from "./types.ts";
 
 function storesAmong(queues: readonly QueueListing[]): StoreListing[] {
   return queues.flatMap(({ name: queue, replicas }) => {

@@ -2,7 +2,7 @@
  * One use of a store by this process. It works on the JSON texts of values, so shards can compare them without parsing.
  */
 
-import { HearsayError } from "../../peer/api/errors.js";
+import { HearsayError } from "../../peer/api/errors.ts";
 import {
   type ArgsOf,
   badOption,
@@ -17,9 +17,9 @@ import {
   storeOfQueue,
   titleOf,
   type ValueRecord,
-} from "../queue/internal.js";
-import type { Queue } from "../queue/types.js";
-import type { DeleteOptions, IncrementOptions, KeyCallOptions, ListOptions, SetOptions } from "./types.js";
+} from "../queue/internal.ts";
+import type { Queue } from "../queue/types.ts";
+import type { DeleteOptions, IncrementOptions, KeyCallOptions, ListOptions, SetOptions } from "./types.ts";
 
 /** The part of a message that a value leaves for its key, and for the rest of its call. */
 const callBytes = 2_048;

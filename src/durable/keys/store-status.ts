@@ -1,8 +1,8 @@
 /** What operators see of stores. The admin endpoint reads it without loading the rest of `hearsay/keys`. */
 
-import type { Peer } from "../../peer/api/peer.js";
-import type { LocalQueue, QueueStatus } from "../queue/index.js";
-import { registryOf, storeOfQueue } from "../queue/internal.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { LocalQueue, QueueStatus } from "../queue/index.ts";
+import { registryOf, storeOfQueue } from "../queue/internal.ts";
 
 /** A store of `listStores`. */
 export interface StoreListing {

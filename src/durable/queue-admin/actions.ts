@@ -1,9 +1,9 @@
 /** An operator's actions on a queue and its jobs. */
-import type { Peer } from "../../peer/api/peer.js";
-import { openQueue, type Queue, type QueueCallOptions } from "../queue/index.js";
-import { attributeRecords, checkedJob, DirectoryStorage, jobOf } from "../queue/internal.js";
-import { endpointOf, senderOf, stateOf } from "./pages.js";
-import { knownQueues } from "./survey.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import { openQueue, type Queue, type QueueCallOptions } from "../queue/index.ts";
+import { attributeRecords, checkedJob, DirectoryStorage, jobOf } from "../queue/internal.ts";
+import { endpointOf, senderOf, stateOf } from "./pages.ts";
+import { knownQueues } from "./survey.ts";
 
 /** Maximum number of retries in flight together. */
 const retriesMax = 1_000;

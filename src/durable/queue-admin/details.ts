@@ -1,6 +1,6 @@
 /** What the tools show of jobs and schedules beyond the public API, including what BullMQ stores in its own form. */
-import type { Peer } from "../../peer/api/peer.js";
-import type { JobInfo, Queue, QueueCallOptions, ScheduleInfo } from "../queue/index.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { JobInfo, Queue, QueueCallOptions, ScheduleInfo } from "../queue/index.ts";
 import {
   checkedJob,
   defaultAttempts,
@@ -12,8 +12,8 @@ import {
   readSchedules,
   settingsOf,
   viewsOf,
-} from "../queue/internal.js";
-import { senderOf } from "./pages.js";
+} from "../queue/internal.ts";
+import { senderOf } from "./pages.ts";
 
 /** Like `queue.get`, with the job's options under the names of the API that has added it. */
 export async function jobWithOptions(

@@ -1,5 +1,5 @@
 /** The fields of a job that both `hearsay queue --json` and the admin endpoint show, in output order. */
-import type { JobInfo } from "../queue/index.js";
+import type { JobInfo } from "../queue/index.ts";
 
 const names = [
   "id",

@@ -1,7 +1,7 @@
 /** The calls that the tools need beyond those of a queue's handle. The queue must be open. */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Peer } from "../../peer/api/peer.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Peer } from "../../peer/api/peer.ts";
 import type {
   AddOptions,
   JobInfo,
@@ -10,7 +10,7 @@ import type {
   Queue,
   QueueCallOptions,
   QueueSettings,
-} from "../queue/index.js";
+} from "../queue/index.ts";
 import {
   type Activity,
   checkedJob,
@@ -27,7 +27,7 @@ import {
   type Send,
   sweep,
   viewsOf,
-} from "../queue/internal.js";
+} from "../queue/internal.ts";
 
 /** The endpoint behind an open handle. */
 export function endpointOf(peer: Peer, { name }: Queue): Endpoint {

@@ -1,10 +1,10 @@
 /** Inspects the queues of a network from any peer, for the admin endpoint and the command line. */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import type { QueueTroubleCause } from "../../peer/api/events/queue-trouble-event.js";
-import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.js";
-import type { Peer } from "../../peer/api/peer.js";
-import type { Queue, QueueListing, QueueStatus } from "../queue/index.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { QueueTroubleCause } from "../../peer/api/events/queue-trouble-event.ts";
+import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { Queue, QueueListing, QueueStatus } from "../queue/index.ts";
 import {
   DirectoryStorage,
   damageOf,
@@ -21,8 +21,8 @@ import {
   troublesOf,
   visitQueue,
   withVisitor,
-} from "../queue/internal.js";
-import { missingVoterOf } from "./voters.js";
+} from "../queue/internal.ts";
+import { missingVoterOf } from "./voters.ts";
 
 /**
  * A problem is shown only once it has lasted this long. This is shorter than the log's delay, because a user is

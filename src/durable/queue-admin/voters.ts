@@ -1,9 +1,9 @@
 /** Formats a queue's voters for the command line and the admin endpoint. */
 
-import { extensionKey } from "../../peer/api/extension.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { counted } from "../../peer/observe/format.js";
-import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.js";
+import { extensionKey } from "../../peer/api/extension.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { counted } from "../../peer/observe/format.ts";
+import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.ts";
 import {
   describeFoundingWait,
   describeShortage,
@@ -12,7 +12,7 @@ import {
   type Trouble,
   titleOf,
   voterShortageOf,
-} from "../queue/internal.js";
+} from "../queue/internal.ts";
 
 /** The voters that are absent, or can't store the queue. */
 export function missingVoters({ voters }: VotingStatus): VoterStatus[] {

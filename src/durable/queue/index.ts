@@ -1,13 +1,13 @@
 /** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
-import type { Peer } from "../../peer/api/peer.js";
-import { openOnDisk } from "./entry/file-storage.js";
-import type { Queue, QueueOptions } from "./types.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import { openOnDisk } from "./entry/file-storage.ts";
+import type { Queue, QueueOptions } from "./types.ts";
 
-export { type DeletionResult, deleteQueue } from "./entry/delete-queue.js";
-export { listQueues } from "./entry/open-queue.js";
-export { recoverQueue } from "./entry/recover-queue.js";
-export { type RetirementResult, reinstateDirectory, retireDirectory } from "./entry/retire-directory.js";
-export { localQueues } from "./local-queues.js";
+export { type DeletionResult, deleteQueue } from "./entry/delete-queue.ts";
+export { listQueues } from "./entry/open-queue.ts";
+export { recoverQueue } from "./entry/recover-queue.ts";
+export { type RetirementResult, reinstateDirectory, retireDirectory } from "./entry/retire-directory.ts";
+export { localQueues } from "./local-queues.ts";
 export type {
   AddDefaults,
   AddOptions,
@@ -46,7 +46,7 @@ export type {
   ScheduleOptions,
   VoterStatus,
   VotingStatus,
-} from "./types.js";
+} from "./types.ts";
 
 /**
  * Opens a queue whose jobs outlive the process that adds them. It reads the file, but waits for no other process.

@@ -5,10 +5,10 @@
  * This file must only re-export: the bundler skips it, so that an importer loads just the modules that it uses.
  */
 
-export { firstReaching } from "../../protocol/core/collections/binary-search.js";
-export { type CommandOptions, callNameOf } from "./client/client.js";
-export { queueClosedError } from "./client/errors.js";
-export { runInJobContext } from "./client/job-context.js";
+export { firstReaching } from "../../protocol/core/collections/binary-search.ts";
+export { type CommandOptions, callNameOf } from "./client/client.ts";
+export { queueClosedError } from "./client/errors.ts";
+export { runInJobContext } from "./client/job-context.ts";
 export {
   countSchedules,
   readLog,
@@ -18,48 +18,48 @@ export {
   readSchedules,
   type Send,
   sweep,
-} from "./client/paging.js";
-export { Transfer } from "./client/transfer.js";
-export { isBinding, type VoterList } from "./consensus/voter-list.js";
-export { Endpoint, type LockUser } from "./endpoint/endpoint.js";
-export { checkDeletable, deleteVisited } from "./entry/delete-queue.js";
-export { measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.js";
-export { checkedJob } from "./entry/handle.js";
-export { checkNotStore, listQueuesAndStores } from "./entry/open-queue.js";
-export { recoverQueue } from "./entry/recover-queue.js";
-export { refuseFolder } from "./entry/removed-options.js";
-export { checkedScheduleName, checkedSettings, timingOf } from "./entry/stored-options.js";
+} from "./client/paging.ts";
+export { Transfer } from "./client/transfer.ts";
+export { isBinding, type VoterList } from "./consensus/voter-list.ts";
+export { Endpoint, type LockUser } from "./endpoint/endpoint.ts";
+export { checkDeletable, deleteVisited } from "./entry/delete-queue.ts";
+export { measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.ts";
+export { checkedJob } from "./entry/handle.ts";
+export { checkNotStore, listQueuesAndStores } from "./entry/open-queue.ts";
+export { recoverQueue } from "./entry/recover-queue.ts";
+export { refuseFolder } from "./entry/removed-options.ts";
+export { checkedScheduleName, checkedSettings, timingOf } from "./entry/stored-options.ts";
 export {
   checkHasReplica,
   listQueuesAndStoresWithin,
   listQueuesWithin,
   visitQueue,
   withVisitor,
-} from "./entry/visit-queue.js";
-export { DiskBytes } from "./file/disk-bytes.js";
-export { DiskFolder } from "./file/disk-folder.js";
-export type { FileBytes } from "./file/file-bytes.js";
-export { whyForeign } from "./file/format.js";
-export { recordsInPage } from "./file/load.js";
-export { isLocked } from "./file/lock.js";
-export type { QueueFolder } from "./file/queue-folder.js";
-export { readHead } from "./file/read-head.js";
-export { readOnlyFile } from "./file/read-only-file.js";
-export { readPages } from "./file/read-pages.js";
-export { describeFoundingWait } from "./group/founding.js";
-export type { Group } from "./group/group.js";
-export { memberOf, queuePrefix, replicasOf } from "./group/members.js";
-export { isBullmqName, Requests } from "./group/storage-requests.js";
-export { hasQueueListener, repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.js";
+} from "./entry/visit-queue.ts";
+export { DiskBytes } from "./file/disk-bytes.ts";
+export { DiskFolder } from "./file/disk-folder.ts";
+export type { FileBytes } from "./file/file-bytes.ts";
+export { whyForeign } from "./file/format.ts";
+export { recordsInPage } from "./file/load.ts";
+export { isLocked } from "./file/lock.ts";
+export type { QueueFolder } from "./file/queue-folder.ts";
+export { readHead } from "./file/read-head.ts";
+export { readOnlyFile } from "./file/read-only-file.ts";
+export { readPages } from "./file/read-pages.ts";
+export { describeFoundingWait } from "./group/founding.ts";
+export type { Group } from "./group/group.ts";
+export { memberOf, queuePrefix, replicasOf } from "./group/members.ts";
+export { isBullmqName, Requests } from "./group/storage-requests.ts";
+export { hasQueueListener, repeatedCrashes, warnOfUnheard } from "./group/unheard-failures.ts";
 export {
   describeShortage,
   ownServicesOf,
   recoverAloneRemedy,
   runningReplicasIn,
   voterShortageOf,
-} from "./group/voter-shortage.js";
-export { LastingTroubles } from "./health/lasting-troubles.js";
-export { publishedForMs } from "./health/trouble-watch.js";
+} from "./group/voter-shortage.ts";
+export { LastingTroubles } from "./health/lasting-troubles.ts";
+export { publishedForMs } from "./health/trouble-watch.ts";
 export {
   damageAt,
   damageOf,
@@ -68,21 +68,21 @@ export {
   storedJobsOf,
   type Trouble,
   troublesOf,
-} from "./health/troubles.js";
-export { DirectoryStorage } from "./host/directory-storage.js";
-export { storeInMemory } from "./host/memory-storage.js";
-export type { StoragePolicy } from "./host/storage-policy.js";
-export { StoredQueues } from "./host/stored-queues.js";
-export { localQueues, noteWorker, registryOf } from "./local-queues.js";
-export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.js";
-export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.js";
-export type { EntryKind } from "./model/entries.js";
-export { databaseLabel, isDatabaseLabel } from "./model/entries.js";
-export { type EventHead, idsPerMs } from "./model/event-log.js";
-export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.js";
-export { addTo, footprintOf, noFootprint } from "./model/footprint.js";
-export { lockPrefix, type ValueRecord } from "./model/key-records.js";
-export { type MissingJobs, missingJobsOf } from "./model/missing-jobs.js";
+} from "./health/troubles.ts";
+export { DirectoryStorage } from "./host/directory-storage.ts";
+export { storeInMemory } from "./host/memory-storage.ts";
+export type { StoragePolicy } from "./host/storage-policy.ts";
+export { StoredQueues } from "./host/stored-queues.ts";
+export { localQueues, noteWorker, registryOf } from "./local-queues.ts";
+export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.ts";
+export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.ts";
+export type { EntryKind } from "./model/entries.ts";
+export { databaseLabel, isDatabaseLabel } from "./model/entries.ts";
+export { type EventHead, idsPerMs } from "./model/event-log.ts";
+export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.ts";
+export { addTo, footprintOf, noFootprint } from "./model/footprint.ts";
+export { lockPrefix, type ValueRecord } from "./model/key-records.ts";
+export { type MissingJobs, missingJobsOf } from "./model/missing-jobs.ts";
 export {
   type AttributeRecord,
   contentBytes,
@@ -109,9 +109,9 @@ export {
   type StateExtension,
   type StateRecord,
   settingsOf,
-} from "./model/records.js";
-export type { ScheduleEntry } from "./model/schedule-entry.js";
-export { Store } from "./model/store.js";
+} from "./model/records.ts";
+export type { ScheduleEntry } from "./model/schedule-entry.ts";
+export { Store } from "./model/store.ts";
 export {
   commandFor,
   contentOf,
@@ -120,10 +120,10 @@ export {
   storeNameMaxBytes,
   storeOfQueue,
   titleOf,
-} from "./model/store-name.js";
-export { extensionOf } from "./model/transitions.js";
-export { truncate } from "./model/truncate.js";
-export { type JobView, viewsOf } from "./model/views.js";
+} from "./model/store-name.ts";
+export { extensionOf } from "./model/transitions.ts";
+export { truncate } from "./model/truncate.ts";
+export { type JobView, viewsOf } from "./model/views.ts";
 export {
   badOption,
   checkedKey,
@@ -134,7 +134,7 @@ export {
   optionsOf,
   replicaSettingsOf,
   waitMsOf,
-} from "./options.js";
+} from "./options.ts";
 export {
   type ArgsOf,
   type ClaimTerms,
@@ -148,9 +148,9 @@ export {
   type Refusal,
   type ResultOf,
   type Selection,
-} from "./protocol/commands.js";
-export { nextDueAt } from "./schedules/timing.js";
-export type { Claims, Grant } from "./worker/claims.js";
-export { JobSnapshot } from "./worker/jobs.js";
-export { warnOfLossyResult } from "./worker/lossy-result.js";
-export { framesOf, messageOf } from "./worker/thrown.js";
+} from "./protocol/commands.ts";
+export { nextDueAt } from "./schedules/timing.ts";
+export type { Claims, Grant } from "./worker/claims.ts";
+export { JobSnapshot } from "./worker/jobs.ts";
+export { warnOfLossyResult } from "./worker/lossy-result.ts";
+export { framesOf, messageOf } from "./worker/thrown.ts";

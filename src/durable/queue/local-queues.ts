@@ -1,9 +1,9 @@
 /** The queues that a peer has open. The admin endpoint reads them without loading the rest of `hearsay/queue`. */
 
-import type { Peer } from "../../peer/api/peer.js";
-import { isCatalog } from "./model/catalog-entry.js";
-import { isStore } from "./model/store-name.js";
-import type { LocalQueue } from "./types.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import { isCatalog } from "./model/catalog-entry.ts";
+import { isStore } from "./model/store-name.ts";
+import type { LocalQueue } from "./types.ts";
 
 /** The symbol is global, because the admin endpoint may be in another bundle. */
 const registryKey = Symbol.for("hearsay.queues");

@@ -1,20 +1,20 @@
 /** Checks the arguments of a queue's calls, and fills in their defaults. All functions throw `HearsayError`. */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import { noteOf } from "../../peer/api/messages/message-note.js";
-import { checkPayload, json } from "../../peer/api/messages/payload.js";
-import { checkedCount } from "../../peer/api/options/limits.js";
-import { checkNames, choice, type Known } from "../../peer/api/options/option-names.js";
-import { checkedBackoff } from "../../peer/api/options/retry-backoff.js";
-import { checkTopic, isBroad } from "../../peer/api/topics/topic.js";
-import type { VoterList } from "./consensus/voter-list.js";
-import type { QueueStorage } from "./file/queue-folder.js";
-import type { Deployment } from "./group/founding.js";
-import type { Standing } from "./group/members.js";
-import type { Deletion } from "./model/deletion.js";
-import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.js";
-import { asBuffer } from "./protocol/codec.js";
-import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOptions } from "./types.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { noteOf } from "../../peer/api/messages/message-note.ts";
+import { checkPayload, json } from "../../peer/api/messages/payload.ts";
+import { checkedCount } from "../../peer/api/options/limits.ts";
+import { checkNames, choice, type Known } from "../../peer/api/options/option-names.ts";
+import { checkedBackoff } from "../../peer/api/options/retry-backoff.ts";
+import { checkTopic, isBroad } from "../../peer/api/topics/topic.ts";
+import type { VoterList } from "./consensus/voter-list.ts";
+import type { QueueStorage } from "./file/queue-folder.ts";
+import type { Deployment } from "./group/founding.ts";
+import type { Standing } from "./group/members.ts";
+import type { Deletion } from "./model/deletion.ts";
+import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.ts";
+import { asBuffer } from "./protocol/codec.ts";
+import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOptions } from "./types.ts";
 
 const nameMaxBytes = 200;
 const keyMaxBytes = 1_024;

@@ -1,10 +1,10 @@
 /** The public types of `hearsay/queue`. */
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { MessageHeaders, NoteOptions } from "../../peer/api/messages/message-note.js";
-import type { Json, WithPayload } from "../../peer/api/messages/payload.js";
-import type { ReceivedMessage } from "../../peer/api/messages/received-message.js";
-import type { BackoffOptions } from "../../peer/api/options/retry-backoff.js";
-import type { PayloadOf } from "../../peer/api/topics/topic-types.js";
+import type { MessageHeaders, NoteOptions } from "../../peer/api/messages/message-note.ts";
+import type { Json, WithPayload } from "../../peer/api/messages/payload.ts";
+import type { ReceivedMessage } from "../../peer/api/messages/received-message.ts";
+import type { BackoffOptions } from "../../peer/api/options/retry-backoff.ts";
+import type { PayloadOf } from "../../peer/api/topics/topic-types.ts";
 
 /**
  * Options of `openQueue`. All but `store` and `defaults` apply only to replicas, which are the processes or data

@@ -1,17 +1,17 @@
 /** Sends each call to the owner of its shard, and again for as long as it has certainly not started. */
-import { abortError, closedError, HearsayError } from "../../peer/api/errors.js";
-import { timeLimit } from "../../peer/api/options/limits.js";
-import { checkNames, choice } from "../../peer/api/options/option-names.js";
-import type { Answer } from "../../peer/api/outbound/unicast.js";
-import type { DrainTask } from "../../peer/api/scheduling/drain-hooks.js";
-import { onAbort } from "../../peer/api/scheduling/waiting.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import { backoffMs } from "../../protocol/core/timing/backoff.js";
-import { shardOfKey } from "./assignment.js";
-import { checkKey, publicName, readFailure, refusedHeader, writeCall } from "./protocol.js";
-import type { Roster } from "./roster.js";
-import type { Runtime } from "./runtime.js";
-import type { ShardRequestOptions } from "./types.js";
+import { abortError, closedError, HearsayError } from "../../peer/api/errors.ts";
+import { timeLimit } from "../../peer/api/options/limits.ts";
+import { checkNames, choice } from "../../peer/api/options/option-names.ts";
+import type { Answer } from "../../peer/api/outbound/unicast.ts";
+import type { DrainTask } from "../../peer/api/scheduling/drain-hooks.ts";
+import { onAbort } from "../../peer/api/scheduling/waiting.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import { backoffMs } from "../../protocol/core/timing/backoff.ts";
+import { shardOfKey } from "./assignment.ts";
+import { checkKey, publicName, readFailure, refusedHeader, writeCall } from "./protocol.ts";
+import type { Roster } from "./roster.ts";
+import type { Runtime } from "./runtime.ts";
+import type { ShardRequestOptions } from "./types.ts";
 
 const defaultTimeoutMs = 30_000;
 /** A refused call is resent when the view changes. The host's view may be the outdated one, so also after a pause. */

@@ -1,12 +1,12 @@
 /** The processes that a host must ask before it takes a shard, and the requests to them. */
 
-import type { Question } from "../../peer/api/calls/inbound-call.js";
-import { json } from "../../peer/api/messages/payload.js";
-import type { Answer } from "../../peer/api/outbound/unicast.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import { type Control, type Holdings, internalName, type Memory, processOf, refusals } from "./protocol.js";
-import { isLive, type Roster } from "./roster.js";
-import type { Runtime } from "./runtime.js";
+import type { Question } from "../../peer/api/calls/inbound-call.ts";
+import { json } from "../../peer/api/messages/payload.ts";
+import type { Answer } from "../../peer/api/outbound/unicast.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import { type Control, type Holdings, internalName, type Memory, processOf, refusals } from "./protocol.ts";
+import { isLive, type Roster } from "./roster.ts";
+import type { Runtime } from "./runtime.ts";
 
 /** The pause before another try, while the peer is joining. */
 const joinPauseMs = 100;

@@ -1,14 +1,14 @@
 /** One shard at one host. This is the only code that calls the application. */
 import { setMaxListeners } from "node:events";
-import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.js";
-import { withoutPasswords } from "../../peer/api/messages/redaction.js";
-import { errorCharactersMax, textOf } from "../../peer/api/messages/thrown.js";
-import { backoffMs } from "../../protocol/core/timing/backoff.js";
-import type { HostPermit } from "./permit.js";
-import { givenUp } from "./protocol.js";
-import type { Reporter } from "./reporter.js";
-import type { Runtime, ShardCounts } from "./runtime.js";
-import type { OpenShard, Shard, ShardQuestion } from "./types.js";
+import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
+import { withoutPasswords } from "../../peer/api/messages/redaction.ts";
+import { errorCharactersMax, textOf } from "../../peer/api/messages/thrown.ts";
+import { backoffMs } from "../../protocol/core/timing/backoff.ts";
+import type { HostPermit } from "./permit.ts";
+import { givenUp } from "./protocol.ts";
+import type { Reporter } from "./reporter.ts";
+import type { Runtime, ShardCounts } from "./runtime.ts";
+import type { OpenShard, Shard, ShardQuestion } from "./types.ts";
 
 /** The pause after a failed opening doubles with each further failure. An opening that outlasts the longest resets it. */
 const retryMinMs = 100;

@@ -3,13 +3,13 @@
  *
  * Specification, with the safety argument: docs/internals/protocol/shards.md.
  */
-import { json } from "../../peer/api/messages/payload.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import type { Contacts, Report } from "./contacts.js";
-import { Copy, type CopySources } from "./copy.js";
-import { type HostPermit, type LeaseState, mayHideLease } from "./permit.js";
-import { readPlacement } from "./placement.js";
-import { type Control, type Holdings, refusals } from "./protocol.js";
+import { json } from "../../peer/api/messages/payload.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import type { Contacts, Report } from "./contacts.ts";
+import { Copy, type CopySources } from "./copy.ts";
+import { type HostPermit, type LeaseState, mayHideLease } from "./permit.ts";
+import { readPlacement } from "./placement.ts";
+import { type Control, type Holdings, refusals } from "./protocol.ts";
 
 /** Beginning to take a thousand shards at once would block the event loop. */
 const takesPerTurn = 100;

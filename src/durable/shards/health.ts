@@ -3,10 +3,10 @@
  *
  * Specification: docs/internals/protocol/shards.md, "Failing hosts".
  */
-import { backoffMs } from "../../protocol/core/timing/backoff.js";
-import { type Copy, retryMaxMs } from "./copy.js";
-import type { Reporter } from "./reporter.js";
-import type { View } from "./roster.js";
+import { backoffMs } from "../../protocol/core/timing/backoff.ts";
+import { type Copy, retryMaxMs } from "./copy.ts";
+import type { Reporter } from "./reporter.ts";
+import type { View } from "./roster.ts";
 
 /** How often in a row each shard must fail. Once is enough for a host that has just stood back. */
 const triesMax = 3;

@@ -1,8 +1,8 @@
 /** The calls that wait at a host until their shard opens there. */
-import type { Reply } from "../../peer/api/calls/inbound-call.js";
-import type { Result } from "./copy.js";
-import { refusedHeader } from "./protocol.js";
-import type { ShardQuestion } from "./types.js";
+import type { Reply } from "../../peer/api/calls/inbound-call.ts";
+import type { Result } from "./copy.ts";
+import { refusedHeader } from "./protocol.ts";
+import type { ShardQuestion } from "./types.ts";
 
 /** Limits for the held calls of one host. Further ones are refused, and wait at their callers. */
 const callsMax = 10_000;

@@ -7,10 +7,10 @@
  *
  * Specification: docs/internals/protocol/shards.md, "Locks".
  */
-import { storeWaitMs as waitMs } from "../../peer/api/membership/exclusion.js";
-import { type KeptLockSources, lockTtlMs } from "../../peer/api/membership/kept-lock.js";
-import type { Contacts } from "./contacts.js";
-import type { Runtime } from "./runtime.js";
+import { storeWaitMs as waitMs } from "../../peer/api/membership/exclusion.ts";
+import { type KeptLockSources, lockTtlMs } from "../../peer/api/membership/kept-lock.ts";
+import type { Contacts } from "./contacts.ts";
+import type { Runtime } from "./runtime.ts";
 
 /** A drain waits while its host removes its entry. If that takes longer, the next survey of another host does it. */
 const removalMaxMs = 1_000;

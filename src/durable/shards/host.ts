@@ -1,20 +1,20 @@
 /** Moves one process towards the assignment: it closes the shards that others own, and claims its own. */
 
-import type { Question } from "../../peer/api/calls/inbound-call.js";
-import { AnswerError, type HearsayError, type HearsayErrorCode } from "../../peer/api/errors.js";
-import { Contacts } from "./contacts.js";
-import type { Copy, Result } from "./copy.js";
-import { Custody } from "./custody.js";
-import { Health } from "./health.js";
-import { grantMs, HostPermit, type LeaseState, type PermitSettings } from "./permit.js";
-import { PlacementWriter } from "./placement.js";
-import { type Control, internalName, processOf, refusals } from "./protocol.js";
-import { Reporter } from "./reporter.js";
-import type { Roster } from "./roster.js";
-import { Rounds } from "./rounds.js";
-import { Router } from "./router.js";
-import type { Runtime } from "./runtime.js";
-import type { OpenShard } from "./types.js";
+import type { Question } from "../../peer/api/calls/inbound-call.ts";
+import { AnswerError, type HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
+import { Contacts } from "./contacts.ts";
+import type { Copy, Result } from "./copy.ts";
+import { Custody } from "./custody.ts";
+import { Health } from "./health.ts";
+import { grantMs, HostPermit, type LeaseState, type PermitSettings } from "./permit.ts";
+import { PlacementWriter } from "./placement.ts";
+import { type Control, internalName, processOf, refusals } from "./protocol.ts";
+import { Reporter } from "./reporter.ts";
+import type { Roster } from "./roster.ts";
+import { Rounds } from "./rounds.ts";
+import { Router } from "./router.ts";
+import type { Runtime } from "./runtime.ts";
+import type { OpenShard } from "./types.ts";
 
 /** The validated arguments of `openShards` and `Shards.host` or `Shards.serve`. */
 export interface HostSettings extends PermitSettings {

@@ -1,6 +1,6 @@
 /** `hearsay/shards`: spreads a fixed number of shards over the processes that host them, and stores the state of each key. */
 
-export { openShards } from "./open-shards.js";
+export { openShards } from "./open-shards.ts";
 export type {
   HostOptions,
   KeyHandler,
@@ -13,4 +13,4 @@ export type {
   Shards,
   ShardsOptions,
   StatefulCall,
-} from "./types.js";
+} from "./types.ts";

@@ -1,15 +1,15 @@
 /** Calls the handler of `serve`, and records what it has done, without letting any of it take effect. */
 import { Buffer } from "node:buffer";
-import type { Reply } from "../../peer/api/calls/inbound-call.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import { noteOf } from "../../peer/api/messages/message-note.js";
-import { jsonText, PayloadCopies } from "../../peer/api/messages/payload.js";
-import { type Result, reasonOf } from "./copy.js";
-import type { Reporter } from "./reporter.js";
-import type { Runtime } from "./runtime.js";
-import type { StateStore } from "./state-store.js";
-import type { Outcome } from "./stored-key.js";
-import type { KeyHandler, ShardQuestion, StatefulCall } from "./types.js";
+import type { Reply } from "../../peer/api/calls/inbound-call.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { noteOf } from "../../peer/api/messages/message-note.ts";
+import { jsonText, PayloadCopies } from "../../peer/api/messages/payload.ts";
+import { type Result, reasonOf } from "./copy.ts";
+import type { Reporter } from "./reporter.ts";
+import type { Runtime } from "./runtime.ts";
+import type { StateStore } from "./state-store.ts";
+import type { Outcome } from "./stored-key.ts";
+import type { KeyHandler, ShardQuestion, StatefulCall } from "./types.ts";
 
 /** What a {@link HandlerRunner} needs from its host. */
 export interface HandlerSources {

@@ -1,23 +1,23 @@
 /** `openShards`: checks the arguments, and connects the caller and the host of one set of shards. */
-import { closedError, HearsayError } from "../../peer/api/errors.js";
-import { text } from "../../peer/api/messages/payload.js";
-import { checkedCount, timeLimit } from "../../peer/api/options/limits.js";
-import { checkNames, type Known } from "../../peer/api/options/option-names.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { checkTopic } from "../../peer/api/topics/topic.js";
-import { checkCanStore } from "../keys/internal.js";
-import { shardOfKey } from "./assignment.js";
-import { Caller } from "./caller.js";
-import { refusal } from "./held-calls.js";
-import { Host, type HostSettings } from "./host.js";
-import { readPlacement } from "./placement.js";
-import { checkKey, countMax, publicName } from "./protocol.js";
-import { Reporter } from "./reporter.js";
-import { Roster } from "./roster.js";
-import { Runtime } from "./runtime.js";
-import { StateStore } from "./state-store.js";
-import { storedShards } from "./stored-shards.js";
-import type { HostOptions, KeyHandler, Shards, ShardsOptions } from "./types.js";
+import { closedError, HearsayError } from "../../peer/api/errors.ts";
+import { text } from "../../peer/api/messages/payload.ts";
+import { checkedCount, timeLimit } from "../../peer/api/options/limits.ts";
+import { checkNames, type Known } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { checkTopic } from "../../peer/api/topics/topic.ts";
+import { checkCanStore } from "../keys/internal.ts";
+import { shardOfKey } from "./assignment.ts";
+import { Caller } from "./caller.ts";
+import { refusal } from "./held-calls.ts";
+import { Host, type HostSettings } from "./host.ts";
+import { readPlacement } from "./placement.ts";
+import { checkKey, countMax, publicName } from "./protocol.ts";
+import { Reporter } from "./reporter.ts";
+import { Roster } from "./roster.ts";
+import { Runtime } from "./runtime.ts";
+import { StateStore } from "./state-store.ts";
+import { storedShards } from "./stored-shards.ts";
+import type { HostOptions, KeyHandler, Shards, ShardsOptions } from "./types.ts";
 
 /** The name must fit into a topic, behind a prefix. */
 const nameMaxBytes = 200;

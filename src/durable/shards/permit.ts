@@ -3,13 +3,13 @@
  *
  * Specification: docs/internals/protocol/shards.md, "Leases".
  */
-import { KeptLock } from "../../peer/api/membership/kept-lock.js";
-import type { LeaseState } from "../../peer/api/membership/lease.js";
-import { type Pong, Quorum } from "../../peer/api/membership/quorum.js";
-import type { Contacts } from "./contacts.js";
-import { HostRegistry } from "./host-registry.js";
-import { type Memory, processOf } from "./protocol.js";
-import type { Runtime } from "./runtime.js";
+import { KeptLock } from "../../peer/api/membership/kept-lock.ts";
+import type { LeaseState } from "../../peer/api/membership/lease.ts";
+import { type Pong, Quorum } from "../../peer/api/membership/quorum.ts";
+import type { Contacts } from "./contacts.ts";
+import { HostRegistry } from "./host-registry.ts";
+import { type Memory, processOf } from "./protocol.ts";
+import type { Runtime } from "./runtime.ts";
 
 export type { LeaseState };
 

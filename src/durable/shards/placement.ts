@@ -1,8 +1,8 @@
 /** Shows where the shards are, for `Shards.placement` and the dashboard. Safety never depends on it. */
-import type { Peer } from "../../peer/api/peer.js";
-import { countMax, publicName } from "./protocol.js";
-import type { Runtime } from "./runtime.js";
-import type { ShardHost } from "./types.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import { countMax, publicName } from "./protocol.ts";
+import type { Runtime } from "./runtime.ts";
+import type { ShardHost } from "./types.ts";
 
 const key = "shards";
 /** Each change of the placement goes to all peers, so those of one move are written together. */

@@ -1,9 +1,9 @@
 /** The names and messages that processes exchange about shards. Specification: docs/internals/protocol/shards.md. */
 import { Buffer } from "node:buffer";
-import type { Question } from "../../peer/api/calls/inbound-call.js";
-import { AnswerError, HearsayError, type HearsayErrorCode } from "../../peer/api/errors.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import type { ShardQuestion } from "./types.js";
+import type { Question } from "../../peer/api/calls/inbound-call.ts";
+import { AnswerError, HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import type { ShardQuestion } from "./types.ts";
 
 /** Limit for `count`. It keeps the list of a host's shards within one value of a presence list. */
 export const countMax = 4_096;

@@ -1,9 +1,9 @@
 /** Tells the application and the logger what goes wrong at one host. */
 
-import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.js";
-import { WarningLimit } from "../../peer/api/events/warning-limit.js";
-import { rangesOf } from "./placement.js";
-import type { Runtime } from "./runtime.js";
+import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
+import { WarningLimit } from "../../peer/api/events/warning-limit.ts";
+import { rangesOf } from "./placement.ts";
+import type { Runtime } from "./runtime.ts";
 
 /** Limit for the list of shards in a message. */
 const listMaxLength = 200;

@@ -1,11 +1,11 @@
 /** The hosts of one set of shards, and the owner of each shard, as this process sees them. */
 
-import type { Presence, Present } from "../../peer/api/maps/shared-maps.js";
-import { json } from "../../peer/api/messages/payload.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import { assign } from "./assignment.js";
-import { countMax, internalName, processOf } from "./protocol.js";
-import type { Runtime } from "./runtime.js";
+import type { Presence, Present } from "../../peer/api/maps/shared-maps.ts";
+import { json } from "../../peer/api/messages/payload.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import { assign } from "./assignment.ts";
+import { countMax, internalName, processOf } from "./protocol.ts";
+import type { Runtime } from "./runtime.ts";
 
 /** What a host says about itself. */
 interface Entry {

@@ -1,9 +1,9 @@
 /** Decides when a host surveys the others, to take its shards. */
-import { backoffMs } from "../../protocol/core/timing/backoff.js";
-import type { Custody } from "./custody.js";
-import type { Reporter } from "./reporter.js";
-import type { View } from "./roster.js";
-import type { Runtime } from "./runtime.js";
+import { backoffMs } from "../../protocol/core/timing/backoff.ts";
+import type { Custody } from "./custody.ts";
+import type { Reporter } from "./reporter.ts";
+import type { View } from "./roster.ts";
+import type { Runtime } from "./runtime.ts";
 
 /** The pause between two surveys doubles until the view changes. */
 const pauseMinMs = 10;

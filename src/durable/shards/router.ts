@@ -1,12 +1,12 @@
 /** Runs, holds or refuses the calls that reach a host. */
-import type { Question } from "../../peer/api/calls/inbound-call.js";
-import { shardOfKey } from "./assignment.js";
-import type { Copy, Result } from "./copy.js";
-import { HeldCalls, refusal } from "./held-calls.js";
-import type { HostPermit, LeaseState } from "./permit.js";
-import { givenUp, readCall } from "./protocol.js";
-import type { Runtime } from "./runtime.js";
-import type { ShardQuestion } from "./types.js";
+import type { Question } from "../../peer/api/calls/inbound-call.ts";
+import { shardOfKey } from "./assignment.ts";
+import type { Copy, Result } from "./copy.ts";
+import { HeldCalls, refusal } from "./held-calls.ts";
+import type { HostPermit, LeaseState } from "./permit.ts";
+import { givenUp, readCall } from "./protocol.ts";
+import type { Runtime } from "./runtime.ts";
+import type { ShardQuestion } from "./types.ts";
 
 /** How many new calls may join one line. Under overload, a line would never end, and no call in it can be shed. */
 const followersMax = 1_000;

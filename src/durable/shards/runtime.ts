@@ -3,11 +3,11 @@
  * metrics, a limit, and the locks of elections. All their own requests go through the public API.
  */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey, type ShardCounts } from "../../peer/api/extension.js";
-import { Lease } from "../../peer/api/membership/lease.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { processOf } from "./protocol.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey, type ShardCounts } from "../../peer/api/extension.ts";
+import { Lease } from "../../peer/api/membership/lease.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { processOf } from "./protocol.ts";
 
 export type { ShardCounts };
 

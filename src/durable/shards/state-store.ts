@@ -1,9 +1,9 @@
 /** The store that has the states of `serve`, and what callers are told when it fails. */
-import { HearsayError } from "../../peer/api/errors.js";
-import { openStore, type StoreClient } from "../keys/internal.js";
-import { callFailure } from "./protocol.js";
-import type { Reporter } from "./reporter.js";
-import type { Runtime, ShardCounts } from "./runtime.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { openStore, type StoreClient } from "../keys/internal.ts";
+import { callFailure } from "./protocol.ts";
+import type { Reporter } from "./reporter.ts";
+import type { Runtime, ShardCounts } from "./runtime.ts";
 
 /** A call that has waited this long for its state goes back to its caller, whose timeout can then name the cause. */
 const readMaxMs = 5_000;

@@ -4,13 +4,13 @@
  * Specification, with the safety argument: docs/internals/protocol/shards.md, "Stored states".
  */
 
-import { AnswerError } from "../../peer/api/errors.js";
-import { Queue } from "../../protocol/core/collections/queue.js";
-import type { Result } from "./copy.js";
-import { refusal } from "./held-calls.js";
-import type { Runtime } from "./runtime.js";
-import type { StateStore } from "./state-store.js";
-import type { ShardQuestion } from "./types.js";
+import { AnswerError } from "../../peer/api/errors.ts";
+import { Queue } from "../../protocol/core/collections/queue.ts";
+import type { Result } from "./copy.ts";
+import { refusal } from "./held-calls.ts";
+import type { Runtime } from "./runtime.ts";
+import type { StateStore } from "./state-store.ts";
+import type { ShardQuestion } from "./types.ts";
 
 /**
  * How long a state in memory is used without asking the store. It is too short for a host to be declared dead in, so a

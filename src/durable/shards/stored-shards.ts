@@ -1,8 +1,8 @@
 /** The `open` behind `serve`: a shard is the set of its keys that are in use. */
-import { isBacklogFull, refusal } from "./held-calls.js";
-import { HandlerRunner, type HandlerSources } from "./key-handler.js";
-import { freshMs, type KeySources, StoredKey } from "./stored-key.js";
-import type { OpenShard } from "./types.js";
+import { isBacklogFull, refusal } from "./held-calls.ts";
+import { HandlerRunner, type HandlerSources } from "./key-handler.ts";
+import { freshMs, type KeySources, StoredKey } from "./stored-key.ts";
+import type { OpenShard } from "./types.ts";
 
 /** The shards of one call of `serve`. */
 export function storedShards(sources: HandlerSources): OpenShard {

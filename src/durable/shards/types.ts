@@ -1,9 +1,9 @@
 /** The public types of `hearsay/shards`. */
 
-import type { Question, Reply } from "../../peer/api/calls/inbound-call.js";
-import type { RequestOptions } from "../../peer/api/outbound/call-options.js";
-import type { Answer } from "../../peer/api/outbound/unicast.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
+import type { Question, Reply } from "../../peer/api/calls/inbound-call.ts";
+import type { RequestOptions } from "../../peer/api/outbound/call-options.ts";
+import type { Answer } from "../../peer/api/outbound/unicast.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
 
 /** Options of `openShards`. */
 export interface ShardsOptions {

@@ -1,9 +1,9 @@
 /** Adapter for `bentocache`: when one process changes a value, all other processes drop their copy, without Redis. */
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
-import type { Peer } from "../../index.js";
-import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.js";
-import { whileHolding } from "./drain.js";
-import { Messenger } from "./messenger.js";
+import type { Peer } from "../../index.ts";
+import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.ts";
+import { whileHolding } from "./drain.ts";
+import { Messenger } from "./messenger.ts";
 
 /** Prefix of each topic. It keeps these messages apart from others in the network. */
 const prefix = "bus/";

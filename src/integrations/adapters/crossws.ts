@@ -1,10 +1,10 @@
 /** Adapter for `crossws`, which Nitro and h3 use: messages of one server reach the WebSocket clients of all servers. */
 import { createRequire } from "node:module";
 import type { SyncAdapter, SyncMessage } from "crossws/sync";
-import type { Peer } from "../../index.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { readJson, writeJson } from "./bytes-in-json.js";
-import { Messenger } from "./messenger.js";
+import type { Peer } from "../../index.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { readJson, writeJson } from "./bytes-in-json.ts";
+import { Messenger } from "./messenger.ts";
 
 /** Options of {@link hearsay}. */
 export interface HearsaySyncOptions {

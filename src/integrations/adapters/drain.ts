@@ -8,8 +8,8 @@
  *
  * A wait for the drain goes unnoticed if the handler awaits a shutdown that other code has started.
  */
-import type { DrainTask, Peer } from "../../index.js";
-import { HandlerContext } from "./handler-context.js";
+import type { DrainTask, Peer } from "../../index.ts";
+import { HandlerContext } from "./handler-context.ts";
 
 /** Options of a hold. */
 export interface HoldOptions {

@@ -1,10 +1,10 @@
 /** Adapter for `graphql-subscriptions`: subscribers at each server get the events of all servers, without Redis. */
 import { PubSubEngine } from "graphql-subscriptions";
-import type { Peer, ReceivedMessage } from "../../index.js";
-import { checkNames, type Known } from "../../peer/api/options/option-names.js";
-import { withBuffers } from "./bytes-in-json.js";
-import { whileHolding } from "./drain.js";
-import { Messenger } from "./messenger.js";
+import type { Peer, ReceivedMessage } from "../../index.ts";
+import { checkNames, type Known } from "../../peer/api/options/option-names.ts";
+import { withBuffers } from "./bytes-in-json.ts";
+import { whileHolding } from "./drain.ts";
+import { Messenger } from "./messenger.ts";
 
 /** Options of {@link HearsayPubSub}. */
 export interface HearsayPubSubOptions {

@@ -1,8 +1,8 @@
 /** How adapters send and receive: messages of up to 64 MiB. */
 
-import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../../index.js";
-import { redactPayload } from "../../peer/api/messages/redaction.js";
-import { type ClaimOptions, dropsLateMessages } from "../../peer/api/subscribe/claim-options.js";
+import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../../index.ts";
+import { redactPayload } from "../../peer/api/messages/redaction.ts";
+import { type ClaimOptions, dropsLateMessages } from "../../peer/api/subscribe/claim-options.ts";
 
 /** Larger messages are sent in parts. */
 const partBytesMax = 900_000;

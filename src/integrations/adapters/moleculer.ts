@@ -5,10 +5,10 @@
  * dies, its entry disappears, and Moleculer is told.
  */
 import { Discoverers, Transporters } from "moleculer";
-import type { Peer, Presence } from "../../index.js";
-import { whileHolding } from "./drain.js";
-import { Messenger } from "./messenger.js";
-import { holdTimedOutActions } from "./moleculer/timed-out-actions.js";
+import type { Peer, Presence } from "../../index.ts";
+import { whileHolding } from "./drain.ts";
+import { Messenger } from "./messenger.ts";
+import { holdTimedOutActions } from "./moleculer/timed-out-actions.ts";
 
 type Registry = Parameters<Discoverers.Base["init"]>[0];
 

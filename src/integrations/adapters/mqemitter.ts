@@ -1,12 +1,12 @@
 /** For Aedes, and whatever else takes an `mqemitter`: MQTT brokers in several processes act as one, without Redis. */
 import { randomUUID } from "node:crypto";
 import localEmitter from "mqemitter";
-import type { Peer } from "../../index.js";
-import { nearestName } from "../../peer/api/options/nearest-name.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { withBuffers } from "./bytes-in-json.js";
-import { Messenger } from "./messenger.js";
-import { ListenerHolds } from "./mqemitter/listener-holds.js";
+import type { Peer } from "../../index.ts";
+import { nearestName } from "../../peer/api/options/nearest-name.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { withBuffers } from "./bytes-in-json.ts";
+import { Messenger } from "./messenger.ts";
+import { ListenerHolds } from "./mqemitter/listener-holds.ts";
 
 type LocalOptions = NonNullable<Parameters<typeof localEmitter>[0]>;
 

@@ -14,11 +14,11 @@ import {
   type WritePacket,
 } from "@nestjs/microservices";
 import type { Observable } from "rxjs";
-import type { Peer, PeerEventMap, Present, ReceivedMessage } from "../../index.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { DrainHold } from "./drain.js";
-import { Messenger } from "./messenger.js";
-import { RequestHold } from "./nestjs/request-hold.js";
+import type { Peer, PeerEventMap, Present, ReceivedMessage } from "../../index.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { DrainHold } from "./drain.ts";
+import { Messenger } from "./messenger.ts";
+import { RequestHold } from "./nestjs/request-hold.ts";
 
 /** Binds a handler to this transport only: `@MessagePattern("sum", hearsayTransport)`. */
 export const hearsayTransport: symbol = Symbol.for("hearsay");

@@ -6,12 +6,12 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as cron from "node-cron";
-import type { Peer, PeerId, Presence, Question } from "../../index.js";
-import { checkNames, type Known } from "../../peer/api/options/option-names.js";
-import { mayCountAsDead } from "../../peer/api/recent-stall.js";
-import { Messenger } from "./messenger.js";
-import { RunGuard } from "./node-cron/run-guard.js";
-import { plannedAt, RunHold, timeLength } from "./node-cron/run-hold.js";
+import type { Peer, PeerId, Presence, Question } from "../../index.ts";
+import { checkNames, type Known } from "../../peer/api/options/option-names.ts";
+import { mayCountAsDead } from "../../peer/api/recent-stall.ts";
+import { Messenger } from "./messenger.ts";
+import { RunGuard } from "./node-cron/run-guard.ts";
+import { plannedAt, RunHold, timeLength } from "./node-cron/run-hold.ts";
 
 const topic = "node-cron";
 /**

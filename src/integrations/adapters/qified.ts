@@ -2,13 +2,13 @@
 
 import { inspect } from "node:util";
 import type { Message, MessageProvider, TopicHandler } from "qified";
-import type { Peer, ReceivedMessage } from "../../index.js";
-import { redactPayload } from "../../peer/api/messages/redaction.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.js";
-import { whileHolding } from "./drain.js";
-import { Messenger } from "./messenger.js";
-import { CacheWrites } from "./qified/cache-writes.js";
+import type { Peer, ReceivedMessage } from "../../index.ts";
+import { redactPayload } from "../../peer/api/messages/redaction.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.ts";
+import { whileHolding } from "./drain.ts";
+import { Messenger } from "./messenger.ts";
+import { CacheWrites } from "./qified/cache-writes.ts";
 
 /** Options of {@link HearsayMessageProvider}. */
 export interface HearsayMessageProviderOptions {

@@ -10,14 +10,14 @@ import type {
   Session,
   SocketId,
 } from "socket.io-adapter";
-import type { Peer } from "../../index.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { Adapter, ClusterAdapter, MessageType } from "./socket.io/library.js";
-import { eventPacket, type KeptSession, type ServerMessage, type WrittenOptions } from "./socket.io/messages.js";
-import type { Seen } from "./socket.io/recovery.js";
-import { type NamespaceListener, Servers } from "./socket.io/servers.js";
+import type { Peer } from "../../index.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { Adapter, ClusterAdapter, MessageType } from "./socket.io/library.ts";
+import { eventPacket, type KeptSession, type ServerMessage, type WrittenOptions } from "./socket.io/messages.ts";
+import type { Seen } from "./socket.io/recovery.ts";
+import { type NamespaceListener, Servers } from "./socket.io/servers.ts";
 
-export { Emitter } from "./socket.io/emitter.js";
+export { Emitter } from "./socket.io/emitter.ts";
 
 /** A message older than this is assumed to have been held up by a partition. */
 const lateMs = 1_000;

@@ -2,23 +2,23 @@
 
 import { EventEmitter } from "node:events";
 import type { IQueueBackend, QueueEventsOptions, StreamReadRaw, WorkerOptions } from "bullmq";
-import { runInJobContext } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import { changing } from "./changing.js";
-import { Connection } from "./connection.js";
-import { EventStream, emitEvent } from "./events.js";
-import type { BullWorker } from "./fetcher.js";
-import { flows } from "./flows.js";
-import { countWorker } from "./last-worker.js";
-import type { PeerLease } from "./lease.js";
-import { failFastOf } from "./outage.js";
-import type { Queues } from "./queues.js";
-import { reading } from "./reading.js";
-import { redisAddressOf } from "./redis-address.js";
-import { schedulers } from "./schedulers.js";
-import { settings } from "./settings.js";
-import { clampedInteger } from "./translate.js";
-import { working } from "./working.js";
+import { runInJobContext } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { changing } from "./changing.ts";
+import { Connection } from "./connection.ts";
+import { EventStream, emitEvent } from "./events.ts";
+import type { BullWorker } from "./fetcher.ts";
+import { flows } from "./flows.ts";
+import { countWorker } from "./last-worker.ts";
+import type { PeerLease } from "./lease.ts";
+import { failFastOf } from "./outage.ts";
+import type { Queues } from "./queues.ts";
+import { reading } from "./reading.ts";
+import { redisAddressOf } from "./redis-address.ts";
+import { schedulers } from "./schedulers.ts";
+import { settings } from "./settings.ts";
+import { clampedInteger } from "./translate.ts";
+import { working } from "./working.ts";
 
 type Options = Partial<WorkerOptions & QueueEventsOptions>;
 

@@ -4,9 +4,9 @@
  * for earlier removals, and a removal for earlier adds.
  */
 
-import { waitMsOf } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Connection } from "./connection.js";
+import { waitMsOf } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Connection } from "./connection.ts";
 
 /** Consecutive adds may overlap, and so may consecutive removals. A call of the kind `alone` overlaps with no other. */
 type Kind = "add" | "remove" | "alone";

@@ -1,12 +1,12 @@
 /** The methods with which BullMQ adds, changes and removes jobs. */
 import type { IQueueBackend, JobJson } from "bullmq";
-import { type ArgsOf, attributeRecords, checkedPriority, sweep } from "../../durable/queue/internal.js";
-import { choice } from "../../peer/api/options/option-names.js";
-import { CallOrder } from "./call-order.js";
-import type { Connection } from "./connection.js";
-import { mustSucceed } from "./errors.js";
-import { emitEvent } from "./events.js";
-import { clampedInteger, durationOf, recordOf, selections } from "./translate.js";
+import { type ArgsOf, attributeRecords, checkedPriority, sweep } from "../../durable/queue/internal.ts";
+import { choice } from "../../peer/api/options/option-names.ts";
+import { CallOrder } from "./call-order.ts";
+import type { Connection } from "./connection.ts";
+import { mustSucceed } from "./errors.ts";
+import { emitEvent } from "./events.ts";
+import { clampedInteger, durationOf, recordOf, selections } from "./translate.ts";
 
 type Methods =
   | "addJob"

@@ -1,5 +1,5 @@
 /** The adapter's time and timers. They are the peer's, so the adapter also runs in virtual time. */
-import type { Schedule } from "../../peer/api/scheduling/schedule.js";
+import type { Schedule } from "../../peer/api/scheduling/schedule.ts";
 
 /** The clocks of one peer, or those of the process while the peer has not started. */
 export class Clock {

@@ -3,7 +3,7 @@
  * job have no timeout, because a result must not be dropped while a replica may still return. Without a limit, a
  * supervisor would kill the waiting process, and the lost result would never be reported.
  */
-import type { Clock } from "./clock.js";
+import type { Clock } from "./clock.ts";
 
 /** Enough for a replica to restart, and less than the 30 s that Kubernetes waits by default. */
 export const closeWaitMs = 20_000;

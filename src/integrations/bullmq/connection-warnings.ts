@@ -1,6 +1,6 @@
 /** Hearsay does not use a Redis client that is given as BullMQ's `connection`, which can harm the application. */
-import { warnOnce } from "../../peer/api/options/process-warning.js";
-import { isRedisClient } from "./redis-address.js";
+import { warnOnce } from "../../peer/api/options/process-warning.ts";
+import { isRedisClient } from "./redis-address.ts";
 
 /** Warns once per process about a Redis client. */
 export function warnOfConnection(connection: unknown): void {

@@ -1,16 +1,16 @@
 /** A BullMQ object's replacement for its Redis connection: an open queue, and its calls in progress. */
 
-import { type CommandOptions, callNameOf, lanes, queuePrefix, type Send } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import { json } from "../../peer/api/messages/payload.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { Clock } from "./clock.js";
-import { CloseDeadline } from "./close-deadline.js";
-import { DatabaseSearch } from "./databases.js";
-import { connectionClosedError } from "./errors.js";
-import type { PeerLease } from "./lease.js";
-import { type FailFast, needs, Outage } from "./outage.js";
-import type { OpenQueue, Queues } from "./queues.js";
+import { type CommandOptions, callNameOf, lanes, queuePrefix, type Send } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { json } from "../../peer/api/messages/payload.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { Clock } from "./clock.ts";
+import { CloseDeadline } from "./close-deadline.ts";
+import { DatabaseSearch } from "./databases.ts";
+import { connectionClosedError } from "./errors.ts";
+import type { PeerLease } from "./lease.ts";
+import { type FailFast, needs, Outage } from "./outage.ts";
+import type { OpenQueue, Queues } from "./queues.ts";
 
 /** How a call waits for the queue of its database. */
 interface Search extends CommandOptions {

@@ -8,9 +8,9 @@
  * Specification: docs/internals/protocol/formats.md, "Databases of BullMQ".
  */
 
-import { type CommandOptions, databaseLabel, type Endpoint, isDatabaseLabel } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Wait } from "../../peer/api/scheduling/waiting.js";
+import { type CommandOptions, databaseLabel, type Endpoint, isDatabaseLabel } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Wait } from "../../peer/api/scheduling/waiting.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

@@ -1,7 +1,7 @@
 /** The errors that BullMQ and its applications expect. They compare codes and messages, so both are BullMQ's. */
 
-import type { Refusal } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
+import type { Refusal } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
 
 /** An error with one of BullMQ's negative codes. */
 export function codedError(code: number, message: string): Error {

@@ -1,12 +1,12 @@
 /** The queue's events as the entries of a Redis stream, which is what `QueueEvents` reads. */
 import type { StreamReadRaw } from "bullmq";
-import { type CommandOptions, type EventHead, type EventRecord, idsPerMs } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Connection } from "./connection.js";
-import { connectionClosedError } from "./errors.js";
-import { isUnchangeable } from "./outage.js";
-import type { OpenQueue } from "./queues.js";
-import { clampedInteger, stateOf } from "./translate.js";
+import { type CommandOptions, type EventHead, type EventRecord, idsPerMs } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Connection } from "./connection.ts";
+import { connectionClosedError } from "./errors.ts";
+import { isUnchangeable } from "./outage.ts";
+import type { OpenQueue } from "./queues.ts";
+import { clampedInteger, stateOf } from "./translate.ts";
 
 type Fields = Record<string, string | number | undefined>;
 type Entry = [id: string, fields: string[]];

@@ -1,13 +1,13 @@
 /** The function that BullMQ calls for each of its objects. */
 import type { BackendFactory } from "bullmq";
-import { createBackend, qualifiedNameOf } from "./backend.js";
-import { warnOfConnection } from "./connection-warnings.js";
-import { applicationCopy } from "./installed.js";
-import type { PeerLease } from "./lease.js";
-import { redisAddressOf } from "./redis-address.js";
-import { checkServer } from "./servers.js";
-import { versionError } from "./version.js";
-import { asWorker } from "./working.js";
+import { createBackend, qualifiedNameOf } from "./backend.ts";
+import { warnOfConnection } from "./connection-warnings.ts";
+import { applicationCopy } from "./installed.ts";
+import type { PeerLease } from "./lease.ts";
+import { redisAddressOf } from "./redis-address.ts";
+import { checkServer } from "./servers.ts";
+import { versionError } from "./version.ts";
+import { asWorker } from "./working.ts";
 
 /**
  * Makes a factory whose backends each get a lease from `acquire`.

@@ -9,9 +9,9 @@ import {
   nameOf,
   repeatedCrashes,
   warnOfUnheard,
-} from "../../durable/queue/internal.js";
-import { redactPayload, withoutPasswords } from "../../peer/api/messages/redaction.js";
-import type { Connection } from "./connection.js";
+} from "../../durable/queue/internal.ts";
+import { redactPayload, withoutPasswords } from "../../peer/api/messages/redaction.ts";
+import type { Connection } from "./connection.ts";
 
 /** What the warnings need of a `Worker`. */
 export interface WatchedWorker {

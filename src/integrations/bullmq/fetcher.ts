@@ -1,9 +1,9 @@
 /** Claims jobs for one `Worker`, and lets it sleep until the leader has another one. */
 import type { JobJson, WorkerOptions } from "bullmq";
-import { type Claims, type ClaimTerms, checkedKey, extensionOf, type Grant } from "../../durable/queue/internal.js";
-import type { Connection } from "./connection.js";
-import type { FailureWarnings, WatchedWorker } from "./failure-warnings.js";
-import { clampedInteger, durationOf, jobJsonOf, movedStallsOf } from "./translate.js";
+import { type Claims, type ClaimTerms, checkedKey, extensionOf, type Grant } from "../../durable/queue/internal.ts";
+import type { Connection } from "./connection.ts";
+import type { FailureWarnings, WatchedWorker } from "./failure-warnings.ts";
+import { clampedInteger, durationOf, jobJsonOf, movedStallsOf } from "./translate.ts";
 
 /** What the adapter needs of a `Worker`. */
 export interface BullWorker extends WatchedWorker {

@@ -3,7 +3,7 @@
  * only read must work, because Bull Board asks for the children of every job that it shows.
  */
 import type { IQueueBackend } from "bullmq";
-import { flowError } from "./errors.js";
+import { flowError } from "./errors.ts";
 
 type Methods =
   | "addFlow"

@@ -1,13 +1,13 @@
 /** `hearsay/bullmq`: a backend for BullMQ 6 that keeps the jobs in `hearsay/queue` instead of Redis. */
 import type { BackendFactory } from "bullmq";
-import type { Peer } from "../../peer/api/peer.js";
-import { factoryOf } from "./factory.js";
-import { leasesOn } from "./lease.js";
-import type { BackendOptions } from "./options.js";
-import { Queues } from "./queues.js";
-import { checkVersion } from "./version.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import { factoryOf } from "./factory.ts";
+import { leasesOn } from "./lease.ts";
+import type { BackendOptions } from "./options.ts";
+import { Queues } from "./queues.ts";
+import { checkVersion } from "./version.ts";
 
-export { moveQueue } from "./move/move-queue.js";
+export { moveQueue } from "./move/move-queue.ts";
 export type {
   DeduplicatedJob,
   MovableQueue,
@@ -15,8 +15,8 @@ export type {
   MoveProgress,
   MoveReport,
   SkippedItem,
-} from "./move/types.js";
-export type { BackendOptions } from "./options.js";
+} from "./move/types.ts";
+export type { BackendOptions } from "./options.ts";
 
 const entryPoint = "hearsay/bullmq";
 

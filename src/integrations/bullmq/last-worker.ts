@@ -3,9 +3,9 @@
  * drain, and its data directory would leave without passing on its seats. So the close of the last `Worker` offers them.
  */
 
-import { DirectoryStorage } from "../../durable/queue/internal.js";
-import type { Peer } from "../../peer/api/peer.js";
-import type { Connection } from "./connection.js";
+import { DirectoryStorage } from "../../durable/queue/internal.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { Connection } from "./connection.ts";
 
 const openWorkers = new WeakMap<Peer, Set<Connection>>();
 

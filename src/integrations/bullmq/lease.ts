@@ -1,5 +1,5 @@
 /** How a backend gets its queues. BullMQ's factory is synchronous, but the peer behind it may still have to start. */
-import type { Queues } from "./queues.js";
+import type { Queues } from "./queues.ts";
 
 /**
  * A clock that a test may stop, or advance by days. If a lease has one, calls must finish without waiting for a timer.

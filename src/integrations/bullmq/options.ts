@@ -1,5 +1,5 @@
 /** The public options of `hearsay/bullmq`. */
-import type { QueueOptions } from "../../durable/queue/types.js";
+import type { QueueOptions } from "../../durable/queue/types.ts";
 
 /** Options for each queue that this process stores for BullMQ. A peer with `dataDir` needs none of them. */
 export interface BackendOptions extends Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom"> {

@@ -1,7 +1,7 @@
 /** Implements `enableOfflineQueue: false`, with which calls fail while the queue is unavailable, instead of waiting. */
 import type { QueueBaseOptions } from "bullmq";
-import type { Endpoint, Group } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
+import type { Endpoint, Group } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
 
 /** How long a queue must be unavailable before calls fail. A failover on one machine is shorter, and so fails none. */
 const outageMs = 1_000;

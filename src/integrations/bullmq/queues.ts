@@ -1,6 +1,6 @@
 /** Opens the queues behind BullMQ's objects. */
 
-import type { Queue, QueueOptions } from "../../durable/queue/index.js";
+import type { Queue, QueueOptions } from "../../durable/queue/index.ts";
 import {
   DirectoryStorage,
   type Endpoint,
@@ -12,13 +12,13 @@ import {
   replicaSettingsOf,
   type StoredQueues,
   storeInMemory,
-} from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { Clock } from "./clock.js";
-import type { BackendOptions } from "./options.js";
+} from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { Clock } from "./clock.ts";
+import type { BackendOptions } from "./options.ts";
 
 /**
  * Matches the main script of a sandboxed processor. Such a process runs jobs without a `Worker`, and must count as a

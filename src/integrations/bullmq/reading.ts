@@ -10,9 +10,9 @@ import {
   readNames,
   type Selection,
   viewsOf,
-} from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Connection } from "./connection.js";
+} from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Connection } from "./connection.ts";
 import {
   clampedInteger,
   jobJsonOf,
@@ -23,7 +23,7 @@ import {
   selections,
   sliced,
   stateOf,
-} from "./translate.js";
+} from "./translate.ts";
 
 type Methods =
   | "getJobData"

@@ -15,11 +15,11 @@ import {
   runKeyOf,
   type ScheduleEntry,
   type Send,
-} from "../../durable/queue/internal.js";
-import { CallOrder } from "./call-order.js";
-import type { Connection } from "./connection.js";
-import { codedError, flowError } from "./errors.js";
-import { clampedInteger, durationOf, rangeOf, recordOf } from "./translate.js";
+} from "../../durable/queue/internal.ts";
+import { CallOrder } from "./call-order.ts";
+import type { Connection } from "./connection.ts";
+import { codedError, flowError } from "./errors.ts";
+import { clampedInteger, durationOf, rangeOf, recordOf } from "./translate.ts";
 
 type Methods =
   | "addJobScheduler"

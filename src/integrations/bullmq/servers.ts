@@ -3,8 +3,8 @@
  * has different addresses on different machines, and an address changes while the jobs must stay. So a process that
  * shows two servers for one queue is refused, before its workers run each other's jobs.
  */
-import { HearsayError } from "../../peer/api/errors.js";
-import type { RedisAddress } from "./redis-address.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { RedisAddress } from "./redis-address.ts";
 
 /** An application may make a queue for each customer. Beyond this many, the one that was opened first is forgotten. */
 const queuesMax = 10_000;

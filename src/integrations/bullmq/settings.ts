@@ -1,9 +1,9 @@
 /** The methods for a queue as a whole: pausing, obliterating, rate limits and metadata. */
 import type { IQueueBackend } from "bullmq";
-import { checkedKey } from "../../durable/queue/internal.js";
-import type { Connection } from "./connection.js";
-import { isOwnLabel } from "./databases.js";
-import { clampedInteger, durationOf } from "./translate.js";
+import { checkedKey } from "../../durable/queue/internal.ts";
+import type { Connection } from "./connection.ts";
+import { isOwnLabel } from "./databases.ts";
+import { clampedInteger, durationOf } from "./translate.ts";
 
 type Methods =
   | "pause"

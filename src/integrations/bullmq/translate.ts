@@ -14,9 +14,9 @@ import {
   type Range,
   type Selection,
   settingsOf,
-} from "../../durable/queue/internal.js";
-import type { JobListState } from "../../durable/queue/types.js";
-import { flowError } from "./errors.js";
+} from "../../durable/queue/internal.ts";
+import type { JobListState } from "../../durable/queue/types.ts";
+import { flowError } from "./errors.ts";
 
 const waiting: Selection = { state: "waiting", priorities: [-(2 ** 31), 0] };
 

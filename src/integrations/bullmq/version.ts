@@ -1,6 +1,6 @@
 /** Backends exist from BullMQ 6 on. An older version would connect to Redis, or fail with an error that gives no hint. */
-import { HearsayError } from "../../peer/api/errors.js";
-import { applicationCopy, loadedVersions } from "./installed.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { applicationCopy, loadedVersions } from "./installed.ts";
 
 const majorMin = 6;
 

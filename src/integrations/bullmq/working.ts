@@ -8,13 +8,13 @@ import {
   idOf,
   truncate,
   warnOfLossyResult,
-} from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Connection } from "./connection.js";
-import { connectionClosedError, mustSucceed } from "./errors.js";
-import { type Failure, FailureWarnings } from "./failure-warnings.js";
-import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";
-import { clampedInteger, durationOf } from "./translate.js";
+} from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Connection } from "./connection.ts";
+import { connectionClosedError, mustSucceed } from "./errors.ts";
+import { type Failure, FailureWarnings } from "./failure-warnings.ts";
+import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.ts";
+import { clampedInteger, durationOf } from "./translate.ts";
 
 type Methods =
   | "moveToActive"

@@ -1,6 +1,6 @@
 /** The context of a trace in the headers of a message. */
 import { type Context, propagation, ROOT_CONTEXT, type SpanContext, trace } from "@opentelemetry/api";
-import type { MessageHeaders } from "../../index.js";
+import type { MessageHeaders } from "../../index.ts";
 
 /** The limit for the headers of a message, as JSON in ASCII. */
 const headersMaxBytes = 8_192;

@@ -1,6 +1,6 @@
 /** Ends a span when its work has ended: at a return, an error, the end of a promise, or the end of a stream. */
 import { type Context, context, type Span, SpanStatusCode } from "@opentelemetry/api";
-import { redactedMessage, stackWith } from "../../peer/observe/error-details.js";
+import { redactedMessage, stackWith } from "../../peer/observe/error-details.ts";
 
 /**
  * Runs code in a context, and ends the span when the code has finished.

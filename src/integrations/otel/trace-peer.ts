@@ -9,11 +9,11 @@ import {
   type TracerProvider,
   trace,
 } from "@opentelemetry/api";
-import type { IncomingCall, MessageHeaders, OutgoingCall, Peer, ReceivedMessage } from "../../index.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { version } from "../../peer/observe/version.js";
-import { creationContextOf, withContext } from "./headers.js";
-import { runIn } from "./span-end.js";
+import type { IncomingCall, MessageHeaders, OutgoingCall, Peer, ReceivedMessage } from "../../index.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { version } from "../../peer/observe/version.ts";
+import { creationContextOf, withContext } from "./headers.ts";
+import { runIn } from "./span-end.ts";
 
 /** Options of {@link tracePeer}. */
 export interface TraceOptions {

@@ -3,7 +3,7 @@
  * read, and a small buffer a slice of Node's pool. Without the copy, such slices would keep the traffic of other
  * channels in memory.
  */
-import type { Binary } from "./resp/binary.js";
+import type { Binary } from "./resp/binary.ts";
 
 /** Bytes for a client. A buffer is large, and is shared by all clients that get it. */
 export type Piece = Binary | Buffer;

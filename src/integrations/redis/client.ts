@@ -1,13 +1,13 @@
 /** One connection of a Redis client: reads its requests, runs them in order, and ends it. */
 import type { Socket } from "node:net";
-import { inNextTurn } from "../../peer/net/platform/next-turn.js";
-import type { Piece } from "./backlog.js";
-import { dispatch } from "./commands/dispatch.js";
-import type { Host, Session, Transaction } from "./commands/session.js";
-import { type LateReply, Output } from "./output.js";
-import type { Binary } from "./resp/binary.js";
-import { error, type Protocol } from "./resp/replies.js";
-import { ProtocolError, RequestParser } from "./resp/request-parser.js";
+import { inNextTurn } from "../../peer/net/platform/next-turn.ts";
+import type { Piece } from "./backlog.ts";
+import { dispatch } from "./commands/dispatch.ts";
+import type { Host, Session, Transaction } from "./commands/session.ts";
+import { type LateReply, Output } from "./output.ts";
+import type { Binary } from "./resp/binary.ts";
+import { error, type Protocol } from "./resp/replies.ts";
+import { ProtocolError, RequestParser } from "./resp/request-parser.ts";
 
 /** The longest pause in reading from a publisher that outruns the network. Ruby's client times out after a second. */
 const slowDownMaxMs = 400;

@@ -1,12 +1,12 @@
 /** What all Redis servers of one peer share. A peer may have several, such as a port and a Unix socket. */
 
-import { addMetrics, type Peer } from "../../index.js";
-import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.js";
-import { Bridge } from "./network/bridge.js";
-import { Census } from "./network/census.js";
-import { reservedPrefix } from "./network/wrapping.js";
-import { Refusals } from "./refusals.js";
-import { Subscriptions } from "./subscriptions.js";
+import { addMetrics, type Peer } from "../../index.ts";
+import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.ts";
+import { Bridge } from "./network/bridge.ts";
+import { Census } from "./network/census.ts";
+import { reservedPrefix } from "./network/wrapping.ts";
+import { Refusals } from "./refusals.ts";
+import { Subscriptions } from "./subscriptions.ts";
 
 /** A server, as its hub sees it. */
 export interface HubMember {

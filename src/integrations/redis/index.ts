@@ -2,12 +2,12 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** `hearsay/redis`: lets a peer speak Redis' pub/sub protocol, for clients in any language. */
 import { resolve } from "node:path";
-import { HearsayError, type Peer } from "../../index.js";
-import type { RedisOptions } from "./options.js";
-import { Server } from "./server.js";
-import { type Settings, settingsOf } from "./settings.js";
+import { HearsayError, type Peer } from "../../index.ts";
+import type { RedisOptions } from "./options.ts";
+import { Server } from "./server.ts";
+import { type Settings, settingsOf } from "./settings.ts";
 
-export type { RedisOptions, RedisTlsOptions } from "./options.js";
+export type { RedisOptions, RedisTlsOptions } from "./options.ts";
 
 /** A running server. It ends with its peer, by {@link RedisServer.close}, or at the end of an `await using` block. */
 export interface RedisServer extends AsyncDisposable {

@@ -4,11 +4,11 @@ import { chmodSync } from "node:fs";
 import { lstat, unlink } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
-import { ListenError } from "../../index.js";
-import { checkListenPermission } from "../../peer/net/platform/permissions.js";
-import { addressOf } from "./client.js";
-import type { RedisTlsOptions } from "./options.js";
-import { readCertificate, type Settings } from "./settings.js";
+import { ListenError } from "../../index.ts";
+import { checkListenPermission } from "../../peer/net/platform/permissions.ts";
+import { addressOf } from "./client.ts";
+import type { RedisTlsOptions } from "./options.ts";
+import { readCertificate, type Settings } from "./settings.ts";
 
 /** Keepalive finds clients whose machines are gone. Half-open connections still get their replies. */
 const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000, allowHalfOpen: true };

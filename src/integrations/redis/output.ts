@@ -1,7 +1,7 @@
 /** The bounded output buffer of one client. It keeps the order, and writes once per turn of the event loop. */
 import type { Socket } from "node:net";
-import { Backlog, type Piece } from "./backlog.js";
-import { type Binary, copyOf } from "./resp/binary.js";
+import { Backlog, type Piece } from "./backlog.ts";
+import { type Binary, copyOf } from "./resp/binary.ts";
 
 /** A reply that depends on other peers. It is called once all earlier replies are known, and never rejects. */
 export type LateReply = () => Promise<Binary>;

@@ -1,15 +1,15 @@
 /** A running server: its listener, its clients and its password. */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Socket } from "node:net";
-import type { Peer } from "../../index.js";
-import { Client } from "./client.js";
-import type { Host, Session } from "./commands/session.js";
-import { Hub } from "./hub.js";
-import { type Listener, openListener } from "./listener.js";
-import { type Binary, bytesOf } from "./resp/binary.js";
-import { error } from "./resp/replies.js";
-import type { Settings } from "./settings.js";
-import { Statistics } from "./statistics.js";
+import type { Peer } from "../../index.ts";
+import { Client } from "./client.ts";
+import type { Host, Session } from "./commands/session.ts";
+import { Hub } from "./hub.ts";
+import { type Listener, openListener } from "./listener.ts";
+import { type Binary, bytesOf } from "./resp/binary.ts";
+import { error } from "./resp/replies.ts";
+import type { Settings } from "./settings.ts";
+import { Statistics } from "./statistics.ts";
 
 const warningsPerSecondMax = 10;
 

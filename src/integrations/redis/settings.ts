@@ -1,12 +1,12 @@
 /** Checks the options of a server, and reads its password and certificate. */
 import { BlockList, isIP } from "node:net";
 import { createSecureContext } from "node:tls";
-import { HearsayError } from "../../index.js";
-import { checkNames, checkPlainNames } from "../../peer/api/options/option-names.js";
-import { guarded } from "../../peer/net/platform/process-warning.js";
-import { readTextFile } from "../../peer/net/platform/text-file.js";
-import { checkCredential } from "../../peer/net/security/credential.js";
-import type { RedisOptions, RedisTlsOptions } from "./options.js";
+import { HearsayError } from "../../index.ts";
+import { checkNames, checkPlainNames } from "../../peer/api/options/option-names.ts";
+import { guarded } from "../../peer/net/platform/process-warning.ts";
+import { readTextFile } from "../../peer/net/platform/text-file.ts";
+import { checkCredential } from "../../peer/net/security/credential.ts";
+import type { RedisOptions, RedisTlsOptions } from "./options.ts";
 
 /** Checked options, with their defaults. */
 export interface Settings {

@@ -1,8 +1,8 @@
 /** Which clients of this peer subscribe to what, and the delivery of a message to them. */
-import { GlobIndex, globMatcher } from "../../index.js";
-import type { Piece } from "./backlog.js";
-import { type Binary, bytesOf, copyOf } from "./resp/binary.js";
-import { bulk, type Protocol, pushHeader } from "./resp/replies.js";
+import { GlobIndex, globMatcher } from "../../index.ts";
+import type { Piece } from "./backlog.ts";
+import { type Binary, bytesOf, copyOf } from "./resp/binary.ts";
+import { bulk, type Protocol, pushHeader } from "./resp/replies.ts";
 
 /** What a client can subscribe to. Each kind has names of its own. */
 export const kinds = ["channel", "pattern", "shard"] as const;

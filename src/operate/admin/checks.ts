@@ -1,8 +1,8 @@
 /** Checks what applications pass to `hearsay/admin`. */
-import { closedError, HearsayError } from "../../peer/api/errors.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { guarded } from "../../peer/net/platform/process-warning.js";
-import { readVariable } from "../../peer/net/platform/read-variable.js";
+import { closedError, HearsayError } from "../../peer/api/errors.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { guarded } from "../../peer/net/platform/process-warning.ts";
+import { readVariable } from "../../peer/net/platform/read-variable.ts";
 import {
   adminTokenVariable,
   checkDistinct,
@@ -10,10 +10,10 @@ import {
   type FoundTokens,
   metricsTokenVariable,
   tokenOfEnvironment,
-} from "../../peer/net/security/endpoint-tokens.js";
-import { tokenIn } from "../../peer/net/security/token.js";
-import { type PeerWatch, watches } from "../../peer/observe/peer-watch.js";
-import type { AdminOptions } from "./options.js";
+} from "../../peer/net/security/endpoint-tokens.ts";
+import { tokenIn } from "../../peer/net/security/token.ts";
+import { type PeerWatch, watches } from "../../peer/observe/peer-watch.ts";
+import type { AdminOptions } from "./options.ts";
 
 /** The names of {@link AdminOptions}. */
 export const adminOptions = {

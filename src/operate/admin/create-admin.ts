@@ -1,15 +1,15 @@
 /** The admin endpoint of a peer, inside a server of its application. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { HearsayError } from "../../peer/api/errors.js";
-import { checkNames, choice } from "../../peer/api/options/option-names.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { adminTokenVariable, type FoundTokens, followTokens } from "../../peer/net/security/endpoint-tokens.js";
-import { createApplication } from "../http/application.js";
-import { peerSubject } from "../http/peer-subject.js";
-import { adminOptions, onErrorOf, tokensOf, watchOf } from "./checks.js";
-import { type Fastify, mountInFastify } from "./fastify.js";
-import type { CreateAdminOptions } from "./options.js";
-import { registerMetrics } from "./register-metrics.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { checkNames, choice } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { adminTokenVariable, type FoundTokens, followTokens } from "../../peer/net/security/endpoint-tokens.ts";
+import { createApplication } from "../http/application.ts";
+import { peerSubject } from "../http/peer-subject.ts";
+import { adminOptions, onErrorOf, tokensOf, watchOf } from "./checks.ts";
+import { type Fastify, mountInFastify } from "./fastify.ts";
+import type { CreateAdminOptions } from "./options.ts";
+import { registerMetrics } from "./register-metrics.ts";
 
 /** An admin endpoint to mount under any path. Its functions need no `this`. */
 export interface Admin {

@@ -1,5 +1,5 @@
 /** The options of `hearsay/admin`. Users see these types, so they need no types of Node.js. */
-import type { MetricsRegistry } from "../http/metrics-registry.js";
+import type { MetricsRegistry } from "../http/metrics-registry.ts";
 
 /** Options of both `serveAdmin` and `createAdmin`. */
 export interface AdminOptions {

@@ -1,11 +1,11 @@
 /** The metrics of a peer in the registry of its application. */
-import { HearsayError } from "../../peer/api/errors.js";
-import { checkPlainNames } from "../../peer/api/options/option-names.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { Metrics } from "../http/metrics.js";
-import type { MetricsRegistry } from "../http/metrics-registry.js";
-import { peerSubject } from "../http/peer-subject.js";
-import { watchOf } from "./checks.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { checkPlainNames } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { Metrics } from "../http/metrics.ts";
+import type { MetricsRegistry } from "../http/metrics-registry.ts";
+import { peerSubject } from "../http/peer-subject.ts";
+import { watchOf } from "./checks.ts";
 
 /**
  * Adds the metrics of a peer to a registry of prom-client, until the peer closes.

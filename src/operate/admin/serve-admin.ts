@@ -1,16 +1,16 @@
 // The types use `Symbol.asyncDispose`, which not every compiler of a user loads by itself.
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The admin endpoint of a peer, on a port of its own. */
-import { HearsayError } from "../../peer/api/errors.js";
-import { checkNames } from "../../peer/api/options/option-names.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { adminTokenVariable, followTokens } from "../../peer/net/security/endpoint-tokens.js";
-import { isLoopback } from "../../protocol/core/model/address.js";
-import { peerSubject } from "../http/peer-subject.js";
-import { startEndpoint } from "../http/server.js";
-import { adminOptions, onErrorOf, tokensOf, watchOf } from "./checks.js";
-import type { ServeAdminOptions } from "./options.js";
-import { registerMetrics } from "./register-metrics.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { adminTokenVariable, followTokens } from "../../peer/net/security/endpoint-tokens.ts";
+import { isLoopback } from "../../protocol/core/model/address.ts";
+import { peerSubject } from "../http/peer-subject.ts";
+import { startEndpoint } from "../http/server.ts";
+import { adminOptions, onErrorOf, tokensOf, watchOf } from "./checks.ts";
+import type { ServeAdminOptions } from "./options.ts";
+import { registerMetrics } from "./register-metrics.ts";
 
 /** A running admin endpoint. */
 export interface AdminServer extends AsyncDisposable {

@@ -1,6 +1,6 @@
 /** Turns the function that runs a command into an action of commander. */
 import type { Command } from "commander";
-import type { OutputOptions } from "./terminal/output.js";
+import type { OutputOptions } from "./terminal/output.ts";
 
 /**
  * The action of a command. `work` gets the command's arguments and then its options, and resolves with the exit code.

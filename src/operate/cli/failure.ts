@@ -1,8 +1,8 @@
 /** Errors that end a command: one line on stderr, and an exit code for scripts. */
 import { type Command, CommanderError } from "commander";
-import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.js";
-import { ExposedError, IdentityError, ListenError, SeedsFileError } from "../../peer/net/errors.js";
-import { withoutKeys } from "../../peer/net/security/key-text.js";
+import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
+import { ExposedError, IdentityError, ListenError, SeedsFileError } from "../../peer/net/errors.ts";
+import { withoutKeys } from "../../peer/net/security/key-text.ts";
 import {
   exitAlone,
   exitConfig,
@@ -12,7 +12,7 @@ import {
   exitTimeout,
   exitUsage,
   exitWrongNetwork,
-} from "./exit-codes.js";
+} from "./exit-codes.ts";
 
 /** Ends a command with one line on stderr and an exit code. */
 export class Failure extends Error {

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /** Entry of the command line. */
-import { mayListVariables } from "../../peer/net/platform/read-variable.js";
-import { variablePrefix } from "../../runtime/variable-names.js";
+import { mayListVariables } from "../../peer/net/platform/read-variable.ts";
+import { variablePrefix } from "../../runtime/variable-names.ts";
 
 /**
  * Deno throws when a program reads a variable without permission, and the libraries for terminals read several as they
@@ -31,5 +31,5 @@ function withUnreadableUnset(variables: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 }
 
 if (!mayListVariables()) process.env = withUnreadableUnset(process.env);
-const { runCommand } = await import("./run-command.js");
+const { runCommand } = await import("./run-command.ts");
 await runCommand();

@@ -1,25 +1,25 @@
 /** A peer that joins the network for a moment, to publish or ask something, and leaves. */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import { storageText } from "../../peer/api/events/storage-event.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { journalOf } from "../../peer/observe/peer-journal.js";
-import type { PeerTuning } from "../../protocol/core/config.js";
-import type { StartedPeer } from "../../runtime/start/start-peer.js";
-import { exitAlone, exitInterrupted } from "./exit-codes.js";
-import { Failure } from "./failure.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { storageText } from "../../peer/api/events/storage-event.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { journalOf } from "../../peer/observe/peer-journal.ts";
+import type { PeerTuning } from "../../protocol/core/config.ts";
+import type { StartedPeer } from "../../runtime/start/start-peer.ts";
+import { exitAlone, exitInterrupted } from "./exit-codes.ts";
+import { Failure } from "./failure.ts";
 import {
   type ContactOptions,
   type Contacts,
   contactsText,
   hasAddresses,
   type VisitorContacts,
-} from "./options/contacts.js";
-import { type NativeOptions, startNative } from "./options/native-start.js";
-import { readVisitorContacts } from "./options/visitor-contacts.js";
-import { type Output, type OutputOptions, withProgress } from "./terminal/output.js";
-import { type ShutdownSignal, takeTerminal } from "./terminal/shutdown-signal.js";
+} from "./options/contacts.ts";
+import { type NativeOptions, startNative } from "./options/native-start.ts";
+import { readVisitorContacts } from "./options/visitor-contacts.ts";
+import { type Output, type OutputOptions, withProgress } from "./terminal/output.ts";
+import { type ShutdownSignal, takeTerminal } from "./terminal/shutdown-signal.ts";
 
 /** The options of a command that joins as an observer: its contacts, its own address, and its timeout. */
 export interface ObserverOptions extends OutputOptions, ContactOptions, NativeOptions {

@@ -1,25 +1,25 @@
 /** The command line: the list of its commands, and what they have in common. */
 import { Command } from "commander";
-import { version } from "../../peer/observe/version.js";
-import { askCommand } from "./commands/ask-command.js";
-import { dispatchCommand, requestCommand } from "./commands/call-commands.js";
-import { doctorCommand } from "./commands/doctor-command.js";
-import { keysCommand } from "./commands/keys-command.js";
-import { getCommand, setCommand } from "./commands/latest-commands.js";
-import { peerCommand } from "./commands/peer-command.js";
-import { peersCommand } from "./commands/peers-command.js";
-import { playgroundCommand } from "./commands/playground-command.js";
-import { publishCommand } from "./commands/publish-command.js";
-import { queueCommand } from "./commands/queue-command.js";
-import { secretCommand } from "./commands/secret-command.js";
-import { seedCommand } from "./commands/seed-command.js";
-import { simCommand } from "./commands/sim-command.js";
-import { subscribeCommand } from "./commands/subscribe-command.js";
-import { topCommand } from "./commands/top-command.js";
-import { topicsCommand } from "./commands/topics-command.js";
-import { upCommand } from "./commands/up-command.js";
-import { helpLayout } from "./help.js";
-import { writeNow } from "./terminal/output.js";
+import { version } from "../../peer/observe/version.ts";
+import { askCommand } from "./commands/ask-command.ts";
+import { dispatchCommand, requestCommand } from "./commands/call-commands.ts";
+import { doctorCommand } from "./commands/doctor-command.ts";
+import { keysCommand } from "./commands/keys-command.ts";
+import { getCommand, setCommand } from "./commands/latest-commands.ts";
+import { peerCommand } from "./commands/peer-command.ts";
+import { peersCommand } from "./commands/peers-command.ts";
+import { playgroundCommand } from "./commands/playground-command.ts";
+import { publishCommand } from "./commands/publish-command.ts";
+import { queueCommand } from "./commands/queue-command.ts";
+import { secretCommand } from "./commands/secret-command.ts";
+import { seedCommand } from "./commands/seed-command.ts";
+import { simCommand } from "./commands/sim-command.ts";
+import { subscribeCommand } from "./commands/subscribe-command.ts";
+import { topCommand } from "./commands/top-command.ts";
+import { topicsCommand } from "./commands/topics-command.ts";
+import { upCommand } from "./commands/up-command.ts";
+import { helpLayout } from "./help.ts";
+import { writeNow } from "./terminal/output.ts";
 
 /** All commands, in the order of the help. */
 const commands = [

@@ -1,14 +1,14 @@
 /** Runs one command, and turns any error into one line and an exit code. */
 import { inspect } from "node:util";
 import { type Command, CommanderError } from "commander";
-import { readVariable } from "../../peer/net/platform/read-variable.js";
-import { withoutKeys } from "../../peer/net/security/key-text.js";
-import { exitFailed, exitFine } from "./exit-codes.js";
-import { refusalOf } from "./failure.js";
-import { makeProgram } from "./program.js";
-import { printableLines } from "./terminal/escapes.js";
-import { exitWhenWritten } from "./terminal/exit.js";
-import { printFailure } from "./terminal/output.js";
+import { readVariable } from "../../peer/net/platform/read-variable.ts";
+import { withoutKeys } from "../../peer/net/security/key-text.ts";
+import { exitFailed, exitFine } from "./exit-codes.ts";
+import { refusalOf } from "./failure.ts";
+import { makeProgram } from "./program.ts";
+import { printableLines } from "./terminal/escapes.ts";
+import { exitWhenWritten } from "./terminal/exit.ts";
+import { printFailure } from "./terminal/output.ts";
 
 const args = process.argv.slice(2);
 const color = !args.includes("--no-color");

@@ -1,5 +1,5 @@
 /** Merges the changes that many peers have seen. A pure function. */
-import type { Change } from "./schemas.js";
+import type { Change } from "./schemas.ts";
 
 /** One change, as one peer has seen it. */
 export interface SeenChange {

@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import type { Server, Socket } from "node:net";
-import type { StreamResponse } from "./event-stream.js";
+import type { StreamResponse } from "./event-stream.ts";
 
 const checkIntervalMs = 250;
 

@@ -1,6 +1,6 @@
 /** The latest events, as bytes for the listeners. Each event is encoded once for all of them. */
 import { randomBytes } from "node:crypto";
-import type { StreamEvent } from "./schemas.js";
+import type { StreamEvent } from "./schemas.ts";
 
 /** One event, ready to be sent. */
 export interface RingEntry {

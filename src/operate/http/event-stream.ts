@@ -8,12 +8,12 @@
  * Messages are collected only while there are listeners, and a minute longer, for listeners that come back. All other
  * events are always collected, so that an incident can still be seen afterwards.
  */
-import { now } from "../../peer/net/platform/clock.js";
-import { inNextTurn } from "../../peer/net/platform/next-turn.js";
-import { EventRing, frameOf, type RingLimits } from "./event-ring.js";
-import { RequestFailure } from "./request-failure.js";
-import type { StreamEvent } from "./schemas.js";
-import type { Subject } from "./subject.js";
+import { now } from "../../peer/net/platform/clock.ts";
+import { inNextTurn } from "../../peer/net/platform/next-turn.ts";
+import { EventRing, frameOf, type RingLimits } from "./event-ring.ts";
+import { RequestFailure } from "./request-failure.ts";
+import type { StreamEvent } from "./schemas.ts";
+import type { Subject } from "./subject.ts";
 
 /** Limits of the stream. */
 export interface StreamLimits extends RingLimits {

@@ -2,7 +2,7 @@
 import type { Server } from "node:http";
 import { createAdaptorServer } from "@hono/node-server";
 import { Hono } from "hono";
-import { WebFiles } from "./web-files.js";
+import { WebFiles } from "./web-files.ts";
 
 /** Allows no files from other servers, and no inline scripts. */
 const securityPolicy = "default-src 'self'; worker-src 'self'";

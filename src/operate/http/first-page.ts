@@ -1,6 +1,6 @@
 /** The page at `/` if no dashboard was built. It lists the paths of the API. */
-import type { Route } from "./route.js";
-import type { Subject } from "./subject.js";
+import type { Route } from "./route.ts";
+import type { Subject } from "./subject.ts";
 
 /** The page, in HTML. */
 export function firstPage(kind: Subject["kind"], routes: readonly Route[]): string {

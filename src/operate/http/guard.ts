@@ -5,8 +5,8 @@
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
-import { adminTokenVariable, metricsTokenVariable } from "../../peer/net/security/endpoint-tokens.js";
-import { RequestFailure } from "./request-failure.js";
+import { adminTokenVariable, metricsTokenVariable } from "../../peer/net/security/endpoint-tokens.ts";
+import { RequestFailure } from "./request-failure.ts";
 
 /** The parts of a request that the guard checks. */
 export interface GuardedRequest {

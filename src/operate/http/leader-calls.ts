@@ -1,8 +1,8 @@
 /** Calls to the leader of a queue or store, on behalf of a request. */
-import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.js";
-import { type FailureStatus, RequestFailure } from "./request-failure.js";
-import type { RouteServices } from "./route.js";
-import type { PeerPages } from "./subject.js";
+import { HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
+import { type FailureStatus, RequestFailure } from "./request-failure.ts";
+import type { RouteServices } from "./route.ts";
+import type { PeerPages } from "./subject.ts";
 
 /** The timeout of a call. It is long enough for a failover, and shorter than the dashboard's request timeout. */
 export const waitMs = 8_000;

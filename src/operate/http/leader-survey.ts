@@ -1,7 +1,7 @@
 /** Asks the leaders of all queues, or of all stores, for their status. They are asked only while somebody reads it. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { QueueStatus } from "../../durable/queue/index.js";
-import { isStore, LastingTroubles, listQueuesAndStoresWithin, storeOfQueue } from "../../durable/queue/internal.js";
+import type { QueueStatus } from "../../durable/queue/index.ts";
+import { isStore, LastingTroubles, listQueuesAndStoresWithin, storeOfQueue } from "../../durable/queue/internal.ts";
 import {
   confirmationMs,
   knownDurationMs,
@@ -9,13 +9,13 @@ import {
   surveyedTroubles,
   surveyQueue,
   unopenedQueues,
-} from "../../durable/queue-admin/survey.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { freshMs, PollCache, roundMaxMs } from "./poll-cache.js";
-import { RequestFailure } from "./request-failure.js";
-import type { PeerRef, ReplicationAnswer } from "./schemas.js";
-import type { PeerPages } from "./subject.js";
+} from "../../durable/queue-admin/survey.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { freshMs, PollCache, roundMaxMs } from "./poll-cache.ts";
+import { RequestFailure } from "./request-failure.ts";
+import type { PeerRef, ReplicationAnswer } from "./schemas.ts";
+import type { PeerPages } from "./subject.ts";
 
 /** The most queues or stores that a round asks for. */
 export const surveyedMax = 500;

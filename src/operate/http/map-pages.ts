@@ -1,11 +1,11 @@
 /** The shared maps of a running peer, for the admin endpoint. */
-import { readText } from "../../peer/api/messages/payload.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { isInternal } from "../../peer/api/topics/topic.js";
-import type { PeerWatch } from "../../peer/observe/peer-watch.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { Entry } from "../../protocol/core/model/message.js";
-import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, PeerRef } from "./schemas.js";
+import { readText } from "../../peer/api/messages/payload.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { isInternal } from "../../peer/api/topics/topic.ts";
+import type { PeerWatch } from "../../peer/observe/peer-watch.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { Entry } from "../../protocol/core/model/message.ts";
+import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, PeerRef } from "./schemas.ts";
 
 /** The shared maps of a peer. */
 export interface MapPages {

@@ -1,7 +1,7 @@
 /** Merges the topics that many peers have reported. A pure function. */
-import { globMatcher } from "../../peer/api/subscribe/glob.js";
-import type { TopicState } from "../../peer/api/topics/topic-counts.js";
-import type { PeerRef, TopicAnswer, TopicPeers, TopicsAnswer } from "./schemas.js";
+import { globMatcher } from "../../peer/api/subscribe/glob.ts";
+import type { TopicState } from "../../peer/api/topics/topic-counts.ts";
+import type { PeerRef, TopicAnswer, TopicPeers, TopicsAnswer } from "./schemas.ts";
 
 /** The topics of one peer at one time. */
 export interface TopicReport {

@@ -5,22 +5,22 @@
  */
 
 import { type Aggregator, Counter, collectDefaultMetrics, Gauge, Histogram, type Metric, Registry } from "prom-client";
-import { localStores } from "../../durable/keys/store-status.js";
-import { localQueues } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey, type ShardCounts } from "../../peer/api/extension.js";
-import { type CustomMetric, type CustomMetrics, readMetric } from "../../peer/observe/custom-metrics.js";
-import { version } from "../../peer/observe/version.js";
-import type { PeerCounters } from "../../protocol/core/peer-events.js";
-import { DelaySummary } from "./delay-summary.js";
-import type { EventStream } from "./event-stream.js";
-import type { MetricsRegistry } from "./metrics-registry.js";
-import { countsOf } from "./peer-pages.js";
-import { queueMetrics } from "./queue-metrics.js";
-import { linkSecurities } from "./schemas.js";
-import { storeMetrics } from "./store-metrics.js";
-import type { PeerPages, Subject } from "./subject.js";
-import { TopicMetrics, topicLabelHelp } from "./topic-metrics.js";
+import { localStores } from "../../durable/keys/store-status.ts";
+import { localQueues } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey, type ShardCounts } from "../../peer/api/extension.ts";
+import { type CustomMetric, type CustomMetrics, readMetric } from "../../peer/observe/custom-metrics.ts";
+import { version } from "../../peer/observe/version.ts";
+import type { PeerCounters } from "../../protocol/core/peer-events.ts";
+import { DelaySummary } from "./delay-summary.ts";
+import type { EventStream } from "./event-stream.ts";
+import type { MetricsRegistry } from "./metrics-registry.ts";
+import { countsOf } from "./peer-pages.ts";
+import { queueMetrics } from "./queue-metrics.ts";
+import { linkSecurities } from "./schemas.ts";
+import { storeMetrics } from "./store-metrics.ts";
+import type { PeerPages, Subject } from "./subject.ts";
+import { TopicMetrics, topicLabelHelp } from "./topic-metrics.ts";
 
 /** What `/metrics` serves. */
 export interface EndpointMetrics {

@@ -1,8 +1,8 @@
 /** The OpenAPI 3.1 description of an endpoint, made from the routes and schemas that also serve it. */
 import * as z from "zod";
-import { isOpen } from "./guard.js";
-import type { Route } from "./route.js";
-import { errorSchema, streamEventSchema } from "./schemas.js";
+import { isOpen } from "./guard.ts";
+import type { Route } from "./route.ts";
+import { errorSchema, streamEventSchema } from "./schemas.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

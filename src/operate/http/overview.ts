@@ -8,15 +8,15 @@
 import { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import * as z from "zod";
-import { sharedLookup } from "../../peer/net/addresses/shared-lookup.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { inNextTurn } from "../../peer/net/platform/next-turn.js";
-import { type ReportRequest, shortId } from "../../peer/observe/peer-report.js";
-import { splitAddress } from "../../protocol/core/model/address.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import { withZoneTag } from "../../protocol/core/model/reserved-tags.js";
-import { mergeChanges, type SeenChange } from "./changes.js";
-import { freshMs, PollCache, roundMaxMs } from "./poll-cache.js";
+import { sharedLookup } from "../../peer/net/addresses/shared-lookup.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { inNextTurn } from "../../peer/net/platform/next-turn.ts";
+import { type ReportRequest, shortId } from "../../peer/observe/peer-report.ts";
+import { splitAddress } from "../../protocol/core/model/address.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import { withZoneTag } from "../../protocol/core/model/reserved-tags.ts";
+import { mergeChanges, type SeenChange } from "./changes.ts";
+import { freshMs, PollCache, roundMaxMs } from "./poll-cache.ts";
 import type {
   DirectoryEntryAnswer,
   Disagreement,
@@ -24,8 +24,8 @@ import type {
   OverviewPeer,
   OverviewReport,
   PeerRef,
-} from "./schemas.js";
-import type { PeerPages, Subject } from "./subject.js";
+} from "./schemas.ts";
+import type { PeerPages, Subject } from "./subject.ts";
 
 /** Each request overlaps the previous answer by this much, so that no change is missed in between. */
 const overlapMs = 2_000;

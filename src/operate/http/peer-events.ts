@@ -1,16 +1,16 @@
 /** The events of a peer, for the event stream. */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { markAdminReader } from "../../peer/api/subscribe/subscription.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { type LoggedEvent, textsOf, watchEvents } from "../../peer/observe/events.js";
-import { isCausedByObserver } from "../../peer/observe/observers.js";
-import type { PeerWatch } from "../../peer/observe/peer-watch.js";
-import { previewOf } from "./message-preview.js";
-import { entryOf, peerRefOf } from "./peer-pages.js";
-import type { RecentMessages } from "./recent-messages.js";
-import type { PeerRef, StreamEvent } from "./schemas.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { markAdminReader } from "../../peer/api/subscribe/subscription.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { type LoggedEvent, textsOf, watchEvents } from "../../peer/observe/events.ts";
+import { isCausedByObserver } from "../../peer/observe/observers.ts";
+import type { PeerWatch } from "../../peer/observe/peer-watch.ts";
+import { previewOf } from "./message-preview.ts";
+import { entryOf, peerRefOf } from "./peer-pages.ts";
+import type { RecentMessages } from "./recent-messages.ts";
+import type { PeerRef, StreamEvent } from "./schemas.ts";
 
 /** Passes on a peer's events, without messages. Returns a function that unsubscribes. */
 export function peerEvents(peer: Peer, watch: PeerWatch, who: PeerRef, emit: (event: StreamEvent) => void): () => void {

@@ -1,17 +1,17 @@
 /** A running native peer, for the admin endpoint. */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { shownStatusOf } from "../../peer/observe/observers.js";
-import type { PeerWatch } from "../../peer/observe/peer-watch.js";
-import { linkSecurityOf } from "../../peer/observe/peer-watch.js";
-import type { EpochState, TreeState } from "../../protocol/core/inspection.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { Contact, PeerId } from "../../protocol/core/model/identity.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import type { NeighborState } from "../../protocol/core/peer-events.js";
-import { mapPagesOf } from "./map-pages.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { shownStatusOf } from "../../peer/observe/observers.ts";
+import type { PeerWatch } from "../../peer/observe/peer-watch.ts";
+import { linkSecurityOf } from "../../peer/observe/peer-watch.ts";
+import type { EpochState, TreeState } from "../../protocol/core/inspection.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { Contact, PeerId } from "../../protocol/core/model/identity.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import type { NeighborState } from "../../protocol/core/peer-events.ts";
+import { mapPagesOf } from "./map-pages.ts";
 import type {
   DirectoryEntryAnswer,
   NeighborAnswer,
@@ -19,8 +19,8 @@ import type {
   StatusCounts,
   TreeAnswer,
   WatermarkAnswer,
-} from "./schemas.js";
-import type { PeerPages } from "./subject.js";
+} from "./schemas.ts";
+import type { PeerPages } from "./subject.ts";
 
 /** The name for an address; null if peers have no names. */
 export type NameOf = (address: Address) => string | null;

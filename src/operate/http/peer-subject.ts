@@ -1,23 +1,23 @@
 /** A native peer behind an admin endpoint. */
 
-import { registryOf } from "../../durable/queue/internal.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { customMetricsOf, readMetric } from "../../peer/observe/custom-metrics.js";
-import { shownStatusOf } from "../../peer/observe/observers.js";
-import { type ReportRequest, reportTopic } from "../../peer/observe/peer-report.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { StartedPeer } from "../../runtime/start/start-peer.js";
-import { fieldsOf } from "./map-pages.js";
-import { peerEvents, peerMessages } from "./peer-events.js";
-import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.js";
-import { RecentMessages } from "./recent-messages.js";
-import { RequestFailure } from "./request-failure.js";
-import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.js";
-import { SeatReadiness } from "./seat-readiness.js";
-import { certificateFaults, type Subject, type WriteRequest } from "./subject.js";
+import { registryOf } from "../../durable/queue/internal.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { customMetricsOf, readMetric } from "../../peer/observe/custom-metrics.ts";
+import { shownStatusOf } from "../../peer/observe/observers.ts";
+import { type ReportRequest, reportTopic } from "../../peer/observe/peer-report.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { StartedPeer } from "../../runtime/start/start-peer.ts";
+import { fieldsOf } from "./map-pages.ts";
+import { peerEvents, peerMessages } from "./peer-events.ts";
+import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.ts";
+import { RecentMessages } from "./recent-messages.ts";
+import { RequestFailure } from "./request-failure.ts";
+import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.ts";
+import { SeatReadiness } from "./seat-readiness.ts";
+import { certificateFaults, type Subject, type WriteRequest } from "./subject.ts";
 
 /** Before a write, the peer waits at most this long for the current entries of the map. */
 const readyMaxMs = 5_000;

@@ -2,8 +2,8 @@
  * The last hour of one queue, for its chart. A leader knows only its own term, and that history is lost when it dies.
  * So the endpoint keeps what it has heard from each leader, which also shows it the failovers.
  */
-import { type ActivitySample, activitySteps, activityStepsMs, thinned } from "../../durable/queue/internal.js";
-import type { PeerRef, QueueHistoryAnswer } from "./schemas.js";
+import { type ActivitySample, activitySteps, activityStepsMs, thinned } from "../../durable/queue/internal.ts";
+import type { PeerRef, QueueHistoryAnswer } from "./schemas.ts";
 
 /** Limit for the remembered leaderships, because the sides of a partition can alternate as leader indefinitely. */
 const stintsMax = 60;

@@ -1,15 +1,15 @@
 /** Jobs as the admin endpoint shows them: with only the start of each large value. */
 import { isUtf8 } from "node:buffer";
-import type { FailedJob, JobInfo } from "../../durable/queue/index.js";
-import { jobSummaryOf } from "../../durable/queue-admin/job-summary.js";
-import type { Peer } from "../../peer/api/peer.js";
+import type { FailedJob, JobInfo } from "../../durable/queue/index.ts";
+import { jobSummaryOf } from "../../durable/queue-admin/job-summary.ts";
+import type { Peer } from "../../peer/api/peer.ts";
 import {
   type FailedJobAnswer,
   type JobAnswer,
   type JobPayloadAnswer,
   type PeerRef,
   payloadPreviewBytes,
-} from "./schemas.js";
+} from "./schemas.ts";
 
 /** Skips `offset` jobs of a listing, and converts the next `limit`. It reads one more, to learn whether any follow. */
 export async function jobPage<Job, Answer>(

@@ -1,7 +1,7 @@
 /** The metrics of the queues that a process has open. */
 import { Counter, Gauge, type Metric } from "prom-client";
-import type { LocalQueue, QueueStatus, QueueTotals } from "../../durable/queue/index.js";
-import { type LeaderGauge, ofLeader, oncePerScrape, replicaGauges } from "./replica-gauges.js";
+import type { LocalQueue, QueueStatus, QueueTotals } from "../../durable/queue/index.ts";
+import { type LeaderGauge, ofLeader, oncePerScrape, replicaGauges } from "./replica-gauges.ts";
 
 const totals: Readonly<Record<keyof QueueTotals, string>> = {
   added: "Jobs accepted while this process led the queue.",

@@ -1,16 +1,16 @@
 /** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
 
-import { deleteQueue, type JobInfo, type Queue } from "../../durable/queue/index.js";
-import { createMissingQueue, replacePayload, retryAllFailed } from "../../durable/queue-admin/actions.js";
-import { jobWithOptions, schedulesWithTiming } from "../../durable/queue-admin/details.js";
-import { addJob, listRange, logTail, stateOf } from "../../durable/queue-admin/pages.js";
-import { withQueue } from "../../durable/queue-admin/survey.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { onPeer, waitMs } from "./leader-calls.js";
-import { failedJobOf, jobAnswerOf, jobPage, payloadAnswerOf, peerRefsOf, shortened } from "./queue-jobs.js";
-import { RequestFailure } from "./request-failure.js";
-import { get, post, type Route, type RouteServices } from "./route.js";
-import * as schemas from "./schemas.js";
+import { deleteQueue, type JobInfo, type Queue } from "../../durable/queue/index.ts";
+import { createMissingQueue, replacePayload, retryAllFailed } from "../../durable/queue-admin/actions.ts";
+import { jobWithOptions, schedulesWithTiming } from "../../durable/queue-admin/details.ts";
+import { addJob, listRange, logTail, stateOf } from "../../durable/queue-admin/pages.ts";
+import { withQueue } from "../../durable/queue-admin/survey.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { onPeer, waitMs } from "./leader-calls.ts";
+import { failedJobOf, jobAnswerOf, jobPage, payloadAnswerOf, peerRefsOf, shortened } from "./queue-jobs.ts";
+import { RequestFailure } from "./request-failure.ts";
+import { get, post, type Route, type RouteServices } from "./route.ts";
+import * as schemas from "./schemas.ts";
 
 const kinds = ["peer", "network"] as const;
 

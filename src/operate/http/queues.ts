@@ -1,19 +1,19 @@
 /** The status and the history of all queues of the network. */
 
-import type { QueueStatus, QueueTotals } from "../../durable/queue/index.js";
-import { type ActivitySample, processOf } from "../../durable/queue/internal.js";
-import { activityAtLeader } from "../../durable/queue-admin/pages.js";
-import { withQueue } from "../../durable/queue-admin/survey.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import type { Peer } from "../../peer/api/peer.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { lruSet } from "../../protocol/core/collections/lru.js";
-import { LeaderSurvey, overdue, replicationOf, surveyedMax } from "./leader-survey.js";
-import { rateMaxMs, roundMaxMs } from "./poll-cache.js";
-import { QueueHistory } from "./queue-history.js";
-import { peerRefsOf } from "./queue-jobs.js";
-import type { QueueHistoryAnswer, QueueStatusAnswer, QueuesAnswer } from "./schemas.js";
-import type { PeerPages } from "./subject.js";
+import type { QueueStatus, QueueTotals } from "../../durable/queue/index.ts";
+import { type ActivitySample, processOf } from "../../durable/queue/internal.ts";
+import { activityAtLeader } from "../../durable/queue-admin/pages.ts";
+import { withQueue } from "../../durable/queue-admin/survey.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { lruSet } from "../../protocol/core/collections/lru.ts";
+import { LeaderSurvey, overdue, replicationOf, surveyedMax } from "./leader-survey.ts";
+import { rateMaxMs, roundMaxMs } from "./poll-cache.ts";
+import { QueueHistory } from "./queue-history.ts";
+import { peerRefsOf } from "./queue-jobs.ts";
+import type { QueueHistoryAnswer, QueueStatusAnswer, QueuesAnswer } from "./schemas.ts";
+import type { PeerPages } from "./subject.ts";
 
 /** The most histories to keep. It exceeds `surveyedMax`, because clients can also request unlisted queues by name. */
 const historiesMax = surveyedMax + 100;

@@ -3,8 +3,8 @@
  * reports its state, so that a sum over all processes counts each job or key once.
  */
 import { type Aggregator, Gauge, type Metric } from "prom-client";
-import type { LocalQueue, QueueStatus, VotingStatus } from "../../durable/queue/index.js";
-import { missingVoters } from "../../durable/queue-admin/voters.js";
+import type { LocalQueue, QueueStatus, VotingStatus } from "../../durable/queue/index.ts";
+import { missingVoters } from "../../durable/queue-admin/voters.ts";
 
 type Replication = Pick<QueueStatus, "replicas" | "missingCopies" | "voting">;
 

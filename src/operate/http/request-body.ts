@@ -1,7 +1,7 @@
 /** Reads the JSON body of a request, up to a limit. */
 import type { Readable } from "node:stream";
-import { type JsonLimits, jsonExcess } from "../../peer/api/options/json-limits.js";
-import { RequestFailure } from "./request-failure.js";
+import { type JsonLimits, jsonExcess } from "../../peer/api/options/json-limits.ts";
+import { RequestFailure } from "./request-failure.ts";
 
 const bodyMaxBytes = 1_048_576;
 /** The largest valid body is a partition of 10,000 names, three levels deep. */

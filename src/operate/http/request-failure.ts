@@ -1,5 +1,5 @@
 /** Errors of the endpoint: each has a status, a code for programs, and a sentence for people. */
-import type { ErrorAnswer } from "./schemas.js";
+import type { ErrorAnswer } from "./schemas.ts";
 
 /** The possible statuses of an error. */
 export type FailureStatus = 400 | 401 | 403 | 404 | 405 | 408 | 409 | 413 | 415 | 500 | 503;

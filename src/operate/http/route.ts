@@ -1,15 +1,15 @@
 /** One path and method of the endpoint: how it is validated, described and answered. */
 
 import type { z } from "zod";
-import type { EventStream } from "./event-stream.js";
-import type { LeaderSurvey } from "./leader-survey.js";
-import type { EndpointMetrics } from "./metrics.js";
-import type { Overview } from "./overview.js";
-import type { Queues } from "./queues.js";
-import type { SelfAnswer, StoreStatusAnswer } from "./schemas.js";
-import { noQuerySchema } from "./schemas.js";
-import type { Subject } from "./subject.js";
-import type { Topics } from "./topics.js";
+import type { EventStream } from "./event-stream.ts";
+import type { LeaderSurvey } from "./leader-survey.ts";
+import type { EndpointMetrics } from "./metrics.ts";
+import type { Overview } from "./overview.ts";
+import type { Queues } from "./queues.ts";
+import type { SelfAnswer, StoreStatusAnswer } from "./schemas.ts";
+import { noQuerySchema } from "./schemas.ts";
+import type { Subject } from "./subject.ts";
+import type { Topics } from "./topics.ts";
 
 /** What the routes of an endpoint need. */
 export interface RouteServices {

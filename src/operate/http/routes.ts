@@ -1,14 +1,14 @@
 /** All routes of the endpoint. Both the server and the OpenAPI description are made from this table. */
 
-import { now } from "../../peer/net/platform/clock.js";
-import { fieldsOf, mapKeyOf } from "./map-pages.js";
-import { countsOf, keyOf } from "./peer-pages.js";
-import { queueRoutes } from "./queue-routes.js";
-import { RequestFailure, unknownNameFailure } from "./request-failure.js";
-import { get, pageOf, post, type Route, type RouteServices } from "./route.js";
-import * as schemas from "./schemas.js";
-import { storeRoutes } from "./store-routes.js";
-import type { ClassicPages, PeerPages, SeedPages, Subject, WriteRequest } from "./subject.js";
+import { now } from "../../peer/net/platform/clock.ts";
+import { fieldsOf, mapKeyOf } from "./map-pages.ts";
+import { countsOf, keyOf } from "./peer-pages.ts";
+import { queueRoutes } from "./queue-routes.ts";
+import { RequestFailure, unknownNameFailure } from "./request-failure.ts";
+import { get, pageOf, post, type Route, type RouteServices } from "./route.ts";
+import * as schemas from "./schemas.ts";
+import { storeRoutes } from "./store-routes.ts";
+import type { ClassicPages, PeerPages, SeedPages, Subject, WriteRequest } from "./subject.ts";
 
 const everybody = ["peer", "seed", "network"] as const;
 const peers = ["peer", "network"] as const;

@@ -8,15 +8,15 @@
  * In a network in one process (`hearsay up`), peers and seeds have names (`p1`, `s1`), which actions take. Elsewhere,
  * the field `name` is null.
  */
-export * from "./schemas/classic.js";
-export * from "./schemas/events.js";
-export * from "./schemas/maps.js";
-export * from "./schemas/network.js";
-export * from "./schemas/overview.js";
-export * from "./schemas/parts.js";
-export * from "./schemas/peer-answers.js";
-export * from "./schemas/queries.js";
-export * from "./schemas/queues.js";
-export * from "./schemas/requests.js";
-export * from "./schemas/stores.js";
-export * from "./schemas/topics.js";
+export * from "./schemas/classic.ts";
+export * from "./schemas/events.ts";
+export * from "./schemas/maps.ts";
+export * from "./schemas/network.ts";
+export * from "./schemas/overview.ts";
+export * from "./schemas/parts.ts";
+export * from "./schemas/peer-answers.ts";
+export * from "./schemas/queries.ts";
+export * from "./schemas/queues.ts";
+export * from "./schemas/requests.ts";
+export * from "./schemas/stores.ts";
+export * from "./schemas/topics.ts";

@@ -1,7 +1,7 @@
 /** The part of a peer's readiness that depends on its data directory: see src/durable/queue/host/seat-wait.ts. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { registryOf } from "../../durable/queue/internal.js";
-import type { Peer } from "../../peer/api/peer.js";
+import { registryOf } from "../../durable/queue/internal.ts";
+import type { Peer } from "../../peer/api/peer.ts";
 
 /** How long a probe waits for the result. Kubernetes gives it one second by default. */
 const probeWaitMs = 750;

@@ -1,12 +1,12 @@
 /** A seed behind an admin endpoint. */
 
-import { now } from "../../peer/net/platform/clock.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { SeedEvent } from "../../protocol/seed/seed-core.js";
-import type { Seed } from "../../runtime/create-seed.js";
-import { nameless, peerRefOf } from "./peer-pages.js";
-import type { PeerRef, StreamEvent } from "./schemas.js";
-import { certificateFaults, type SeedPages, type Subject } from "./subject.js";
+import { now } from "../../peer/net/platform/clock.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { SeedEvent } from "../../protocol/seed/seed-core.ts";
+import type { Seed } from "../../runtime/create-seed.ts";
+import { nameless, peerRefOf } from "./peer-pages.ts";
+import type { PeerRef, StreamEvent } from "./schemas.ts";
+import { certificateFaults, type SeedPages, type Subject } from "./subject.ts";
 
 /** Creates the admin endpoint's view of a running seed. */
 export function seedPagesOf(seed: Seed, nameOf = nameless): SeedPages {

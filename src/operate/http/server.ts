@@ -3,12 +3,12 @@
 import { randomBytes } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { listen } from "../../peer/net/addresses/listen.js";
-import { isLoopback } from "../../protocol/core/model/address.js";
-import { type ApplicationOptions, createApplication } from "./application.js";
-import type { Access, Tokens } from "./guard.js";
-import { linkOf, linkTokenBytes } from "./link.js";
-import type { Subject } from "./subject.js";
+import { listen } from "../../peer/net/addresses/listen.ts";
+import { isLoopback } from "../../protocol/core/model/address.ts";
+import { type ApplicationOptions, createApplication } from "./application.ts";
+import type { Access, Tokens } from "./guard.ts";
+import { linkOf, linkTokenBytes } from "./link.ts";
+import type { Subject } from "./subject.ts";
 
 /** Options of {@link startEndpoint}. */
 export interface EndpointOptions extends ApplicationOptions, Tokens {

@@ -1,7 +1,7 @@
 /** The metrics of the key-value stores that a process has open. They name no key. */
 import type { Metric } from "prom-client";
-import type { LocalStore, StoreStatus } from "../../durable/keys/store-status.js";
-import { type LeaderGauge, oncePerScrape, replicaGauges } from "./replica-gauges.js";
+import type { LocalStore, StoreStatus } from "../../durable/keys/store-status.ts";
+import { type LeaderGauge, oncePerScrape, replicaGauges } from "./replica-gauges.ts";
 
 const leaderGauges: readonly LeaderGauge<StoreStatus>[] = [
   ["keys", "Stored keys.", ({ keys }) => keys],

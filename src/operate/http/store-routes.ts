@@ -1,12 +1,12 @@
 /** The routes for key-value stores, which only read. Names and keys may be any strings, so they are never part of a path. */
-import { type ListedText, type StoreClient, storeStatusOf, visitStore } from "../../durable/keys/internal.js";
-import type { QueueStatus } from "../../durable/queue/index.js";
-import { onPeer, waitMs } from "./leader-calls.js";
-import { replicationOf } from "./leader-survey.js";
-import { shortened } from "./queue-jobs.js";
-import { RequestFailure } from "./request-failure.js";
-import { get, type Route, type RouteServices } from "./route.js";
-import * as schemas from "./schemas.js";
+import { type ListedText, type StoreClient, storeStatusOf, visitStore } from "../../durable/keys/internal.ts";
+import type { QueueStatus } from "../../durable/queue/index.ts";
+import { onPeer, waitMs } from "./leader-calls.ts";
+import { replicationOf } from "./leader-survey.ts";
+import { shortened } from "./queue-jobs.ts";
+import { RequestFailure } from "./request-failure.ts";
+import { get, type Route, type RouteServices } from "./route.ts";
+import * as schemas from "./schemas.ts";
 
 const kinds = ["peer", "network"] as const;
 

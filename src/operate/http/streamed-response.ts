@@ -1,6 +1,6 @@
 /** An event stream for servers of the Fetch standard. */
 import { EventEmitter } from "node:events";
-import type { StreamResponse } from "./event-stream.js";
+import type { StreamResponse } from "./event-stream.ts";
 
 const queuedMaxBytes = 16_384;
 const encoder = new TextEncoder();

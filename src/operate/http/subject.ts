@@ -3,17 +3,17 @@
  * these interfaces.
  */
 
-import type { TopicsOptions } from "../../peer/api/outbound/call-options.js";
-import type { Peer } from "../../peer/api/peer.js";
-import type { PeerTopics } from "../../peer/api/topic-survey.js";
-import type { TopicState } from "../../peer/api/topics/topic-counts.js";
-import { hasExpired } from "../../peer/net/security/security.js";
-import type { CustomMetrics } from "../../peer/observe/custom-metrics.js";
-import type { ReportRequest } from "../../peer/observe/peer-report.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { PeerCounters } from "../../protocol/core/peer-events.js";
-import type { MapPages } from "./map-pages.js";
-import type { RecentMessage } from "./recent-messages.js";
+import type { TopicsOptions } from "../../peer/api/outbound/call-options.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { PeerTopics } from "../../peer/api/topic-survey.ts";
+import type { TopicState } from "../../peer/api/topics/topic-counts.ts";
+import { hasExpired } from "../../peer/net/security/security.ts";
+import type { CustomMetrics } from "../../peer/observe/custom-metrics.ts";
+import type { ReportRequest } from "../../peer/observe/peer-report.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { PeerCounters } from "../../protocol/core/peer-events.ts";
+import type { MapPages } from "./map-pages.ts";
+import type { RecentMessage } from "./recent-messages.ts";
 import type {
   AddPeersRequest,
   AnswersAnswer,
@@ -34,7 +34,7 @@ import type {
   StreamEvent,
   TreeAnswer,
   WatermarkAnswer,
-} from "./schemas.js";
+} from "./schemas.ts";
 
 /** What the endpoint reads of one native peer. All results are snapshots. */
 export interface PeerPages {

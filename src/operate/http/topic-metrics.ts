@@ -1,5 +1,5 @@
 /** The counts of topics, in a form for Prometheus: totals never fall, and the label `topic` has few values. */
-import { noCounts, type TopicState } from "../../peer/api/topics/topic-counts.js";
+import { noCounts, type TopicState } from "../../peer/api/topics/topic-counts.ts";
 
 const totals = ["requested", "handled", "failed", "completedJobs", "failedJobs"] as const;
 type CallTotal = (typeof totals)[number];

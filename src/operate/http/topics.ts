@@ -1,11 +1,11 @@
 /** The topics of the whole network: one peer asks all others for theirs, but only while somebody reads this. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { TopicState } from "../../peer/api/topics/topic-counts.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { mergeTopics, reportedTopicsMax, type TopicReporter } from "./merge-topics.js";
-import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.js";
-import type { TopicsAnswer } from "./schemas.js";
-import type { PeerPages } from "./subject.js";
+import type { TopicState } from "../../peer/api/topics/topic-counts.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { mergeTopics, reportedTopicsMax, type TopicReporter } from "./merge-topics.ts";
+import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.ts";
+import type { TopicsAnswer } from "./schemas.ts";
+import type { PeerPages } from "./subject.ts";
 
 /** Asks all peers for their topics, for all pages of one endpoint. */
 export class Topics {

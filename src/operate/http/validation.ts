@@ -1,6 +1,6 @@
 /** Checks the queries and bodies of requests, and says in a sentence what is wrong with one. */
 import type * as z from "zod";
-import { RequestFailure } from "./request-failure.js";
+import { RequestFailure } from "./request-failure.ts";
 
 const typeNames: Readonly<Record<string, string>> = {
   string: "text",

@@ -1,13 +1,13 @@
 /** Turns the classic texts between the programs of a local network into events. */
 
-import { wireText } from "../../peer/observe/log-lines.js";
-import type { ClassicMessage, Gossip } from "../../protocol/core/classic.js";
-import { lruSet } from "../../protocol/core/collections/lru.js";
-import { type Address, withIp } from "../../protocol/core/model/address.js";
-import type { TextEvent } from "./events.js";
-import { keyOf } from "./faults.js";
-import { Floods } from "./floods.js";
-import { classicMessageId } from "./local-peer.js";
+import { wireText } from "../../peer/observe/log-lines.ts";
+import type { ClassicMessage, Gossip } from "../../protocol/core/classic.ts";
+import { lruSet } from "../../protocol/core/collections/lru.ts";
+import { type Address, withIp } from "../../protocol/core/model/address.ts";
+import type { TextEvent } from "./events.ts";
+import { keyOf } from "./faults.ts";
+import { Floods } from "./floods.ts";
+import { classicMessageId } from "./local-peer.ts";
 
 /** Limit for remembered registrations and links. The next renewal of a forgotten one counts as new. */
 const pairsMax = 50_000;

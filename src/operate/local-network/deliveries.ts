@@ -4,9 +4,9 @@
  * The counts cover the whole run. Single messages are forgotten after a while, so that memory stays constant over
  * weeks.
  */
-import { previewOf } from "../http/message-preview.js";
-import { RecentMessages } from "../http/recent-messages.js";
-import type { Hop, MessagePath } from "../http/schemas.js";
+import { previewOf } from "../http/message-preview.ts";
+import { RecentMessages } from "../http/recent-messages.ts";
+import type { Hop, MessagePath } from "../http/schemas.ts";
 
 /** The counts of the final summary. */
 export interface Counts {

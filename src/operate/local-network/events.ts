@@ -1,9 +1,9 @@
 /** The events of a local network. Peers and seeds are named `p1`, `s1` and so on. */
-import type { ClassicMessage } from "../../protocol/core/classic.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { PeerState, PeerStatus } from "../../protocol/core/model/record.js";
-import type { Evidence } from "../../protocol/seed/seed-core.js";
-import type { StatusChange } from "./local-peer.js";
+import type { ClassicMessage } from "../../protocol/core/classic.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { PeerState, PeerStatus } from "../../protocol/core/model/record.ts";
+import type { Evidence } from "../../protocol/seed/seed-core.ts";
+import type { StatusChange } from "./local-peer.ts";
 
 /** A classic text that one program has sent to another. A sender in another process is named by its address, or only by its IP. */
 export interface TextEvent {

@@ -1,6 +1,6 @@
 /** Network faults on request: cut paths and partitions. Peers and seeds are known by name. */
-import { Wires } from "../../peer/net/faults/wires.js";
-import type { NetworkEvent } from "./events.js";
+import { Wires } from "../../peer/net/faults/wires.ts";
+import type { NetworkEvent } from "./events.ts";
 
 /** A cut path between two peers or seeds. */
 export interface Cut {

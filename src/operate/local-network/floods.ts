@@ -2,7 +2,7 @@
  * Follows each message through a local network with classic peers. A classic text has no hop count, and the native
  * count starts again at a bridge. So the hops are counted here, from the sender of each copy.
  */
-import { lruSet } from "../../protocol/core/collections/lru.js";
+import { lruSet } from "../../protocol/core/collections/lru.ts";
 
 /** How a message first reached a peer. */
 export interface FirstArrival {

@@ -3,33 +3,33 @@
  * deliveries.
  */
 
-import { ListenError } from "../../peer/net/errors.js";
-import { Wiretap } from "../../peer/net/faults/wiretap.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { wireText } from "../../peer/observe/log-lines.js";
-import type { PeerTuning } from "../../protocol/core/config.js";
-import type { Dialect } from "../../protocol/core/effects.js";
-import { type Address, joinAddress, splitAddress } from "../../protocol/core/model/address.js";
-import type { SeedEvent } from "../../protocol/seed/seed-core.js";
-import { Seed } from "../../runtime/create-seed.js";
-import type { RecentMessage } from "../http/recent-messages.js";
-import type { Hop, LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.js";
-import { ClassicTexts, type OutsideCopy } from "./classic-texts.js";
-import { type Counts, Deliveries, type PublishedMessage } from "./deliveries.js";
-import type { NetworkEvent } from "./events.js";
-import { Faults } from "./faults.js";
-import { reachableFrom, twoWayLinks } from "./link-graph.js";
-import type { NeighborEvent } from "./local-peer.js";
+import { ListenError } from "../../peer/net/errors.ts";
+import { Wiretap } from "../../peer/net/faults/wiretap.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { wireText } from "../../peer/observe/log-lines.ts";
+import type { PeerTuning } from "../../protocol/core/config.ts";
+import type { Dialect } from "../../protocol/core/effects.ts";
+import { type Address, joinAddress, splitAddress } from "../../protocol/core/model/address.ts";
+import type { SeedEvent } from "../../protocol/seed/seed-core.ts";
+import { Seed } from "../../runtime/create-seed.ts";
+import type { RecentMessage } from "../http/recent-messages.ts";
+import type { Hop, LivenessAnswer, MessagePath, NetworkPeer, NetworkSeed } from "../http/schemas.ts";
+import { ClassicTexts, type OutsideCopy } from "./classic-texts.ts";
+import { type Counts, Deliveries, type PublishedMessage } from "./deliveries.ts";
+import type { NetworkEvent } from "./events.ts";
+import { Faults } from "./faults.ts";
+import { reachableFrom, twoWayLinks } from "./link-graph.ts";
+import type { NeighborEvent } from "./local-peer.ts";
 import {
   type LocalPeer,
   type LocalPeerEvent,
   loopback,
   startClassicLocalPeer,
   startNativeLocalPeer,
-} from "./local-peer.js";
-import { OutsidePeers } from "./outside-peers.js";
-import { watchOverload } from "./overload.js";
-import { type StatusTally, StatusViews } from "./status-views.js";
+} from "./local-peer.ts";
+import { OutsidePeers } from "./outside-peers.ts";
+import { watchOverload } from "./overload.ts";
+import { type StatusTally, StatusViews } from "./status-views.ts";
 
 /** Peers that may run at the same time: all of them share this process. */
 export const peersMax = 500;
@@ -431,7 +431,7 @@ export class LocalNetwork {
     const { redisPort, redisPassword: password } = this.#options;
     if (redisPort === undefined || peer.native === undefined || this.#closed) return;
     const wanted = redisPort === 0 ? 0 : redisPort + this.#redisCount++;
-    const { serveRedis } = await import("../../integrations/redis/index.js");
+    const { serveRedis } = await import("../../integrations/redis/index.ts");
     const onWarning = (line: string) => this.#warning(name, line);
     const { url, port } = await serveRedis(peer.native.peer, {
       port: wanted,

@@ -1,22 +1,22 @@
 /** One peer of a local network, of either dialect, behind one interface. */
-import { HearsayError } from "../../peer/api/errors.js";
-import { printMessageId, type ReceivedMessage } from "../../peer/api/messages/received-message.js";
-import type { Peer } from "../../peer/api/peer.js";
-import type { Wires } from "../../peer/net/faults/wires.js";
-import { now } from "../../peer/net/platform/clock.js";
-import type { LoggedEvent } from "../../peer/observe/events.js";
-import { textOf } from "../../peer/observe/format.js";
-import { journalOf } from "../../peer/observe/peer-journal.js";
-import type { ClassicPeerEvent } from "../../protocol/classic/classic-peer-core.js";
-import { nativeIdOf } from "../../protocol/classic/texts.js";
-import { classicPeerDefaults, classicTopic, type Gossip, type LivenessRequest } from "../../protocol/core/classic.js";
-import type { PeerTuning } from "../../protocol/core/config.js";
-import { peerDefaults } from "../../protocol/core/config.js";
-import { type Address, joinAddress, splitAddress } from "../../protocol/core/model/address.js";
-import type { Envelope } from "../../protocol/core/model/batch.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import { type ClassicNeighbor, ClassicPeer } from "../../runtime/classic-peer.js";
-import { type StartedPeer, startPeer } from "../../runtime/start/start-peer.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { printMessageId, type ReceivedMessage } from "../../peer/api/messages/received-message.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { Wires } from "../../peer/net/faults/wires.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import type { LoggedEvent } from "../../peer/observe/events.ts";
+import { textOf } from "../../peer/observe/format.ts";
+import { journalOf } from "../../peer/observe/peer-journal.ts";
+import type { ClassicPeerEvent } from "../../protocol/classic/classic-peer-core.ts";
+import { nativeIdOf } from "../../protocol/classic/texts.ts";
+import { classicPeerDefaults, classicTopic, type Gossip, type LivenessRequest } from "../../protocol/core/classic.ts";
+import type { PeerTuning } from "../../protocol/core/config.ts";
+import { peerDefaults } from "../../protocol/core/config.ts";
+import { type Address, joinAddress, splitAddress } from "../../protocol/core/model/address.ts";
+import type { Envelope } from "../../protocol/core/model/batch.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import { type ClassicNeighbor, ClassicPeer } from "../../runtime/classic-peer.ts";
+import { type StartedPeer, startPeer } from "../../runtime/start/start-peer.ts";
 
 /** All seeds and peers of a local network listen here. */
 export const loopback = "127.0.0.1";

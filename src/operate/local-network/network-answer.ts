@@ -1,9 +1,9 @@
 /** The state of a whole local network, as the admin endpoint serves it. */
 
-import { now } from "../../peer/net/platform/clock.js";
-import type { LivenessAnswer, NetworkAnswer, NetworkLink, NetworkPeer } from "../http/schemas.js";
-import { keyOf } from "./faults.js";
-import type { LocalNetwork, NetworkDialect, PeerState } from "./local-network.js";
+import { now } from "../../peer/net/platform/clock.ts";
+import type { LivenessAnswer, NetworkAnswer, NetworkLink, NetworkPeer } from "../http/schemas.ts";
+import { keyOf } from "./faults.ts";
+import type { LocalNetwork, NetworkDialect, PeerState } from "./local-network.ts";
 
 type Misses = NonNullable<NetworkAnswer["misses"]>;
 

@@ -3,11 +3,11 @@
  * named by its address. All that is known about them comes from the seeds and peers of this process.
  */
 
-import { now } from "../../peer/net/platform/clock.js";
-import { lruSet } from "../../protocol/core/collections/lru.js";
-import type { Dialect } from "../../protocol/core/effects.js";
-import { type Address, splitAddress } from "../../protocol/core/model/address.js";
-import type { LivenessAnswer, NetworkPeer } from "../http/schemas.js";
+import { now } from "../../peer/net/platform/clock.ts";
+import { lruSet } from "../../protocol/core/collections/lru.ts";
+import type { Dialect } from "../../protocol/core/effects.ts";
+import { type Address, splitAddress } from "../../protocol/core/model/address.ts";
+import type { LivenessAnswer, NetworkPeer } from "../http/schemas.ts";
 
 /** Limit for remembered peers. The one that was seen least recently is forgotten first. */
 const peersMax = 1_000;

@@ -2,8 +2,8 @@
  * Notices when one process has too little CPU for its classic peers. Each copy of a classic message costs a connection,
  * so the load grows with the square of the number of peers.
  */
-import { backlogMs } from "../../peer/net/pacing/backlog.js";
-import { now } from "../../peer/net/platform/clock.js";
+import { backlogMs } from "../../peer/net/pacing/backlog.ts";
+import { now } from "../../peer/net/platform/clock.ts";
 
 /** A single flood keeps connections waiting for a moment, but not for this long. */
 const backlogMaxMs = 1_000;

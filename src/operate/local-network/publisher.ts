@@ -1,6 +1,6 @@
 /** Lets every peer publish once per interval. The peers take turns, so that messages flow evenly. */
-import { now } from "../../peer/net/platform/clock.js";
-import type { LocalNetwork } from "./local-network.js";
+import { now } from "../../peer/net/platform/clock.ts";
+import type { LocalNetwork } from "./local-network.ts";
 
 /** How much to publish, and how often. */
 export interface PublisherOptions {

@@ -2,7 +2,7 @@
  * Records which peers consider which other peers suspect or dead. Classic peers have no member list, so they have no
  * view.
  */
-import type { PeerStatus } from "../../protocol/core/model/record.js";
+import type { PeerStatus } from "../../protocol/core/model/record.ts";
 
 /** How many peers consider one peer suspect or dead. */
 export interface StatusTally {

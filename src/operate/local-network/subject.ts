@@ -1,16 +1,16 @@
 /** Shows a local network to the admin endpoint: state, events and actions. Loaded only if the endpoint is on. */
 
-import type { Peer } from "../../peer/api/peer.js";
-import { now } from "../../peer/net/platform/clock.js";
-import type { ReportRequest } from "../../peer/observe/peer-report.js";
-import { PeerError } from "../../protocol/classic/classic-peer-core.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import { previewOf } from "../http/message-preview.js";
-import { entryOf, pagesOf } from "../http/peer-pages.js";
-import { ask, publish, write } from "../http/peer-subject.js";
-import type { RecentMessage } from "../http/recent-messages.js";
-import { RequestFailure, unknownNameFailure } from "../http/request-failure.js";
+import type { Peer } from "../../peer/api/peer.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import type { ReportRequest } from "../../peer/observe/peer-report.ts";
+import { PeerError } from "../../protocol/classic/classic-peer-core.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import { previewOf } from "../http/message-preview.ts";
+import { entryOf, pagesOf } from "../http/peer-pages.ts";
+import { ask, publish, write } from "../http/peer-subject.ts";
+import type { RecentMessage } from "../http/recent-messages.ts";
+import { RequestFailure, unknownNameFailure } from "../http/request-failure.ts";
 import type {
   AnswersAnswer,
   AskRequest,
@@ -20,14 +20,14 @@ import type {
   PublishedAnswer,
   PublishRequest,
   StreamEvent,
-} from "../http/schemas.js";
-import { actionNames } from "../http/schemas.js";
-import { seedPagesOf } from "../http/seed-subject.js";
-import type { ClassicPages, NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.js";
-import { eventLine, type NetworkEvent } from "./events.js";
-import { type LocalNetwork, type NetworkDialect, peersMax, type RunningPeer } from "./local-network.js";
-import type { StatusChange } from "./local-peer.js";
-import { networkAnswer } from "./network-answer.js";
+} from "../http/schemas.ts";
+import { actionNames } from "../http/schemas.ts";
+import { seedPagesOf } from "../http/seed-subject.ts";
+import type { ClassicPages, NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.ts";
+import { eventLine, type NetworkEvent } from "./events.ts";
+import { type LocalNetwork, type NetworkDialect, peersMax, type RunningPeer } from "./local-network.ts";
+import type { StatusChange } from "./local-peer.ts";
+import { networkAnswer } from "./network-answer.ts";
 
 /** How to show a network. */
 export interface NetworkSubjectOptions {

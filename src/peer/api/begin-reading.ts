@@ -1,12 +1,12 @@
 /** Registers the topics of a subscription or listener with the core. See docs/internals/protocol/topics.md. */
 
-import type { Batch } from "../../protocol/core/model/batch.js";
-import { abortError, HearsayError } from "./errors.js";
-import { withCheckedNames } from "./options/option-names.js";
-import { reassembled } from "./outbound/multipart.js";
-import type { PeerServices } from "./peer-services.js";
-import type { PeerRunner } from "./runner.js";
-import type { ReaderInterest, SubscriptionRequest } from "./subscribe/subscription.js";
+import type { Batch } from "../../protocol/core/model/batch.ts";
+import { abortError, HearsayError } from "./errors.ts";
+import { withCheckedNames } from "./options/option-names.ts";
+import { reassembled } from "./outbound/multipart.ts";
+import type { PeerServices } from "./peer-services.ts";
+import type { PeerRunner } from "./runner.ts";
+import type { ReaderInterest, SubscriptionRequest } from "./subscribe/subscription.ts";
 
 /** What a new reader needs from its peer. */
 export interface ReadingSources {

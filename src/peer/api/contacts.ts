@@ -5,9 +5,9 @@
  * no directory proves nothing, because it may only be starting. So every peer answers when it is asked, even one that
  * has not loaded the queues.
  */
-import { type Address, isIPv4, isLoopback, splitAddress } from "../../protocol/core/model/address.js";
-import { type DataDirectory, mayHoldQueues } from "./data-directory.js";
-import type { InternalCalls } from "./short-path/internal-calls.js";
+import { type Address, isIPv4, isLoopback, splitAddress } from "../../protocol/core/model/address.ts";
+import { type DataDirectory, mayHoldQueues } from "./data-directory.ts";
+import type { InternalCalls } from "./short-path/internal-calls.ts";
 
 /** The topic of the internal call that a peer answers with a {@link PeerSetup} in JSON. */
 export const setupTopic = "\u0001hearsay/setup";

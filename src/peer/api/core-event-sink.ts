@@ -1,22 +1,22 @@
 /** The entry point for everything that the core reports to the API. */
 
-import type { Batch } from "../../protocol/core/model/batch.js";
-import type { PeerEvent } from "../../protocol/core/peer-events.js";
-import type { Caller } from "./calls/caller.js";
-import type { Server } from "./calls/server.js";
-import type { ApplicationEvent } from "./events/peer-events.js";
-import type { UnicastEvent } from "./events/send-events.js";
-import type { StorageEvent } from "./events/storage-event.js";
-import type { SharedMaps } from "./maps/shared-maps.js";
-import type { Membership } from "./membership/membership.js";
-import { type AssembledMessage, isPart, type MultipartAssembler } from "./outbound/multipart.js";
-import type { Publications } from "./outbound/publications.js";
-import type { Unicast } from "./outbound/unicast.js";
-import type { Schedule } from "./scheduling/schedule.js";
-import type { InternalCalls } from "./short-path/internal-calls.js";
-import type { EarlyEvictions } from "./subscribe/early-evictions.js";
-import type { SubscriptionIndex } from "./subscribe/subscription-index.js";
-import type { UnclaimedMessages } from "./subscribe/unclaimed-messages.js";
+import type { Batch } from "../../protocol/core/model/batch.ts";
+import type { PeerEvent } from "../../protocol/core/peer-events.ts";
+import type { Caller } from "./calls/caller.ts";
+import type { Server } from "./calls/server.ts";
+import type { ApplicationEvent } from "./events/peer-events.ts";
+import type { UnicastEvent } from "./events/send-events.ts";
+import type { StorageEvent } from "./events/storage-event.ts";
+import type { SharedMaps } from "./maps/shared-maps.ts";
+import type { Membership } from "./membership/membership.ts";
+import { type AssembledMessage, isPart, type MultipartAssembler } from "./outbound/multipart.ts";
+import type { Publications } from "./outbound/publications.ts";
+import type { Unicast } from "./outbound/unicast.ts";
+import type { Schedule } from "./scheduling/schedule.ts";
+import type { InternalCalls } from "./short-path/internal-calls.ts";
+import type { EarlyEvictions } from "./subscribe/early-evictions.ts";
+import type { SubscriptionIndex } from "./subscribe/subscription-index.ts";
+import type { UnclaimedMessages } from "./subscribe/unclaimed-messages.ts";
 
 /**
  * An incomplete multipart message is dropped after one or two of these intervals without a new part. Until then, repair

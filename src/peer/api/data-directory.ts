@@ -1,7 +1,7 @@
 /** What a peer's data directory offers to its queues and maps. The simulator has a virtual one. */
-import { HearsayError } from "./errors.js";
-import type { MapFolder, MapFolderUser } from "./maps/map-folder.js";
-import type { Bytes } from "./messages/payload.js";
+import { HearsayError } from "./errors.ts";
+import type { MapFolder, MapFolderUser } from "./maps/map-folder.ts";
+import type { Bytes } from "./messages/payload.ts";
 
 /** Says which process holds the files of a directory. */
 export interface DirectoryLock {

@@ -1,6 +1,6 @@
 /** Errors of the public API. Each has a code for programs, and a message that says what to do. */
 
-import { emptiedPartOf, plainDataAdvice } from "./messages/emptied-json.js";
+import { emptiedPartOf, plainDataAdvice } from "./messages/emptied-json.ts";
 
 /** Why a call failed. Check this `code` of a {@link HearsayError} rather than its message. */
 export type HearsayErrorCode =

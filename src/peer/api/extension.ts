@@ -1,22 +1,22 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
 
-import type { Address } from "../../protocol/core/model/address.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { PeerState } from "../../protocol/core/model/record.js";
-import { type Contacts, contactsOf } from "./contacts.js";
-import type { DataDirectory } from "./data-directory.js";
-import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
-import type { HandlerErrorEvent } from "./events/call-events.js";
-import type { HandlerWarnings } from "./events/handler-warnings.js";
-import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
-import type { StorageEvent } from "./events/storage-event.js";
-import type { Interceptors } from "./interceptors.js";
-import type { Exclusion } from "./membership/exclusion.js";
-import type { Bytes } from "./messages/payload.js";
-import type { PeerServices } from "./peer-services.js";
-import type { DeclaredPause } from "./scheduling/declared-pause.js";
-import type { Schedule } from "./scheduling/schedule.js";
-import type { InternalResponder } from "./short-path/internal-calls.js";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { PeerState } from "../../protocol/core/model/record.ts";
+import { type Contacts, contactsOf } from "./contacts.ts";
+import type { DataDirectory } from "./data-directory.ts";
+import type { AttemptFailedEvent } from "./events/attempt-failed-event.ts";
+import type { HandlerErrorEvent } from "./events/call-events.ts";
+import type { HandlerWarnings } from "./events/handler-warnings.ts";
+import type { QueueTroubleEvent } from "./events/queue-trouble-event.ts";
+import type { StorageEvent } from "./events/storage-event.ts";
+import type { Interceptors } from "./interceptors.ts";
+import type { Exclusion } from "./membership/exclusion.ts";
+import type { Bytes } from "./messages/payload.ts";
+import type { PeerServices } from "./peer-services.ts";
+import type { DeclaredPause } from "./scheduling/declared-pause.ts";
+import type { Schedule } from "./scheduling/schedule.ts";
+import type { InternalResponder } from "./short-path/internal-calls.ts";
 
 /** The key of a peer's `ExtensionHooks`. It uses `Symbol.for`, because an extension may be bundled separately. */
 export const extensionKey: unique symbol = Symbol.for("hearsay.extension");

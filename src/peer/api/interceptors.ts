@@ -1,9 +1,9 @@
 /** Code that wraps what a peer sends and handles, for traces and measurements. */
-import { HearsayError } from "./errors.js";
-import { type MessageHeaders, type NoteOptions, noHeaders, noteOf } from "./messages/message-note.js";
-import { checkPayload, text } from "./messages/payload.js";
-import type { ReceivedMessage } from "./messages/received-message.js";
-import { outgoingPayloads } from "./messages/redaction.js";
+import { HearsayError } from "./errors.ts";
+import { type MessageHeaders, type NoteOptions, noHeaders, noteOf } from "./messages/message-note.ts";
+import { checkPayload, text } from "./messages/payload.ts";
+import type { ReceivedMessage } from "./messages/received-message.ts";
+import { outgoingPayloads } from "./messages/redaction.ts";
 
 /** A call that sends something. */
 export interface OutgoingCall {

@@ -2,26 +2,26 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A running peer, as applications see it. It is the same over real sockets and in the virtual network. */
 
-import type { Address } from "../../protocol/core/model/address.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { PeerState, Tags } from "../../protocol/core/model/record.js";
-import { withDataDirTag } from "../../protocol/core/model/reserved-tags.js";
-import type { NeighborState, PeerCounters } from "../../protocol/core/peer-events.js";
-import { beginReading, type ReadingStart } from "./begin-reading.js";
-import { AnswerStream } from "./calls/answer-stream.js";
-import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
-import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.js";
-import { answerWithSetup, type Contacts } from "./contacts.js";
-import { type DataDirectory, unmetError } from "./data-directory.js";
-import { closedError, HearsayError } from "./errors.js";
-import type { Listener, ListenOptions } from "./events/emitter.js";
-import { checkEvent, type PeerEventMap } from "./events/peer-events.js";
-import { ExtensionHooks, extensionKey } from "./extension.js";
-import type { Interceptor, OutgoingCall } from "./interceptors.js";
-import type { Latest, LatestOptions, Presence } from "./maps/shared-maps.js";
-import type { ElectedTask } from "./membership/election.js";
-import type { ElectOptions } from "./membership/elections.js";
-import type { Surroundings } from "./membership/exclusion.js";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { PeerState, Tags } from "../../protocol/core/model/record.ts";
+import { withDataDirTag } from "../../protocol/core/model/reserved-tags.ts";
+import type { NeighborState, PeerCounters } from "../../protocol/core/peer-events.ts";
+import { beginReading, type ReadingStart } from "./begin-reading.ts";
+import { AnswerStream } from "./calls/answer-stream.ts";
+import { defaultTimeoutMs, withTimeout } from "./calls/call.ts";
+import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.ts";
+import { answerWithSetup, type Contacts } from "./contacts.ts";
+import { type DataDirectory, unmetError } from "./data-directory.ts";
+import { closedError, HearsayError } from "./errors.ts";
+import type { Listener, ListenOptions } from "./events/emitter.ts";
+import { checkEvent, type PeerEventMap } from "./events/peer-events.ts";
+import { ExtensionHooks, extensionKey } from "./extension.ts";
+import type { Interceptor, OutgoingCall } from "./interceptors.ts";
+import type { Latest, LatestOptions, Presence } from "./maps/shared-maps.ts";
+import type { ElectedTask } from "./membership/election.ts";
+import type { ElectOptions } from "./membership/elections.ts";
+import type { Surroundings } from "./membership/exclusion.ts";
 import {
   isWanted,
   type NativePeerState,
@@ -29,12 +29,12 @@ import {
   type OwnersOptions,
   ownTags,
   type PeersWhere,
-} from "./membership/peer-filter.js";
-import { spreadOverZones } from "./membership/zones.js";
-import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.js";
-import { PayloadCopies } from "./messages/payload.js";
-import { checkedCount, limit, timeLimit } from "./options/limits.js";
-import { checkNames, checkPlainNames, choice } from "./options/option-names.js";
+} from "./membership/peer-filter.ts";
+import { spreadOverZones } from "./membership/zones.ts";
+import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.ts";
+import { PayloadCopies } from "./messages/payload.ts";
+import { checkedCount, limit, timeLimit } from "./options/limits.ts";
+import { checkNames, checkPlainNames, choice } from "./options/option-names.ts";
 import {
   type AskOptions,
   type CloseOptions,
@@ -51,23 +51,23 @@ import {
   type SendOptions,
   type TopicsOptions,
   type WorkOptions,
-} from "./outbound/call-options.js";
-import type { Published } from "./outbound/publications.js";
-import { inBursts, type Queued } from "./outbound/sender.js";
-import type { Answer, Answers } from "./outbound/unicast.js";
-import type { PeerServices } from "./peer-services.js";
-import type { PeerRunner } from "./runner.js";
-import type { DrainHook, DrainTasks } from "./scheduling/drain-hooks.js";
-import { abortable } from "./scheduling/waiting.js";
-import { GracefulShutdown } from "./shutdown/graceful-shutdown.js";
-import { watchedPromise } from "./shutdown/watched-promise.js";
-import type { ClaimOptions } from "./subscribe/claim-options.js";
-import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
-import { checkedRequest, filterOf, readerOptionsOf } from "./subscribe/subscribe-options.js";
-import type { SubscribeOptions, Subscription, SubscriptionRequest } from "./subscribe/subscription.js";
-import { findPeers, mayAnswer, type TopicsResult, topicsOf } from "./topic-survey.js";
-import { checkTopic } from "./topics/topic.js";
-import type { TopicState } from "./topics/topic-counts.js";
+} from "./outbound/call-options.ts";
+import type { Published } from "./outbound/publications.ts";
+import { inBursts, type Queued } from "./outbound/sender.ts";
+import type { Answer, Answers } from "./outbound/unicast.ts";
+import type { PeerServices } from "./peer-services.ts";
+import type { PeerRunner } from "./runner.ts";
+import type { DrainHook, DrainTasks } from "./scheduling/drain-hooks.ts";
+import { abortable } from "./scheduling/waiting.ts";
+import { GracefulShutdown } from "./shutdown/graceful-shutdown.ts";
+import { watchedPromise } from "./shutdown/watched-promise.ts";
+import type { ClaimOptions } from "./subscribe/claim-options.ts";
+import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.ts";
+import { checkedRequest, filterOf, readerOptionsOf } from "./subscribe/subscribe-options.ts";
+import type { SubscribeOptions, Subscription, SubscriptionRequest } from "./subscribe/subscription.ts";
+import { findPeers, mayAnswer, type TopicsResult, topicsOf } from "./topic-survey.ts";
+import { checkTopic } from "./topics/topic.ts";
+import type { TopicState } from "./topics/topic-counts.ts";
 import type {
   AnsweredValue,
   AnswerOf,
@@ -78,9 +78,9 @@ import type {
   TopicOf,
   TopicOrPattern,
   ValueOf,
-} from "./topics/topic-types.js";
+} from "./topics/topic-types.ts";
 
-export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./outbound/call-options.js";
+export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./outbound/call-options.ts";
 
 /** The default of `DrainOptions.timeoutMs`. */
 const drainTimeoutMs = 25_000;

@@ -1,5 +1,5 @@
 /** What adapters can do about stalls of their process: declare them, and learn that one has lasted too long. */
-import { type ExtensionHooks, extensionKey } from "./extension.js";
+import { type ExtensionHooks, extensionKey } from "./extension.ts";
 
 /** How long a peer that was declared dead may need to reconnect, and to be listed by all others again. */
 const rejoinMs = 5_000;

@@ -1,10 +1,10 @@
 /** What the public API needs from the program that runs a core: the real driver, or a virtual process. */
 
-import type { Core } from "../../protocol/core/effects.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { Entry } from "../../protocol/core/model/message.js";
-import type { PeerCore } from "../../protocol/core/peer-core.js";
-import type { StorageReport } from "./events/storage-event.js";
+import type { Core } from "../../protocol/core/effects.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { Entry } from "../../protocol/core/model/message.ts";
+import type { PeerCore } from "../../protocol/core/peer-core.ts";
+import type { StorageReport } from "./events/storage-event.ts";
 
 /** The core's methods that the API may call. Startup, socket and timer inputs are reserved for the driver. */
 export type PeerRequests = Omit<PeerCore, keyof Core<never> | "start" | "connect" | "work">;

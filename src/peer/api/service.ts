@@ -1,5 +1,5 @@
 /** The names of services, which decide whose disks a queue may depend on. */
-import { HearsayError } from "./errors.js";
+import { HearsayError } from "./errors.ts";
 
 /** Longest name of a service, in bytes of UTF-8. */
 export const maxServiceBytes = 255;

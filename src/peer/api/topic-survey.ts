@@ -1,17 +1,17 @@
 /** Finds out how peers use topics: from the topic table, or by asking them where the table is not precise enough. */
 
-import { topicRoles } from "../../protocol/core/model/message.js";
-import { approximate, type TopicSet } from "../../protocol/core/topics/topic-set.js";
-import { contentOf, readControl } from "./calls/control.js";
-import { closedError, HearsayError } from "./errors.js";
-import type { NativePeerState } from "./membership/peer-filter.js";
-import { checkedCount, timeLimit } from "./options/limits.js";
-import type { FindOptions, TopicsOptions } from "./outbound/call-options.js";
-import type { MissingAnswer, Unicast } from "./outbound/unicast.js";
-import type { PeerServices } from "./peer-services.js";
-import type { Abilities } from "./topics/topic.js";
-import { checkTopic } from "./topics/topic.js";
-import { noCounts, type TopicState } from "./topics/topic-counts.js";
+import { topicRoles } from "../../protocol/core/model/message.ts";
+import { approximate, type TopicSet } from "../../protocol/core/topics/topic-set.ts";
+import { contentOf, readControl } from "./calls/control.ts";
+import { closedError, HearsayError } from "./errors.ts";
+import type { NativePeerState } from "./membership/peer-filter.ts";
+import { checkedCount, timeLimit } from "./options/limits.ts";
+import type { FindOptions, TopicsOptions } from "./outbound/call-options.ts";
+import type { MissingAnswer, Unicast } from "./outbound/unicast.ts";
+import type { PeerServices } from "./peer-services.ts";
+import type { Abilities } from "./topics/topic.ts";
+import { checkTopic } from "./topics/topic.ts";
+import { noCounts, type TopicState } from "./topics/topic-counts.ts";
 
 /** What one peer does with topics. */
 export interface PeerTopics {

@@ -1,7 +1,7 @@
 /** Errors of real networks. Each has a code for programs, and a message for people. */
 
-import { joinAddress } from "../../protocol/core/model/address.js";
-import { HearsayError } from "../api/errors.js";
+import { joinAddress } from "../../protocol/core/model/address.ts";
+import { HearsayError } from "../api/errors.ts";
 
 /** Thrown when a seed or peer can't listen at the given address. */
 export class ListenError extends Error {

@@ -1,10 +1,10 @@
 /** The warnings of a classic peer: the problem, and what happens next. */
 
-import type { ClassicPeerEvent } from "../../protocol/classic/classic-peer-core.js";
-import { isLoopbackAddress } from "../../protocol/classic/loopback.js";
-import { type Address, splitAddress } from "../../protocol/core/model/address.js";
-import { acceptedForms } from "../../protocol/wire/classic/expected-forms.js";
-import { counted } from "./format.js";
+import type { ClassicPeerEvent } from "../../protocol/classic/classic-peer-core.ts";
+import { isLoopbackAddress } from "../../protocol/classic/loopback.ts";
+import { type Address, splitAddress } from "../../protocol/core/model/address.ts";
+import { acceptedForms } from "../../protocol/wire/classic/expected-forms.ts";
+import { counted } from "./format.ts";
 
 const failures = {
   refused: "refuses connections",

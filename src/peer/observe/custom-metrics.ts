@@ -1,7 +1,7 @@
 /** Gauges and counters that other code adds to the metrics and the dashboard of a peer. */
-import { HearsayError } from "../api/errors.js";
-import { checkPlainNames, type Known } from "../api/options/option-names.js";
-import type { Peer } from "../api/peer.js";
+import { HearsayError } from "../api/errors.ts";
+import { checkPlainNames, type Known } from "../api/options/option-names.ts";
+import type { Peer } from "../api/peer.ts";
 
 /** A metric to show next to the peer's own. */
 export interface CustomMetric {

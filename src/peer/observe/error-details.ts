@@ -1,5 +1,5 @@
 /** The parts of an error that logs and traces may show. */
-import { outgoingPayloads, redactPayload, withoutPasswords } from "../api/messages/redaction.js";
+import { outgoingPayloads, redactPayload, withoutPasswords } from "../api/messages/redaction.ts";
 
 const messageCharactersMax = 1_000;
 

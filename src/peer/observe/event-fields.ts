@@ -1,7 +1,7 @@
 /** Events as JSON, for structured logs. */
 
-import { stackWith } from "./error-details.js";
-import type { LoggedEvent } from "./events.js";
+import { stackWith } from "./error-details.ts";
+import type { LoggedEvent } from "./events.ts";
 
 /** The JSON fields of an event. A neighbor is given by its address and id. */
 export function eventFields(event: LoggedEvent): object {

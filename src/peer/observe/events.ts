@@ -1,15 +1,15 @@
 /** The list of a native peer's events, and how operators see each: in the log, and in the endpoint's event stream. */
 
-import { mismatchText } from "../../protocol/core/membership/mismatch-text.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { PeerState, Tags } from "../../protocol/core/model/record.js";
-import { detailOf, HearsayError } from "../api/errors.js";
-import { gapText } from "../api/events/gap-event.js";
-import type { PeerEventMap } from "../api/events/peer-events.js";
-import { storageText } from "../api/events/storage-event.js";
-import type { Peer } from "../api/peer.js";
-import { framesOf } from "./error-details.js";
-import { counted, printable, tagsText } from "./format.js";
+import { mismatchText } from "../../protocol/core/membership/mismatch-text.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { PeerState, Tags } from "../../protocol/core/model/record.ts";
+import { detailOf, HearsayError } from "../api/errors.ts";
+import { gapText } from "../api/events/gap-event.ts";
+import type { PeerEventMap } from "../api/events/peer-events.ts";
+import { storageText } from "../api/events/storage-event.ts";
+import type { Peer } from "../api/peer.ts";
+import { framesOf } from "./error-details.ts";
+import { counted, printable, tagsText } from "./format.ts";
 
 /** All events of a peer, except messages. */
 export type LoggedEvent = PeerEventMap[keyof PeerEventMap];

@@ -1,7 +1,7 @@
 /** Makes text for logs and terminals. */
 
-import type { Tags } from "../../protocol/core/model/record.js";
-import type { ReceivedMessage } from "../api/messages/received-message.js";
+import type { Tags } from "../../protocol/core/model/record.ts";
+import type { ReceivedMessage } from "../api/messages/received-message.ts";
 
 /** Formats a count with its noun, such as `1 peer` or `2 peers`. */
 export function counted(count: number, noun: string): string {

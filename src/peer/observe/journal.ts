@@ -3,14 +3,14 @@
  * into a limited number of warnings.
  */
 import { join } from "node:path";
-import type { Refusal } from "../net/connections/refusals.js";
-import type { DriverOwner } from "../net/driver/driver.js";
-import { guarded } from "../net/platform/process-warning.js";
-import { printable } from "./format.js";
-import type { JournalOptions } from "./journal-options.js";
-import { LogFile } from "./log-file.js";
-import { refusalWarning } from "./log-lines.js";
-import { Warnings } from "./warnings.js";
+import type { Refusal } from "../net/connections/refusals.ts";
+import type { DriverOwner } from "../net/driver/driver.ts";
+import { guarded } from "../net/platform/process-warning.ts";
+import { printable } from "./format.ts";
+import type { JournalOptions } from "./journal-options.ts";
+import { LogFile } from "./log-file.ts";
+import { refusalWarning } from "./log-lines.ts";
+import { Warnings } from "./warnings.ts";
 
 /** Turns events into text. */
 export interface JournalFormatter<Event> {

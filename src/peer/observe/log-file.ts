@@ -9,8 +9,8 @@
 import { copyFileSync, createWriteStream, existsSync, fstatSync, renameSync, type WriteStream } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { now } from "../net/platform/clock.js";
-import { fileTrouble } from "../storage/file-trouble.js";
+import { now } from "../net/platform/clock.ts";
+import { fileTrouble } from "../storage/file-trouble.ts";
 
 /** Limit of unwritten text. If the disk is too slow, further lines are dropped and counted. */
 const maxWaitingBytes = 4_194_304;

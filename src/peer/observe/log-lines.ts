@@ -4,16 +4,16 @@
  */
 
 import { createHash } from "node:crypto";
-import type { ClassicPeerEvent } from "../../protocol/classic/classic-peer-core.js";
-import type { ClassicMessage } from "../../protocol/core/classic.js";
-import { type Address, splitAddress } from "../../protocol/core/model/address.js";
-import type { SeedEvent } from "../../protocol/seed/seed-core.js";
-import { acceptedForms } from "../../protocol/wire/classic/expected-forms.js";
-import { encodeClassic } from "../../protocol/wire/classic.js";
-import type { Refusal } from "../net/connections/refusals.js";
-import { causeOf, expectationOf, nuisances, seedCauses } from "../net/connections/refusals.js";
-import { reachAdvice } from "./classic-warnings.js";
-import { counted, printable } from "./format.js";
+import type { ClassicPeerEvent } from "../../protocol/classic/classic-peer-core.ts";
+import type { ClassicMessage } from "../../protocol/core/classic.ts";
+import { type Address, splitAddress } from "../../protocol/core/model/address.ts";
+import type { SeedEvent } from "../../protocol/seed/seed-core.ts";
+import { acceptedForms } from "../../protocol/wire/classic/expected-forms.ts";
+import { encodeClassic } from "../../protocol/wire/classic.ts";
+import type { Refusal } from "../net/connections/refusals.ts";
+import { causeOf, expectationOf, nuisances, seedCauses } from "../net/connections/refusals.ts";
+import { reachAdvice } from "./classic-warnings.ts";
+import { counted, printable } from "./format.ts";
 
 /** The log lines for an event of a seed. None for events that happen all the time. */
 export function seedLines(event: SeedEvent): string[] {

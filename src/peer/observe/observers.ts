@@ -1,8 +1,8 @@
 /** Hides failures of observers from logs and pages. Observers are tools, which people stop and kill all the time. */
 
-import type { PeerState, PeerStatus } from "../../protocol/core/model/record.js";
-import type { Peer } from "../api/peer.js";
-import type { LoggedEvent } from "./events.js";
+import type { PeerState, PeerStatus } from "../../protocol/core/model/record.ts";
+import type { Peer } from "../api/peer.ts";
+import type { LoggedEvent } from "./events.ts";
 
 /** The status that operators see. An observer is shown only as `alive` or `left`. */
 export function shownStatusOf({ status, isObserver }: PeerState): PeerStatus {

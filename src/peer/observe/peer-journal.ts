@@ -1,9 +1,9 @@
 /** The journal of a native peer: its events as log lines and warnings. */
-import type { Peer } from "../api/peer.js";
-import { type LoggedEvent, type Reported, textsOf, watchEvents } from "./events.js";
-import { EventJournal, type JournalFormatter } from "./journal.js";
-import type { JournalOptions } from "./journal-options.js";
-import { isCausedByObserver } from "./observers.js";
+import type { Peer } from "../api/peer.ts";
+import { type LoggedEvent, type Reported, textsOf, watchEvents } from "./events.ts";
+import { EventJournal, type JournalFormatter } from "./journal.ts";
+import type { JournalOptions } from "./journal-options.ts";
+import { isCausedByObserver } from "./observers.ts";
 
 /** Writes the journal of a peer from now on. */
 export function journalOf(peer: Peer, options: JournalOptions<LoggedEvent>): EventJournal<LoggedEvent> {

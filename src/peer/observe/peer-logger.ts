@@ -1,13 +1,13 @@
 /** Writes the events and warnings of a peer to the logger of its application. */
-import { HearsayError } from "../api/errors.js";
-import type { Peer } from "../api/peer.js";
-import { eventFields } from "./event-fields.js";
-import { type LoggedEvent, watchEvents } from "./events.js";
-import { printable } from "./format.js";
-import type { Logger } from "./logger.js";
-import { formatterOf } from "./peer-journal.js";
-import type { PeerWatch } from "./peer-watch.js";
-import { Warnings } from "./warnings.js";
+import { HearsayError } from "../api/errors.ts";
+import type { Peer } from "../api/peer.ts";
+import { eventFields } from "./event-fields.ts";
+import { type LoggedEvent, watchEvents } from "./events.ts";
+import { printable } from "./format.ts";
+import type { Logger } from "./logger.ts";
+import { formatterOf } from "./peer-journal.ts";
+import type { PeerWatch } from "./peer-watch.ts";
+import { Warnings } from "./warnings.ts";
 
 type Level = keyof Logger;
 

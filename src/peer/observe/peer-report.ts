@@ -4,14 +4,14 @@
  * changes.
  */
 
-import { idOfText } from "../../protocol/core/anti-entropy/digest-index.js";
-import type { Inspection } from "../../protocol/core/inspection.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { PeerState, PeerStatus } from "../../protocol/core/model/record.js";
-import type { PeerCounters, PeerEvent } from "../../protocol/core/peer-events.js";
-import { now } from "../net/platform/clock.js";
-import { LoopDelay, processorWaitMs } from "./loop-delay.js";
-import { version } from "./version.js";
+import { idOfText } from "../../protocol/core/anti-entropy/digest-index.ts";
+import type { Inspection } from "../../protocol/core/inspection.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { PeerState, PeerStatus } from "../../protocol/core/model/record.ts";
+import type { PeerCounters, PeerEvent } from "../../protocol/core/peer-events.ts";
+import { now } from "../net/platform/clock.ts";
+import { LoopDelay, processorWaitMs } from "./loop-delay.ts";
+import { version } from "./version.ts";
 
 /** Topic of the request. It begins with a control character, so that no application uses it by accident. */
 export const reportTopic = "\u0001hearsay/report";

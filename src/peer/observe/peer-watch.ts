@@ -1,12 +1,12 @@
 /** The interface through which tools, such as the admin endpoint, inspect and control a running peer. */
 
-import type { Inspection } from "../../protocol/core/inspection.js";
-import type { Batch } from "../../protocol/core/model/batch.js";
-import type { Contact } from "../../protocol/core/model/identity.js";
-import type { Peer } from "../api/peer.js";
-import type { Wires } from "../net/faults/wires.js";
-import { now } from "../net/platform/clock.js";
-import { type PeerReport, type ReportedLink, type ReportRequest, shortId } from "./peer-report.js";
+import type { Inspection } from "../../protocol/core/inspection.ts";
+import type { Batch } from "../../protocol/core/model/batch.ts";
+import type { Contact } from "../../protocol/core/model/identity.ts";
+import type { Peer } from "../api/peer.ts";
+import type { Wires } from "../net/faults/wires.ts";
+import { now } from "../net/platform/clock.ts";
+import { type PeerReport, type ReportedLink, type ReportRequest, shortId } from "./peer-report.ts";
 
 /** The first arrival of a batch at one peer. */
 export interface Arrival {

@@ -1,5 +1,5 @@
 /** Limits warnings, so that a flood of invalid messages does not become a flood of log lines. */
-import { now } from "../net/platform/clock.js";
+import { now } from "../net/platform/clock.ts";
 
 const perPeriodMax = 10;
 

@@ -4,14 +4,14 @@
  * higher one, even if the machine's clock was set back.
  */
 import { readFile, rename } from "node:fs/promises";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import { canBeOutdone } from "../../protocol/core/model/record.js";
-import { queryDirectory } from "../net/diagnostics/directory-query.js";
-import { now } from "../net/platform/clock.js";
-import { whenUnlocked } from "../net/platform/file-locks.js";
-import type { Security } from "../net/security/security.js";
-import { writeWhole } from "./whole-file.js";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import { canBeOutdone } from "../../protocol/core/model/record.ts";
+import { queryDirectory } from "../net/diagnostics/directory-query.ts";
+import { now } from "../net/platform/clock.ts";
+import { whenUnlocked } from "../net/platform/file-locks.ts";
+import type { Security } from "../net/security/security.ts";
+import { writeWhole } from "./whole-file.ts";
 
 /** Timeout for each query. */
 const askMs = 1_000;

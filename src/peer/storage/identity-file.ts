@@ -2,12 +2,12 @@
 
 import { createPrivateKey } from "node:crypto";
 import { link, stat } from "node:fs/promises";
-import { IdentityError } from "../net/errors.js";
-import { readTextFile, type TextFileError } from "../net/platform/text-file.js";
-import { hasKey } from "../net/security/key-text.js";
-import { createIdentity, type Identity, identityOf } from "../net/security/keys.js";
-import { encryptedKeyFault, privateKeyBlock } from "../net/security/pem.js";
-import { writeWhole } from "./whole-file.js";
+import { IdentityError } from "../net/errors.ts";
+import { readTextFile, type TextFileError } from "../net/platform/text-file.ts";
+import { hasKey } from "../net/security/key-text.ts";
+import { createIdentity, type Identity, identityOf } from "../net/security/keys.ts";
+import { encryptedKeyFault, privateKeyBlock } from "../net/security/pem.ts";
+import { writeWhole } from "./whole-file.ts";
 
 /**
  * Loads the identity from a file. If there is no file, creates a new identity and stores it there, in PEM (PKCS #8),

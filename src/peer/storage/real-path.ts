@@ -1,7 +1,7 @@
 /** Converts a folder's path to its canonical form. */
 import { realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { mayUsePath } from "../net/platform/permissions.js";
+import { mayUsePath } from "../net/platform/permissions.ts";
 
 /**
  * The absolute path behind all links, and on Windows behind junctions, substituted drives and short names. The folder

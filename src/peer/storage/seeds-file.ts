@@ -3,11 +3,11 @@
  * and a header are fine. Anything else is refused with its line number: if a peer ignored a seed, it would compute a
  * wrong majority.
  */
-import { type Address, isWildcard, parseConfiguredAddress } from "../../protocol/core/model/address.js";
-import { SeedsFileError } from "../net/errors.js";
-import { normalizeText, readTextFile, type TextFileError } from "../net/platform/text-file.js";
-import { quotedUnlessKey, withoutKeys } from "../net/security/key-text.js";
-import type { Columns } from "./seed-columns.js";
+import { type Address, isWildcard, parseConfiguredAddress } from "../../protocol/core/model/address.ts";
+import { SeedsFileError } from "../net/errors.ts";
+import { normalizeText, readTextFile, type TextFileError } from "../net/platform/text-file.ts";
+import { quotedUnlessKey, withoutKeys } from "../net/security/key-text.ts";
+import type { Columns } from "./seed-columns.ts";
 
 const maxFileBytes = 1_048_576;
 
@@ -34,7 +34,7 @@ export async function readSeedsFile(path: string): Promise<Address[]> {
     throw new SeedsFileError("unreadable", `${withoutKeys(String(path))}: ${reason}`);
   });
   // Loaded here, so that a program without such a file does not pay for the CSV parser at its start.
-  const { columnsOf } = await import("./seed-columns.js");
+  const { columnsOf } = await import("./seed-columns.ts");
   return seedsIn(text, path, columnsOf);
 }
 

@@ -8,15 +8,15 @@
  */
 import { randomBytes } from "node:crypto";
 import { type FileHandle, open, readFile, rename, stat } from "node:fs/promises";
-import { pagesOf } from "../../protocol/core/maps/entry.js";
-import type { Entry } from "../../protocol/core/model/message.js";
-import { HearsayError } from "../api/errors.js";
-import type { SavedMap, Snapshot } from "../api/runner.js";
-import { whenUnlocked } from "../net/platform/file-locks.js";
-import { nextTurn } from "../net/platform/next-turn.js";
-import { fileTrouble } from "./file-trouble.js";
-import { type Body, frameOf, headOf, newBody, readSnapshot, writerBytes } from "./snapshot-format.js";
-import { damagedPathOf, explainSyncFailure, removeDrafts, targetOf, writeAll, writeWhole } from "./whole-file.js";
+import { pagesOf } from "../../protocol/core/maps/entry.ts";
+import type { Entry } from "../../protocol/core/model/message.ts";
+import { HearsayError } from "../api/errors.ts";
+import type { SavedMap, Snapshot } from "../api/runner.ts";
+import { whenUnlocked } from "../net/platform/file-locks.ts";
+import { nextTurn } from "../net/platform/next-turn.ts";
+import { fileTrouble } from "./file-trouble.ts";
+import { type Body, frameOf, headOf, newBody, readSnapshot, writerBytes } from "./snapshot-format.ts";
+import { damagedPathOf, explainSyncFailure, removeDrafts, targetOf, writeAll, writeWhole } from "./whole-file.ts";
 
 /** The pause between two background saves. */
 const pauseMs = 1_000;

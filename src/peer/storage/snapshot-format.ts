@@ -5,14 +5,14 @@
  * release 0.2 skips. The head says how many bytes count, so a crash while more are appended damages nothing.
  */
 import { createHash, type Hash } from "node:crypto";
-import { nameOf } from "../../protocol/core/maps/entry.js";
-import type { Entry } from "../../protocol/core/model/message.js";
-import { frameHeadBytes } from "../../protocol/wire/native/byte-writer.js";
-import { codecs } from "../../protocol/wire/native/messages.js";
-import { signedPartOf } from "../../protocol/wire/native/signed.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../protocol/wire/native.js";
-import { nextTurn } from "../net/platform/next-turn.js";
-import { isProven } from "../net/security/signatures.js";
+import { nameOf } from "../../protocol/core/maps/entry.ts";
+import type { Entry } from "../../protocol/core/model/message.ts";
+import { frameHeadBytes } from "../../protocol/wire/native/byte-writer.ts";
+import { codecs } from "../../protocol/wire/native/messages.ts";
+import { signedPartOf } from "../../protocol/wire/native/signed.ts";
+import { encodeNative, NativeReader, nativePreamble } from "../../protocol/wire/native.ts";
+import { nextTurn } from "../net/platform/next-turn.ts";
+import { isProven } from "../net/security/signatures.ts";
 
 const formatVersion = 2;
 const headCode = 255;

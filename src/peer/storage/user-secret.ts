@@ -10,10 +10,10 @@ import { existsSync, lstatSync, readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { join } from "node:path";
-import { whenUnlocked } from "../net/platform/file-locks.js";
-import { mayReadPath, mayReadUser, mayUsePath } from "../net/platform/permissions.js";
-import { createSecret, isCreatedSecret } from "../net/security/secret.js";
-import { createOnce } from "./data-directory/layout.js";
+import { whenUnlocked } from "../net/platform/file-locks.ts";
+import { mayReadPath, mayReadUser, mayUsePath } from "../net/platform/permissions.ts";
+import { createSecret, isCreatedSecret } from "../net/security/secret.ts";
+import { createOnce } from "./data-directory/layout.ts";
 
 /** A secret that Hearsay has generated. */
 export interface GeneratedSecret {

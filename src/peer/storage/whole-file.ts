@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readlinkSync, realpathSync } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { whenUnlocked } from "../net/platform/file-locks.js";
-import { isDenial } from "../net/platform/permissions.js";
-import { warnOnce } from "../net/platform/process-warning.js";
+import { whenUnlocked } from "../net/platform/file-locks.ts";
+import { isDenial } from "../net/platform/permissions.ts";
+import { warnOnce } from "../net/platform/process-warning.ts";
 
 /**
  * The suffix of a temporary file. Twelve digits without a letter don't match: they are more likely a backup's

@@ -14,13 +14,13 @@ import {
   classicPeerDefaults,
   classicTopic,
   type MakeClassicSide,
-} from "../core/classic.js";
-import { type Address, splitAddress } from "../core/model/address.js";
-import { type Batch, NewBatch } from "../core/model/batch.js";
-import type { NeighborState } from "../core/peer-events.js";
-import { ClassicMember, type MemberEvent } from "./member.js";
-import type { Neighbor } from "./neighbors.js";
-import { fromClassic, gossipOf, type Sha256, toClassic } from "./texts.js";
+} from "../core/classic.ts";
+import { type Address, splitAddress } from "../core/model/address.ts";
+import { type Batch, NewBatch } from "../core/model/batch.ts";
+import type { NeighborState } from "../core/peer-events.ts";
+import { ClassicMember, type MemberEvent } from "./member.ts";
+import type { Neighbor } from "./neighbors.ts";
+import { fromClassic, gossipOf, type Sha256, toClassic } from "./texts.ts";
 
 /**
  * Pauses after refusals are longer than a classic peer's, because a Hearsay peer does not depend on classic neighbors.

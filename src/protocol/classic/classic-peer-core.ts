@@ -6,13 +6,13 @@ import {
   classicTimestamp,
   type Gossip,
   ipField,
-} from "../core/classic.js";
-import type { Dialect, Effects, LinkId } from "../core/effects.js";
-import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
-import type { Random } from "../core/random.js";
-import { ClassicMember, type MemberEvent } from "./member.js";
-import type { Neighbor } from "./neighbors.js";
-import { composeGossip, gossipBytes, gossipMark, maxGossipBytes } from "./texts.js";
+} from "../core/classic.ts";
+import type { Dialect, Effects, LinkId } from "../core/effects.ts";
+import { type Address, joinAddress, splitAddress } from "../core/model/address.ts";
+import type { Random } from "../core/random.ts";
+import { ClassicMember, type MemberEvent } from "./member.ts";
+import type { Neighbor } from "./neighbors.ts";
+import { composeGossip, gossipBytes, gossipMark, maxGossipBytes } from "./texts.ts";
 
 /** Events of a classic peer. */
 export type ClassicPeerEvent =

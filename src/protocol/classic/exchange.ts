@@ -9,11 +9,11 @@
  * are retried. So a burst does not open hundreds of connections, and a short lack of sockets loses no message.
  */
 
-import type { ClassicMessage } from "../core/classic.js";
-import type { DownReason, Effects, LinkId } from "../core/effects.js";
-import type { Address } from "../core/model/address.js";
-import { backoffMs } from "../core/timing/backoff.js";
-import { ExchangeTimeout } from "./exchange-timeout.js";
+import type { ClassicMessage } from "../core/classic.ts";
+import type { DownReason, Effects, LinkId } from "../core/effects.ts";
+import type { Address } from "../core/model/address.ts";
+import { backoffMs } from "../core/timing/backoff.ts";
+import { ExchangeTimeout } from "./exchange-timeout.ts";
 
 /** Why an exchange failed. */
 export type Failure =

@@ -3,8 +3,8 @@
  * only if its seed list names one.
  */
 
-import { type Address, splitAddress } from "../core/model/address.js";
-import { isLoopbackAddress } from "./loopback.js";
+import { type Address, splitAddress } from "../core/model/address.ts";
+import { isLoopbackAddress } from "./loopback.ts";
 
 /** The loopback IP for a peer with these seeds, or undefined for all interfaces. Seeds list the IP that it dials from. */
 export function classicPeerHost(seeds: readonly Address[]): string | undefined {

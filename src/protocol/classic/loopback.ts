@@ -7,7 +7,7 @@
  * be an original program. Nothing is replaced within one machine, where a peer may listen only on loopback.
  */
 
-import { type Address, withIp } from "../core/model/address.js";
+import { type Address, withIp } from "../core/model/address.ts";
 
 /** Like `isLoopback`, but fast enough for whole lists, because an address is canonical already. */
 export function isLoopbackAddress(address: Address): boolean {

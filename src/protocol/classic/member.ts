@@ -5,15 +5,15 @@
  * A classic peer is a member with messages of its own. The bridge is a member on behalf of a Hearsay peer.
  */
 
-import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.js";
-import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
-import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/model/address.js";
-import type { Random } from "../core/random.js";
-import { Exchanges } from "./exchange.js";
-import { isLoopbackAddress } from "./loopback.js";
-import { MessageList } from "./message-list.js";
-import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.js";
-import { Registrations, type RegistrationsEvent } from "./registrations.js";
+import type { ClassicMessage, ClassicPeerConfig, Gossip } from "../core/classic.ts";
+import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.ts";
+import { type Address, isWildcard, joinAddress, splitAddress, withIp } from "../core/model/address.ts";
+import type { Random } from "../core/random.ts";
+import { Exchanges } from "./exchange.ts";
+import { isLoopbackAddress } from "./loopback.ts";
+import { MessageList } from "./message-list.ts";
+import { type Acquaintances, deathReport, Neighbors, type NeighborsEvent } from "./neighbors.ts";
+import { Registrations, type RegistrationsEvent } from "./registrations.ts";
 
 /** Events of a member. */
 export type MemberEvent =

@@ -1,7 +1,7 @@
 /** The original's "Message List": the gossip that a peer has seen, by which it recognizes a repeated message. */
 
-import type { Gossip } from "../core/classic.js";
-import { lruSet } from "../core/collections/lru.js";
+import type { Gossip } from "../core/classic.ts";
+import { lruSet } from "../core/collections/lru.ts";
 
 /** A message in the list. */
 export interface SeenMessage {

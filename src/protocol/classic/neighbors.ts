@@ -17,13 +17,13 @@ import {
   ipField,
   type LivenessReply,
   type LivenessRequest,
-} from "../core/classic.js";
-import { lruSet } from "../core/collections/lru.js";
-import { type Address, isSameHost } from "../core/model/address.js";
-import { nearly, type Random, sample } from "../core/random.js";
-import { backoffMs } from "../core/timing/backoff.js";
-import type { Exchanges, Outcome } from "./exchange.js";
-import { isLoopbackAddress } from "./loopback.js";
+} from "../core/classic.ts";
+import { lruSet } from "../core/collections/lru.ts";
+import { type Address, isSameHost } from "../core/model/address.ts";
+import { nearly, type Random, sample } from "../core/random.ts";
+import { backoffMs } from "../core/timing/backoff.ts";
+import type { Exchanges, Outcome } from "./exchange.ts";
+import { isLoopbackAddress } from "./loopback.ts";
 
 /** Unanswered tests in a row after which a neighbor is dead: the original's 3. */
 const silencesMax = 3;

@@ -7,12 +7,12 @@
  * A Hearsay seed closes the connection when the peer has ended its side, and an original never does.
  */
 
-import type { ClassicPeerConfig } from "../core/classic.js";
-import { type Address, splitAddress } from "../core/model/address.js";
-import { nearly, type Random, sample } from "../core/random.js";
-import { backoffMs } from "../core/timing/backoff.js";
-import type { Exchanges, Failure, Outcome } from "./exchange.js";
-import { fromOutside, isLoopbackAddress, listFromOutside } from "./loopback.js";
+import type { ClassicPeerConfig } from "../core/classic.ts";
+import { type Address, splitAddress } from "../core/model/address.ts";
+import { nearly, type Random, sample } from "../core/random.ts";
+import { backoffMs } from "../core/timing/backoff.ts";
+import type { Exchanges, Failure, Outcome } from "./exchange.ts";
+import { fromOutside, isLoopbackAddress, listFromOutside } from "./loopback.ts";
 
 /** Maximum number of addresses remembered from one seed's list. */
 const listMax = 10_000;

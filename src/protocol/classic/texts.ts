@@ -8,10 +8,10 @@
  * than the bridges, it can keep the real message from being translated. No message can arrive twice or circulate.
  */
 
-import { classicTopic, type Gossip, ipField } from "../core/classic.js";
-import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
-import type { Envelope, MessageId } from "../core/model/batch.js";
-import { type PeerId, parsePeerId, peerIdBytes } from "../core/model/identity.js";
+import { classicTopic, type Gossip, ipField } from "../core/classic.ts";
+import { type Address, joinAddress, splitAddress } from "../core/model/address.ts";
+import type { Envelope, MessageId } from "../core/model/batch.ts";
+import { type PeerId, parsePeerId, peerIdBytes } from "../core/model/identity.ts";
 
 /** The SHA-256 of some bytes: 64 lower-case hex digits. */
 export type Sha256 = (bytes: Uint8Array) => string;

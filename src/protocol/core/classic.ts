@@ -6,11 +6,11 @@
  * whole text identifies it. So fields that are relayed are kept as text.
  */
 
-import type { Core, Effects, LinkId } from "./effects.js";
-import type { Address } from "./model/address.js";
-import type { Batch } from "./model/batch.js";
-import type { NeighborState, PeerEvent } from "./peer-events.js";
-import type { Random } from "./random.js";
+import type { Core, Effects, LinkId } from "./effects.ts";
+import type { Address } from "./model/address.ts";
+import type { Batch } from "./model/batch.ts";
+import type { NeighborState, PeerEvent } from "./peer-events.ts";
+import type { Random } from "./random.ts";
 
 /** Peer → seed: `ip:port`. Registers the peer, and asks for others. The seed takes the IP from the connection. */
 export interface Registration {

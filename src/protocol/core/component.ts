@@ -1,11 +1,11 @@
-import type { LinkId } from "./effects.js";
-import type { Address } from "./model/address.js";
-import type { Neighbor, PeerId } from "./model/identity.js";
-import type { Message } from "./model/message.js";
-import type { Signatures } from "./model/signatures.js";
-import type { PeerSelf } from "./peer-events.js";
-import type { Random } from "./random.js";
-import type { Timing } from "./timing/timing.js";
+import type { LinkId } from "./effects.ts";
+import type { Address } from "./model/address.ts";
+import type { Neighbor, PeerId } from "./model/identity.ts";
+import type { Message } from "./model/message.ts";
+import type { Signatures } from "./model/signatures.ts";
+import type { PeerSelf } from "./peer-events.ts";
+import type { Random } from "./random.ts";
+import type { Timing } from "./timing/timing.ts";
 
 /** This peer's identity and signing key, as its components see them. */
 export type ComponentSelf = PeerSelf & { readonly signatures: Signatures };

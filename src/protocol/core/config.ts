@@ -1,5 +1,5 @@
 /** All settings of a peer, with their defaults and presets. Times are milliseconds; counts are plain numbers. */
-import { slotsMax } from "./model/identity.js";
+import { slotsMax } from "./model/identity.ts";
 
 /** How a peer chooses its neighbors. */
 export interface OverlayConfig {

@@ -3,19 +3,19 @@
  * and cost nothing unless they are used.
  */
 
-import { countOf } from "./collections/ranges.js";
-import type { PeerConfig } from "./config.js";
-import { youngMs } from "./directory/bootstrap.js";
-import type { LinkId } from "./effects.js";
-import type { EpochView } from "./history/history.js";
-import type { MessageId } from "./model/batch.js";
-import type { Contact, PeerId } from "./model/identity.js";
-import type { Entry } from "./model/message.js";
-import type { Accusation } from "./model/record.js";
-import { hasDataDir, maxPauseMsOf } from "./model/reserved-tags.js";
-import { isInUse, type Tree } from "./plumtree/trees.js";
-import { longAgo } from "./timing/timers.js";
-import type { Components } from "./wiring/components.js";
+import { countOf } from "./collections/ranges.ts";
+import type { PeerConfig } from "./config.ts";
+import { youngMs } from "./directory/bootstrap.ts";
+import type { LinkId } from "./effects.ts";
+import type { EpochView } from "./history/history.ts";
+import type { MessageId } from "./model/batch.ts";
+import type { Contact, PeerId } from "./model/identity.ts";
+import type { Entry } from "./model/message.ts";
+import type { Accusation } from "./model/record.ts";
+import { hasDataDir, maxPauseMsOf } from "./model/reserved-tags.ts";
+import { isInUse, type Tree } from "./plumtree/trees.ts";
+import { longAgo } from "./timing/timers.ts";
+import type { Components } from "./wiring/components.ts";
 
 /** A peer's place in one broadcast tree. A snapshot. */
 export interface TreeState {

@@ -1,12 +1,12 @@
 /** What a peer reports to its application. */
 
-import type { Dialect } from "./effects.js";
-import type { Address } from "./model/address.js";
-import type { Batch } from "./model/batch.js";
-import type { Contact, PeerId } from "./model/identity.js";
-import type { Direct, Entry } from "./model/message.js";
-import type { PeerProfile, PeerState } from "./model/record.js";
-import type { Signatures } from "./model/signatures.js";
+import type { Dialect } from "./effects.ts";
+import type { Address } from "./model/address.ts";
+import type { Batch } from "./model/batch.ts";
+import type { Contact, PeerId } from "./model/identity.ts";
+import type { Direct, Entry } from "./model/message.ts";
+import type { PeerProfile, PeerState } from "./model/record.ts";
+import type { Signatures } from "./model/signatures.ts";
 
 /** The current state of a neighbor. A snapshot. */
 export interface NeighborState {

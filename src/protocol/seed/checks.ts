@@ -5,10 +5,10 @@
  * proves the death. A timeout counts only if it repeats.
  */
 
-import { Exchanges, type Outcome } from "../classic/exchange.js";
-import { type ClassicMessage, classicTimestamp } from "../core/classic.js";
-import type { Effects } from "../core/effects.js";
-import type { Address } from "../core/model/address.js";
+import { Exchanges, type Outcome } from "../classic/exchange.ts";
+import { type ClassicMessage, classicTimestamp } from "../core/classic.ts";
+import type { Effects } from "../core/effects.ts";
+import type { Address } from "../core/model/address.ts";
 
 /** The result of a test. */
 export type Evidence = "answered" | "refused" | "silent";

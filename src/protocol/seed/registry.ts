@@ -4,11 +4,11 @@
  * Handling a registration must not get slower as the number of peers grows. So the same records are kept in several
  * orders: by arrival, by IP, by the end of their leases, and in two lists for random samples.
  */
-import { peerDefaults } from "../core/config.js";
-import { type Address, splitAddress } from "../core/model/address.js";
-import type { Contact, PeerId } from "../core/model/identity.js";
-import { recentContactsMax } from "../core/model/message.js";
-import type { Random } from "../core/random.js";
+import { peerDefaults } from "../core/config.ts";
+import { type Address, splitAddress } from "../core/model/address.ts";
+import type { Contact, PeerId } from "../core/model/identity.ts";
+import { recentContactsMax } from "../core/model/message.ts";
+import type { Random } from "../core/random.ts";
 
 /** A link in the chain of registrations, ordered by the end of their leases. */
 interface Place {

@@ -3,13 +3,13 @@
  * removes a peer: see `checks.ts`.
  */
 
-import { isLoopbackAddress } from "../classic/loopback.js";
-import type { ClassicMessage, DeathReport } from "../core/classic.js";
-import { lruSet } from "../core/collections/lru.js";
-import type { Effects } from "../core/effects.js";
-import { type Address, splitAddress, withIp } from "../core/model/address.js";
-import { Checks, type ChecksConfig, type Evidence, type Finding } from "./checks.js";
-import type { Registry } from "./registry.js";
+import { isLoopbackAddress } from "../classic/loopback.ts";
+import type { ClassicMessage, DeathReport } from "../core/classic.ts";
+import { lruSet } from "../core/collections/lru.ts";
+import type { Effects } from "../core/effects.ts";
+import { type Address, splitAddress, withIp } from "../core/model/address.ts";
+import { Checks, type ChecksConfig, type Evidence, type Finding } from "./checks.ts";
+import type { Registry } from "./registry.ts";
 
 /** The shortest time between two tests for ended leases. Limits the cost of 10,000 idle registrations. */
 const leaseCheckIntervalMs = 250;

@@ -7,24 +7,24 @@
  *   Bridges are on the classic list as well, because they answer both dialects on their port.
  */
 
-import { fromOutside, listFromOutside } from "../classic/loopback.js";
-import type { ClassicMessage, DeathReport, Registration } from "../core/classic.js";
-import { lruSet } from "../core/collections/lru.js";
-import { PageBudget, pageAfter } from "../core/directory/page.js";
-import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
-import { type HelloSelf, helloOf } from "../core/links/hello.js";
-import { type Address, isWildcard, splitAddress, withIp } from "../core/model/address.js";
-import type { Contact, PeerId } from "../core/model/identity.js";
-import { type Hello, type Message, nativeOnlyBit, seedCapability, undialableBit } from "../core/model/message.js";
-import { emptyProfile } from "../core/model/record.js";
-import type { CredentialsEvent } from "../core/peer-events.js";
-import type { Random } from "../core/random.js";
-import { type Outcome, type RegisteredView, Registry } from "./registry.js";
-import { type RemovalEvent, Removals, type Reporter } from "./removals.js";
-import { type SharedAddressEvent, SharedAddresses } from "./shared-addresses.js";
+import { fromOutside, listFromOutside } from "../classic/loopback.ts";
+import type { ClassicMessage, DeathReport, Registration } from "../core/classic.ts";
+import { lruSet } from "../core/collections/lru.ts";
+import { PageBudget, pageAfter } from "../core/directory/page.ts";
+import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.ts";
+import { type HelloSelf, helloOf } from "../core/links/hello.ts";
+import { type Address, isWildcard, splitAddress, withIp } from "../core/model/address.ts";
+import type { Contact, PeerId } from "../core/model/identity.ts";
+import { type Hello, type Message, nativeOnlyBit, seedCapability, undialableBit } from "../core/model/message.ts";
+import { emptyProfile } from "../core/model/record.ts";
+import type { CredentialsEvent } from "../core/peer-events.ts";
+import type { Random } from "../core/random.ts";
+import { type Outcome, type RegisteredView, Registry } from "./registry.ts";
+import { type RemovalEvent, Removals, type Reporter } from "./removals.ts";
+import { type SharedAddressEvent, SharedAddresses } from "./shared-addresses.ts";
 
-export type { Evidence } from "./checks.js";
-export type { RegisteredView } from "./registry.js";
+export type { Evidence } from "./checks.ts";
+export type { RegisteredView } from "./registry.ts";
 
 /** Tunables of a seed. Times are milliseconds. */
 export interface SeedConfig {

@@ -8,10 +8,10 @@
  * Specification: docs/internals/protocol/directory.md, "Duplicate addresses".
  */
 
-import { lruSet } from "../core/collections/lru.js";
-import { describeDuplicates } from "../core/directory/duplicate-addresses.js";
-import type { Address } from "../core/model/address.js";
-import type { Contact, PeerId } from "../core/model/identity.js";
+import { lruSet } from "../core/collections/lru.ts";
+import { describeDuplicates } from "../core/directory/duplicate-addresses.ts";
+import type { Address } from "../core/model/address.ts";
+import type { Contact, PeerId } from "../core/model/identity.ts";
 
 /** Live peers register the same address, `peer`. */
 export interface SharedAddressEvent {

@@ -8,14 +8,14 @@
  * all remaining bytes. `classic/requests.ts` says how messages are told apart.
  */
 
-import type { ClassicMessage } from "../core/classic.js";
-import { connectAccepted, readConnectAccepted, readLivenessReply, readPeerList, replyHead } from "./classic/answers.js";
-import { reportText } from "./classic/death-reports.js";
-import { bracketed, connectHead, livenessHead, type Moment, maxClassicMessageBytes } from "./classic/fields.js";
-import { HeldBytes } from "./classic/held-bytes.js";
-import { readRequests, type TextReading } from "./classic/requests.js";
-import { readUtf8, utf8Length } from "./classic/utf8.js";
-import type { ClassicRefusal } from "./refusals.js";
+import type { ClassicMessage } from "../core/classic.ts";
+import { connectAccepted, readConnectAccepted, readLivenessReply, readPeerList, replyHead } from "./classic/answers.ts";
+import { reportText } from "./classic/death-reports.ts";
+import { bracketed, connectHead, livenessHead, type Moment, maxClassicMessageBytes } from "./classic/fields.ts";
+import { HeldBytes } from "./classic/held-bytes.ts";
+import { readRequests, type TextReading } from "./classic/requests.ts";
+import { readUtf8, utf8Length } from "./classic/utf8.ts";
+import type { ClassicRefusal } from "./refusals.ts";
 
 export { maxClassicMessageBytes };
 

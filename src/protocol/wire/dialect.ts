@@ -1,11 +1,11 @@
 /**
  * Detects the protocol of a new connection. One port serves both protocols, and the side that has dialed speaks first.
  */
-import type { Dialect } from "../core/effects.js";
-import { meetingMagic } from "./meeting.js";
-import { preambleMagic } from "./native/preamble.js";
+import type { Dialect } from "../core/effects.ts";
+import { meetingMagic } from "./meeting.ts";
+import { preambleMagic } from "./native/preamble.ts";
 
-export type { Dialect } from "../core/effects.js";
+export type { Dialect } from "../core/effects.ts";
 
 /** Type of the record that begins a TLS connection (RFC 8446, 5.1). No classic text begins with it. */
 const tlsHandshake = 0x16;

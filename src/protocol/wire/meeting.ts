@@ -2,7 +2,7 @@
  * The first bytes of a connection to a relay. The relay pairs the two connections that send the same name (a
  * *meeting*), and forwards all later bytes.
  */
-import { preambleMagic } from "./native/preamble.js";
+import { preambleMagic } from "./native/preamble.ts";
 
 /**
  * The magic bytes of a relayed connection. They begin like the native preamble, so they can't be confused with another

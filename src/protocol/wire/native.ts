@@ -8,19 +8,19 @@
  * A batch is encoded once, by its publisher. All others pass on the same bytes.
  */
 
-import type { Message } from "../core/model/message.js";
-import type { AckTiming } from "../core/timing/ack-delay.js";
-import { batchFrameMaxBytes, encodeBatch } from "./native/batch.js";
-import { ByteReader } from "./native/byte-reader.js";
-import { ByteWriter, frameHeadBytes } from "./native/byte-writer.js";
-import { fragmentAckBody, fragmentAckCode, fragmentCode, fragmentMaxBytes } from "./native/fragments.js";
-import { rawMemory, recycle } from "./native/memory.js";
-import { type Codec, codecs, firstSkippable } from "./native/messages.js";
-import { distrustAlert, framingVersion, preamble, preambleMagic } from "./native/preamble.js";
-import { Malformed, type NativeRefusal } from "./refusals.js";
+import type { Message } from "../core/model/message.ts";
+import type { AckTiming } from "../core/timing/ack-delay.ts";
+import { batchFrameMaxBytes, encodeBatch } from "./native/batch.ts";
+import { ByteReader } from "./native/byte-reader.ts";
+import { ByteWriter, frameHeadBytes } from "./native/byte-writer.ts";
+import { fragmentAckBody, fragmentAckCode, fragmentCode, fragmentMaxBytes } from "./native/fragments.ts";
+import { rawMemory, recycle } from "./native/memory.ts";
+import { type Codec, codecs, firstSkippable } from "./native/messages.ts";
+import { distrustAlert, framingVersion, preamble, preambleMagic } from "./native/preamble.ts";
+import { Malformed, type NativeRefusal } from "./refusals.ts";
 
-export { encodeBatch } from "./native/batch.js";
-export type { NativeRefusal } from "./refusals.js";
+export { encodeBatch } from "./native/batch.ts";
+export type { NativeRefusal } from "./refusals.ts";
 
 /** Largest payload in bytes, unless the network has another limit. */
 export const defaultMaxPayloadBytes = 1_048_576;

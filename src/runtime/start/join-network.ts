@@ -1,14 +1,14 @@
 /** The steps of a peer's first contact with its network and with the other processes of its data directory. */
 
-import { queueStorage } from "../../peer/api/data-directory.js";
-import type { Peer } from "../../peer/api/peer.js";
-import type { PeerServices } from "../../peer/api/peer-services.js";
-import { inNextTurn } from "../../peer/net/platform/next-turn.js";
-import type { DirectoryPeers } from "../directory-peers.js";
-import { hasContacts } from "../peer-options.js";
-import type { Placeholder } from "../placeholder.js";
-import type { PeerNetwork } from "./peer-network.js";
-import type { PeerSetup } from "./peer-setup.js";
+import { queueStorage } from "../../peer/api/data-directory.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { PeerServices } from "../../peer/api/peer-services.ts";
+import { inNextTurn } from "../../peer/net/platform/next-turn.ts";
+import type { DirectoryPeers } from "../directory-peers.ts";
+import { hasContacts } from "../peer-options.ts";
+import type { Placeholder } from "../placeholder.ts";
+import type { PeerNetwork } from "./peer-network.ts";
+import type { PeerSetup } from "./peer-setup.ts";
 
 /** The parts of a peer that listens, but has not contacted any other. */
 export interface JoiningPeer {

@@ -1,32 +1,32 @@
 /** Puts a peer's core on a real port, and passes its events to the parts that need them. */
 
 import { createHash } from "node:crypto";
-import type { PeerServices } from "../../peer/api/peer-services.js";
-import { limitLookups } from "../../peer/net/addresses/lookup-lanes.js";
-import { ownAddress } from "../../peer/net/addresses/socket-address.js";
-import type { AnyMessage } from "../../peer/net/connections/connection.js";
-import { causeOf, expectationOf, type Refusal, Refusals, reasonOf } from "../../peer/net/connections/refusals.js";
-import type { DriverOwner } from "../../peer/net/driver/driver.js";
-import { Driver } from "../../peer/net/driver/driver.js";
-import { now } from "../../peer/net/platform/clock.js";
-import { systemRandom } from "../../peer/net/platform/random.js";
-import { checkExposure, isConfined } from "../../peer/net/security/exposure.js";
-import { signaturesOf } from "../../peer/net/security/signatures.js";
-import { PeerReporter } from "../../peer/observe/peer-report.js";
-import type { WatchOptions } from "../../peer/observe/peer-watch.js";
-import { bridgeWith } from "../../protocol/classic/bridge.js";
-import type { Effects } from "../../protocol/core/effects.js";
-import { PeerCore } from "../../protocol/core/peer-core.js";
-import type { PeerEvent } from "../../protocol/core/peer-events.js";
-import { unsigned } from "../../protocol/wire/native/signed.js";
-import { bugWarning } from "../bug-warning.js";
-import { routeTo } from "../directory-peers.js";
-import { Joining } from "../joining.js";
-import { pauseWarning } from "../pause-warning.js";
-import type { PeersFunction } from "../peer-discovery.js";
-import { PeerDiscovery } from "../peer-discovery.js";
-import { advertised } from "../peer-options.js";
-import type { PeerSetup } from "./peer-setup.js";
+import type { PeerServices } from "../../peer/api/peer-services.ts";
+import { limitLookups } from "../../peer/net/addresses/lookup-lanes.ts";
+import { ownAddress } from "../../peer/net/addresses/socket-address.ts";
+import type { AnyMessage } from "../../peer/net/connections/connection.ts";
+import { causeOf, expectationOf, type Refusal, Refusals, reasonOf } from "../../peer/net/connections/refusals.ts";
+import type { DriverOwner } from "../../peer/net/driver/driver.ts";
+import { Driver } from "../../peer/net/driver/driver.ts";
+import { now } from "../../peer/net/platform/clock.ts";
+import { systemRandom } from "../../peer/net/platform/random.ts";
+import { checkExposure, isConfined } from "../../peer/net/security/exposure.ts";
+import { signaturesOf } from "../../peer/net/security/signatures.ts";
+import { PeerReporter } from "../../peer/observe/peer-report.ts";
+import type { WatchOptions } from "../../peer/observe/peer-watch.ts";
+import { bridgeWith } from "../../protocol/classic/bridge.ts";
+import type { Effects } from "../../protocol/core/effects.ts";
+import { PeerCore } from "../../protocol/core/peer-core.ts";
+import type { PeerEvent } from "../../protocol/core/peer-events.ts";
+import { unsigned } from "../../protocol/wire/native/signed.ts";
+import { bugWarning } from "../bug-warning.ts";
+import { routeTo } from "../directory-peers.ts";
+import { Joining } from "../joining.ts";
+import { pauseWarning } from "../pause-warning.ts";
+import type { PeersFunction } from "../peer-discovery.ts";
+import { PeerDiscovery } from "../peer-discovery.ts";
+import { advertised } from "../peer-options.ts";
+import type { PeerSetup } from "./peer-setup.ts";
 
 const classicSide = bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex"));
 

@@ -1,14 +1,14 @@
 /** Gives the API its access to the core, the clock and the disk of a real process. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import type { PeerServices } from "../../peer/api/peer-services.js";
-import type { PeerRunner } from "../../peer/api/runner.js";
-import { batchPace } from "../../peer/net/pacing/batch-pace.js";
-import { isolated } from "../../peer/net/platform/async-context.js";
-import { nextTurn } from "../../peer/net/platform/next-turn.js";
-import type { DiskDirectory } from "../../peer/storage/data-directory/directory.js";
-import { SnapshotFile } from "../../peer/storage/snapshot-file.js";
-import type { PeerNetwork } from "./peer-network.js";
+import type { PeerServices } from "../../peer/api/peer-services.ts";
+import type { PeerRunner } from "../../peer/api/runner.ts";
+import { batchPace } from "../../peer/net/pacing/batch-pace.ts";
+import { isolated } from "../../peer/net/platform/async-context.ts";
+import { nextTurn } from "../../peer/net/platform/next-turn.ts";
+import type { DiskDirectory } from "../../peer/storage/data-directory/directory.ts";
+import { SnapshotFile } from "../../peer/storage/snapshot-file.ts";
+import type { PeerNetwork } from "./peer-network.ts";
 
 /** Longest time that a leaving peer waits for its seeds. */
 const partingMaxMs = 500;

@@ -1,18 +1,18 @@
 /** Shows a peer to those outside of its application: the logger, the admin endpoint and `hearsay doctor`. */
 
-import { Emitter } from "../../peer/api/events/emitter.js";
-import type { PeerEventMap } from "../../peer/api/events/peer-events.js";
-import type { Peer } from "../../peer/api/peer.js";
-import type { PeerServices } from "../../peer/api/peer-services.js";
-import { isolated } from "../../peer/net/platform/async-context.js";
-import type { Security } from "../../peer/net/security/security.js";
-import { logTo } from "../../peer/observe/peer-logger.js";
-import { parseReportRequest, reportTopic } from "../../peer/observe/peer-report.js";
-import type { PeerWatch } from "../../peer/observe/peer-watch.js";
-import { reportedLinks, watches } from "../../peer/observe/peer-watch.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { PeerNetwork } from "./peer-network.js";
-import type { PeerSetup } from "./peer-setup.js";
+import { Emitter } from "../../peer/api/events/emitter.ts";
+import type { PeerEventMap } from "../../peer/api/events/peer-events.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { PeerServices } from "../../peer/api/peer-services.ts";
+import { isolated } from "../../peer/net/platform/async-context.ts";
+import type { Security } from "../../peer/net/security/security.ts";
+import { logTo } from "../../peer/observe/peer-logger.ts";
+import { parseReportRequest, reportTopic } from "../../peer/observe/peer-report.ts";
+import type { PeerWatch } from "../../peer/observe/peer-watch.ts";
+import { reportedLinks, watches } from "../../peer/observe/peer-watch.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { PeerNetwork } from "./peer-network.ts";
+import type { PeerSetup } from "./peer-setup.ts";
 
 /** Creates the peer's watch, connects its logger, and answers other peers' requests for a report. */
 export function watchPeer(

@@ -1,15 +1,15 @@
 /** The data directories of a test network. Their system calls take no time, so a plain `await openQueue(…)` works. */
-import { processName, queueStorage } from "../../peer/api/data-directory.js";
-import { HearsayError } from "../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.js";
-import type { Contact } from "../../protocol/core/model/identity.js";
-import type { PeerCore } from "../../protocol/core/peer-core.js";
-import type { PeerSelf } from "../../protocol/core/peer-events.js";
-import type { VirtualNetwork } from "../network.js";
-import type { VirtualProcess } from "../process.js";
-import type { AnyMessage, VirtualPeer } from "../virtual-peer.js";
-import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
-import { type ListedProcess, VirtualVolume } from "./virtual-volume.js";
+import { processName, queueStorage } from "../../peer/api/data-directory.ts";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
+import type { Contact } from "../../protocol/core/model/identity.ts";
+import type { PeerCore } from "../../protocol/core/peer-core.ts";
+import type { PeerSelf } from "../../protocol/core/peer-events.ts";
+import type { VirtualNetwork } from "../network.ts";
+import type { VirtualProcess } from "../process.ts";
+import type { AnyMessage, VirtualPeer } from "../virtual-peer.ts";
+import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.ts";
+import { type ListedProcess, VirtualVolume } from "./virtual-volume.ts";
 
 /** During a partition, blocked data is sent again at this interval, as TCP would retransmit it. */
 const retransmitMs = 200;

@@ -1,6 +1,6 @@
 /** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
 
-import type { QueueFolder } from "../../durable/queue/file/queue-folder.js";
+import type { QueueFolder } from "../../durable/queue/file/queue-folder.ts";
 import {
   type DataDirectory,
   type DirectoryLock,
@@ -9,16 +9,16 @@ import {
   type PipeTaker,
   type ProcessListener,
   processName,
-} from "../../peer/api/data-directory.js";
-import type { MapFolder, MapFolderUser } from "../../peer/api/maps/map-folder.js";
-import { withService } from "../../peer/api/service.js";
-import type { Contact } from "../../protocol/core/model/identity.js";
-import type { PeerCore } from "../../protocol/core/peer-core.js";
-import type { VirtualProcess } from "../process.js";
-import { virtualFolder } from "./virtual-folder.js";
-import { virtualMaps } from "./virtual-maps.js";
-import { VirtualPipe } from "./virtual-pipe.js";
-import type { ListedProcess, SocketClient, VirtualVolume, VolumeUser } from "./virtual-volume.js";
+} from "../../peer/api/data-directory.ts";
+import type { MapFolder, MapFolderUser } from "../../peer/api/maps/map-folder.ts";
+import { withService } from "../../peer/api/service.ts";
+import type { Contact } from "../../protocol/core/model/identity.ts";
+import type { PeerCore } from "../../protocol/core/peer-core.ts";
+import type { VirtualProcess } from "../process.ts";
+import { virtualFolder } from "./virtual-folder.ts";
+import { virtualMaps } from "./virtual-maps.ts";
+import { VirtualPipe } from "./virtual-pipe.ts";
+import type { ListedProcess, SocketClient, VirtualVolume, VolumeUser } from "./virtual-volume.ts";
 
 const checkIntervalMs = 2_000;
 

@@ -1,7 +1,7 @@
 /** Faults of the disk under a virtual data directory, for this project's tests and its checker. */
-import type { TestNetwork } from "../test-network.js";
-import { directoriesByNetwork } from "./test-directories.js";
-import type { VirtualVolume } from "./virtual-volume.js";
+import type { TestNetwork } from "../test-network.ts";
+import { directoriesByNetwork } from "./test-directories.ts";
+import type { VirtualVolume } from "./virtual-volume.ts";
 
 /** All that a directory stores, but nothing of its processes or of the condition of its disk. */
 export type Backup = Omit<

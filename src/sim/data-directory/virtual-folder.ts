@@ -2,9 +2,9 @@
  * The queues' files in a virtual data directory. They mirror `DiskFolder` and `DiskFile`. This file is part of
  * `import "hearsay"`, so it imports only types from the queues.
  */
-import type { LockedStorage } from "../../durable/queue/file/locked-storage.js";
-import type { QueueFolder, StoredFile } from "../../durable/queue/file/queue-folder.js";
-import type { DiskCall, Inode, VirtualVolume, VolumeUser } from "./virtual-volume.js";
+import type { LockedStorage } from "../../durable/queue/file/locked-storage.ts";
+import type { QueueFolder, StoredFile } from "../../durable/queue/file/queue-folder.ts";
+import type { DiskCall, Inode, VirtualVolume, VolumeUser } from "./virtual-volume.ts";
 
 const lockLostMessage = "another process has taken it over";
 

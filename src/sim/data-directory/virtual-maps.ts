@@ -1,7 +1,7 @@
 /** The stored maps of a virtual data directory. It mirrors `MapFiles`, with one file that is always merged. */
-import type { MapFolder, MapFolderUser } from "../../peer/api/maps/map-folder.js";
-import { isLater, nameOf } from "../../protocol/core/maps/entry.js";
-import type { VirtualVolume, VolumeUser } from "./virtual-volume.js";
+import type { MapFolder, MapFolderUser } from "../../peer/api/maps/map-folder.ts";
+import { isLater, nameOf } from "../../protocol/core/maps/entry.ts";
+import type { VirtualVolume, VolumeUser } from "./virtual-volume.ts";
 
 /** One process's access to the maps of a volume. Only writes take time. */
 export function virtualMaps(volume: VirtualVolume, process: VolumeUser, user: MapFolderUser): MapFolder {

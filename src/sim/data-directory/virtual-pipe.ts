@@ -1,5 +1,5 @@
 /** A connection of the short path in virtual time. */
-import type { Pipe, PipeListener } from "../../peer/api/data-directory.js";
+import type { Pipe, PipeListener } from "../../peer/api/data-directory.ts";
 
 /** What Linux buffers for a Unix socket by default. */
 const bufferBytes = 212_992;

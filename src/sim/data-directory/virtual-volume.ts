@@ -1,8 +1,8 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
-import type { DirectoryLock, DirectoryProfile } from "../../peer/api/data-directory.js";
-import type { Contact } from "../../protocol/core/model/identity.js";
-import type { Entry } from "../../protocol/core/model/message.js";
-import type { VirtualPipe } from "./virtual-pipe.js";
+import type { DirectoryLock, DirectoryProfile } from "../../peer/api/data-directory.ts";
+import type { Contact } from "../../protocol/core/model/identity.ts";
+import type { Entry } from "../../protocol/core/model/message.ts";
+import type { VirtualPipe } from "./virtual-pipe.ts";
 
 /** What the processes of a data directory have done on its disk. */
 export type DiskEvent =

@@ -5,14 +5,14 @@
  * socket has. The core handles these inputs at the beginning of the turn. Its output leaves at the end, when the
  * machine has given the process the CPU time for the whole turn. Later inputs wait.
  */
-import type { LinkId } from "../../protocol/core/effects.js";
-import { never } from "../../protocol/core/timing/timers.js";
-import type { LinkEnd, SimEvent } from "../link-ends.js";
-import type { Tcp } from "../tcp.js";
-import { type HandshakeOwner, Handshakes } from "./handshakes.js";
-import type { Machine, Task } from "./machine.js";
-import type { WorkCosts } from "./model.js";
-import type { Work } from "./work.js";
+import type { LinkId } from "../../protocol/core/effects.ts";
+import { never } from "../../protocol/core/timing/timers.ts";
+import type { LinkEnd, SimEvent } from "../link-ends.ts";
+import type { Tcp } from "../tcp.ts";
+import { type HandshakeOwner, Handshakes } from "./handshakes.ts";
+import type { Machine, Task } from "./machine.ts";
+import type { WorkCosts } from "./model.ts";
+import type { Work } from "./work.ts";
 
 /** The process of an event loop. */
 export interface LoopOwner<Message> extends HandshakeOwner<Message> {

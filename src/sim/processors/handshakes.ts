@@ -7,11 +7,11 @@
  * address wait for it, and the first of them takes the connection over.
  */
 
-import type { DownReason, LinkId } from "../../protocol/core/effects.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import { LocalLoad } from "../../protocol/core/timing/local-load.js";
-import { type Endpoint, type LinkEnd, SimEvent } from "../link-ends.js";
-import type { Tcp } from "../tcp.js";
+import type { DownReason, LinkId } from "../../protocol/core/effects.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import { LocalLoad } from "../../protocol/core/timing/local-load.ts";
+import { type Endpoint, type LinkEnd, SimEvent } from "../link-ends.ts";
+import type { Tcp } from "../tcp.ts";
 
 /** The process that performs the handshakes. */
 export interface HandshakeOwner<Message> extends Endpoint<Message> {

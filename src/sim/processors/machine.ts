@@ -5,8 +5,8 @@
  * All these processes are served at the same rate, so one number says how much service each has had. A task ends when
  * this number reaches its finish tag, as in fair queuing (Demers, Keshav, Shenker, SIGCOMM 1989).
  */
-import { Heap } from "../../protocol/core/collections/heap.js";
-import { never } from "../../protocol/core/timing/timers.js";
+import { Heap } from "../../protocol/core/collections/heap.ts";
+import { never } from "../../protocol/core/timing/timers.ts";
 
 /** The pending work of one process. Only the machine writes its numeric fields. */
 export interface Task {

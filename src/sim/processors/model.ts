@@ -1,5 +1,5 @@
 /** The CPUs of a virtual network, and what the work of a peer costs on them. */
-import { checkNames } from "../../peer/api/options/option-names.js";
+import { checkNames } from "../../peer/api/options/option-names.ts";
 
 /** CPU time of each kind of work, in milliseconds. */
 export interface WorkCosts {

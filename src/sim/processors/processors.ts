@@ -1,8 +1,8 @@
 /** The machines of a virtual network. */
-import { SimEvent } from "../link-ends.js";
-import { EventLoop, type LoopOwner, type LoopRules } from "./event-loop.js";
-import { Machine } from "./machine.js";
-import { checkProcessors, type ProcessorModel, workCosts } from "./model.js";
+import { SimEvent } from "../link-ends.ts";
+import { EventLoop, type LoopOwner, type LoopRules } from "./event-loop.ts";
+import { Machine } from "./machine.ts";
+import { checkProcessors, type ProcessorModel, workCosts } from "./model.ts";
 
 /** Gives each process its machine and its event loop. */
 export class Processors<Message> {

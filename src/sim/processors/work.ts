@@ -1,5 +1,5 @@
 /** CPU accounting for a virtual process, including the cost of its signatures. */
-import type { Signatures } from "../../protocol/core/model/signatures.js";
+import type { Signatures } from "../../protocol/core/model/signatures.ts";
 
 /** The work of one process since its start. */
 export interface Work {

@@ -1,8 +1,8 @@
 /** Checks a scenario, and names the first value that is out of its range. */
-import type { JsonLimits } from "../../peer/api/options/json-limits.js";
-import { checkProcessors } from "../processors/model.js";
-import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
-import { checkFields } from "./unknown-fields.js";
+import type { JsonLimits } from "../../peer/api/options/json-limits.ts";
+import { checkProcessors } from "../processors/model.ts";
+import type { Fault, LatencyModel, Scenario, Who } from "./model.ts";
+import { checkFields } from "./unknown-fields.ts";
 
 /** Maximum number of peers at the start, or in one step. */
 export const peersMax = 1_000_000;

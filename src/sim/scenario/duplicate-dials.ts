@@ -7,9 +7,9 @@
  * The dialer's core does not know these links. This class answers on them until it closes them.
  */
 
-import type { LinkId } from "../../protocol/core/effects.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import { type Hello, type Message, straightCapability } from "../../protocol/core/model/message.js";
+import type { LinkId } from "../../protocol/core/effects.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import { type Hello, type Message, straightCapability } from "../../protocol/core/model/message.ts";
 
 /** The network operations that a duplicate dial needs. */
 export interface DuplicateDialEffects {

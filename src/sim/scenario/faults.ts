@@ -1,16 +1,16 @@
 /**
  * Injects the faults of a scenario, ends those with a duration, and tracks since when the network has been fault-free.
  */
-import type { Address } from "../../protocol/core/model/address.js";
-import type { VirtualNetwork } from "../network.js";
-import type { Machine } from "../processors/machine.js";
-import type { AnyMessage } from "../virtual-peer.js";
-import { entryOf } from "./entry-of.js";
-import { latencyDraw } from "./latency.js";
-import { Overrides } from "./overrides.js";
-import type { Population, State } from "./population.js";
-import type { Bandwidth, Fault, LatencyModel, Scenario, Who } from "./scenario.js";
-import type { SimulatedPeer } from "./simulated-peer.js";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { VirtualNetwork } from "../network.ts";
+import type { Machine } from "../processors/machine.ts";
+import type { AnyMessage } from "../virtual-peer.ts";
+import { entryOf } from "./entry-of.ts";
+import { latencyDraw } from "./latency.ts";
+import { Overrides } from "./overrides.ts";
+import type { Population, State } from "./population.ts";
+import type { Bandwidth, Fault, LatencyModel, Scenario, Who } from "./scenario.ts";
+import type { SimulatedPeer } from "./simulated-peer.ts";
 
 /** From this loss rate on, a peer may seem unresponsive to the others. */
 const unresponsiveLossRate = 0.2;

@@ -4,13 +4,13 @@
  * accepts it.
  */
 
-import { NewBatch, unretainedSeqMin } from "../../protocol/core/model/batch.js";
-import type { Contact } from "../../protocol/core/model/identity.js";
-import type { Message } from "../../protocol/core/model/message.js";
-import { emptyProfile } from "../../protocol/core/model/record.js";
-import type { Signatures } from "../../protocol/core/model/signatures.js";
-import type { Random } from "../../protocol/core/random.js";
-import { trustingSignatures } from "../trusting-signatures.js";
+import { NewBatch, unretainedSeqMin } from "../../protocol/core/model/batch.ts";
+import type { Contact } from "../../protocol/core/model/identity.ts";
+import type { Message } from "../../protocol/core/model/message.ts";
+import { emptyProfile } from "../../protocol/core/model/record.ts";
+import type { Signatures } from "../../protocol/core/model/signatures.ts";
+import type { Random } from "../../protocol/core/random.ts";
+import { trustingSignatures } from "../trusting-signatures.ts";
 
 /** The topic of a forged message or page, and the name of a tag in a forged record. */
 export const forgeryMarker = "forged";

@@ -1,9 +1,9 @@
 /** Decodes and checks a scenario that `fragment.ts` has written into a URL. */
-import { HearsayError } from "../../peer/api/errors.js";
-import { jsonExcess } from "../../peer/api/options/json-limits.js";
-import { scenarioJsonLimits, scenarioMaxBytes } from "./checks.js";
-import { stands } from "./fragment.js";
-import { type Scenario, type ScenarioParts, scenario } from "./scenario.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { jsonExcess } from "../../peer/api/options/json-limits.ts";
+import { scenarioJsonLimits, scenarioMaxBytes } from "./checks.ts";
+import { stands } from "./fragment.ts";
+import { type Scenario, type ScenarioParts, scenario } from "./scenario.ts";
 
 /** Decodes a fragment, with or without `#`. Throws a RangeError if it has no valid scenario. */
 export function scenarioOfFragment(fragment: string): Scenario {

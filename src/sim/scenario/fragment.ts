@@ -4,8 +4,8 @@
  * The fragment is JSON with all values that differ from the defaults. URLs do not allow some of JSON's characters, so
  * other characters replace them.
  */
-import type { Scenario } from "./model.js";
-import { scenarioDefaults } from "./parts.js";
+import type { Scenario } from "./model.ts";
+import { scenarioDefaults } from "./parts.ts";
 
 /**
  * Characters of JSON, and their replacements. A replacement character inside a string is written as `%` and its code.

@@ -6,15 +6,15 @@
  * lost, all agree on the member list and the shared maps, the overlay is connected, and no limit is exceeded.
  */
 
-import type { PeerConfig } from "../../protocol/core/config.js";
-import type { Envelope } from "../../protocol/core/model/batch.js";
-import type { PeerId } from "../../protocol/core/model/identity.js";
-import type { PeerEvent } from "../../protocol/core/peer-events.js";
-import { fieldsOf, type TraceLine } from "../trace/trace-lines.js";
-import { entryOf } from "./entry-of.js";
-import { forgeryMarker } from "./forgeries.js";
-import { type OverloadMonitor, recoveryGraceMs } from "./overload-monitor.js";
-import { type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.js";
+import type { PeerConfig } from "../../protocol/core/config.ts";
+import type { Envelope } from "../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { PeerEvent } from "../../protocol/core/peer-events.ts";
+import { fieldsOf, type TraceLine } from "../trace/trace-lines.ts";
+import { entryOf } from "./entry-of.ts";
+import { forgeryMarker } from "./forgeries.ts";
+import { type OverloadMonitor, recoveryGraceMs } from "./overload-monitor.ts";
+import { type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.ts";
 
 /**
  * The name of a guarantee that is checked in a scenario.

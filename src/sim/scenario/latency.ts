@@ -1,8 +1,8 @@
 /** Latency of packets, by the model of a scenario. */
-import { type Address, splitAddress } from "../../protocol/core/model/address.js";
-import type { Random } from "../../protocol/core/random.js";
-import type { LatencyDraw } from "../paths.js";
-import type { LatencyModel } from "./scenario.js";
+import { type Address, splitAddress } from "../../protocol/core/model/address.ts";
+import type { Random } from "../../protocol/core/random.ts";
+import type { LatencyDraw } from "../paths.ts";
+import type { LatencyModel } from "./scenario.ts";
 
 /** Spread of the latency between two regions: the deviation of its logarithm. */
 const regionSigma = 0.1;

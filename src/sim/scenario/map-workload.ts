@@ -1,10 +1,10 @@
-import { isPresent } from "../../protocol/core/maps/entry.js";
-import { type Random, seededRandom } from "../../protocol/core/random.js";
-import type { TraceLine } from "../trace/trace-lines.js";
-import { entryOf } from "./entry-of.js";
-import type { Violation } from "./guarantees.js";
-import { RequestWorkload, type RequestWorld } from "./request-workload.js";
-import type { SimulatedPeer } from "./simulated-peer.js";
+import { isPresent } from "../../protocol/core/maps/entry.ts";
+import { type Random, seededRandom } from "../../protocol/core/random.ts";
+import type { TraceLine } from "../trace/trace-lines.ts";
+import { entryOf } from "./entry-of.ts";
+import type { Violation } from "./guarantees.ts";
+import { RequestWorkload, type RequestWorld } from "./request-workload.ts";
+import type { SimulatedPeer } from "./simulated-peer.ts";
 
 /** There are few keys, so that several peers write each one. */
 const keys = ["a", "b", "c", "d", "e", "f", "g", "h"] as const;

@@ -1,9 +1,9 @@
 /** The types of a scenario. It is plain data; `scenario.ts` has functions that make it readable. */
-import type { PeerTuning } from "../../protocol/core/config.js";
-import type { ProcessorModel } from "../processors/model.js";
-import type { Bandwidth } from "../uplink.js";
+import type { PeerTuning } from "../../protocol/core/config.ts";
+import type { ProcessorModel } from "../processors/model.ts";
+import type { Bandwidth } from "../uplink.ts";
 
-export type { Bandwidth } from "../uplink.js";
+export type { Bandwidth } from "../uplink.ts";
 
 /** One-way latency in milliseconds, drawn for each packet. At least 1. */
 export type LatencyModel =

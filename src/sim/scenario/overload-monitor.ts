@@ -4,11 +4,11 @@
  * A process is *starved* when an input or a timer has waited for the CPU longer than a peer may stay silent. Others
  * can't tell that from a freeze. A shorter wait does not excuse declaring it dead.
  */
-import type { PeerConfig } from "../../protocol/core/config.js";
-import type { NetworkCounters } from "../network.js";
-import type { TraceLine } from "../trace/trace-lines.js";
-import type { Scenario } from "./model.js";
-import type { SimulatedPeer } from "./simulated-peer.js";
+import type { PeerConfig } from "../../protocol/core/config.ts";
+import type { NetworkCounters } from "../network.ts";
+import type { TraceLine } from "../trace/trace-lines.ts";
+import type { Scenario } from "./model.ts";
+import type { SimulatedPeer } from "./simulated-peer.ts";
 
 /** Describes a network that has not recovered from overload, with the two trace lines that show it. */
 export interface FailedRecovery {

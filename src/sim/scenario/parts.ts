@@ -2,7 +2,7 @@
  * The defaults of a scenario, and the functions that make its steps. Nothing here checks its arguments, so a web page
  * with fixed scenarios can describe them without loading the checks.
  */
-import type { Bandwidth, Fault, LatencyModel, Misdeed, NetworkModel, Scenario, Step, Who, Workload } from "./model.js";
+import type { Bandwidth, Fault, LatencyModel, Misdeed, NetworkModel, Scenario, Step, Who, Workload } from "./model.ts";
 
 /** Defaults of a scenario. */
 export const scenarioDefaults: Scenario = {

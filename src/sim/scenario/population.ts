@@ -1,13 +1,13 @@
 /** The peers of a run. Starts them, and draws the peers for a fault. */
 
-import type { PeerConfig } from "../../protocol/core/config.js";
-import { type Address, joinAddress } from "../../protocol/core/model/address.js";
-import { type PeerId, parsePeerId } from "../../protocol/core/model/identity.js";
-import { type Random, sample, seededRandom } from "../../protocol/core/random.js";
-import type { VirtualNetwork } from "../network.js";
-import type { AnyMessage } from "../virtual-peer.js";
-import type { Fault, Who } from "./scenario.js";
-import { type PeerListener, SimulatedPeer } from "./simulated-peer.js";
+import type { PeerConfig } from "../../protocol/core/config.ts";
+import { type Address, joinAddress } from "../../protocol/core/model/address.ts";
+import { type PeerId, parsePeerId } from "../../protocol/core/model/identity.ts";
+import { type Random, sample, seededRandom } from "../../protocol/core/random.ts";
+import type { VirtualNetwork } from "../network.ts";
+import type { AnyMessage } from "../virtual-peer.ts";
+import type { Fault, Who } from "./scenario.ts";
+import { type PeerListener, SimulatedPeer } from "./simulated-peer.ts";
 
 /** What a restarted peer begins with. */
 interface Identity {

@@ -3,13 +3,13 @@
  * mismatched reply is detected.
  */
 
-import type { Direct } from "../../protocol/core/model/message.js";
-import type { PeerEvent } from "../../protocol/core/peer-events.js";
-import type { DirectRequest } from "../../protocol/core/session/sessions.js";
-import type { TraceLine } from "../trace/trace-lines.js";
-import { entryOf } from "./entry-of.js";
-import { calmNeededMs, type GuaranteeWorld, type Violation } from "./guarantees.js";
-import type { SimulatedPeer } from "./simulated-peer.js";
+import type { Direct } from "../../protocol/core/model/message.ts";
+import type { PeerEvent } from "../../protocol/core/peer-events.ts";
+import type { DirectRequest } from "../../protocol/core/session/sessions.ts";
+import type { TraceLine } from "../trace/trace-lines.ts";
+import { entryOf } from "./entry-of.ts";
+import { calmNeededMs, type GuaranteeWorld, type Violation } from "./guarantees.ts";
+import type { SimulatedPeer } from "./simulated-peer.ts";
 
 /** The state of the run that decides whether a fault explains a timeout. */
 export type RequestWorld = Pick<GuaranteeWorld, "at" | "now" | "calmSince" | "processes" | "write">;

@@ -15,12 +15,12 @@
  *
  * All times are virtual milliseconds from the start of the run. The same scenario and random seed give the same run.
  */
-import { checkScenario } from "./checks.js";
-import type { Scenario } from "./model.js";
-import { type ScenarioParts, withDefaults } from "./parts.js";
+import { checkScenario } from "./checks.ts";
+import type { Scenario } from "./model.ts";
+import { type ScenarioParts, withDefaults } from "./parts.ts";
 
-export type * from "./model.js";
-export * from "./parts.js";
+export type * from "./model.ts";
+export * from "./parts.ts";
 
 /**
  * Makes a scenario from its parts and the defaults. Sorts the steps by time.

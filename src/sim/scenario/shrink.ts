@@ -1,8 +1,8 @@
 /** Reduces a scenario that violates a guarantee, while preserving the violation. */
 
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { droppingItems, reduce, tryingVariants } from "./delta-debugging.js";
-import type { Scenario } from "./scenario.js";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { droppingItems, reduce, tryingVariants } from "./delta-debugging.ts";
+import type { Scenario } from "./scenario.ts";
 
 /** Options of the search. */
 export interface ShrinkOptions {

@@ -3,13 +3,13 @@
  * never goes back while the process runs, because drivers prevent that.
  */
 
-import type { Core, Dialect, DownReason, LinkId } from "../../protocol/core/effects.js";
-import type { Address } from "../../protocol/core/model/address.js";
-import type { Message } from "../../protocol/core/model/message.js";
-import type { PeerCore } from "../../protocol/core/peer-core.js";
-import type { AckTiming } from "../../protocol/core/timing/ack-delay.js";
-import type { AnyMessage } from "../virtual-peer.js";
-import type { DuplicateDials } from "./duplicate-dials.js";
+import type { Core, Dialect, DownReason, LinkId } from "../../protocol/core/effects.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
+import type { Message } from "../../protocol/core/model/message.ts";
+import type { PeerCore } from "../../protocol/core/peer-core.ts";
+import type { AckTiming } from "../../protocol/core/timing/ack-delay.ts";
+import type { AnyMessage } from "../virtual-peer.ts";
+import type { DuplicateDials } from "./duplicate-dials.ts";
 
 /** Adds the skew to the time of each input of a core. */
 export class SkewedCore implements Core<AnyMessage> {

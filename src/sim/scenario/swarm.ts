@@ -5,10 +5,10 @@
  * (Groce et al., ISSTA 2012).
  */
 
-import { checkNames } from "../../peer/api/options/option-names.js";
-import { type Random, sample, seededRandom } from "../../protocol/core/random.js";
-import { worldRegions } from "./latency.js";
-import { misdeeds } from "./model.js";
+import { checkNames } from "../../peer/api/options/option-names.ts";
+import { type Random, sample, seededRandom } from "../../protocol/core/random.ts";
+import { worldRegions } from "./latency.ts";
+import { misdeeds } from "./model.ts";
 import {
   at,
   type Bandwidth,
@@ -38,7 +38,7 @@ import {
   slow,
   suspend,
   these,
-} from "./scenario.js";
+} from "./scenario.ts";
 
 /** Limits for random scenarios. */
 export interface SwarmLimits {

@@ -1,7 +1,7 @@
 /** Rejects misspelled fields in scenarios that are built in code. Scenario files have a strict schema instead. */
-import { checkNames, checkPlainNames, checkTunables, type Known } from "../../peer/api/options/option-names.js";
-import { peerDefaults } from "../../protocol/core/config.js";
-import type { Bandwidth, Fault, LatencyModel, NetworkModel, Scenario, Workload } from "./model.js";
+import { checkNames, checkPlainNames, checkTunables, type Known } from "../../peer/api/options/option-names.ts";
+import { peerDefaults } from "../../protocol/core/config.ts";
+import type { Bandwidth, Fault, LatencyModel, NetworkModel, Scenario, Workload } from "./model.ts";
 
 const scenarioFields: Known<Scenario> = {
   name: true,

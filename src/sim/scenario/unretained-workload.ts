@@ -4,13 +4,13 @@
  * A peer gets such a message at most once, and in order. If its subscription was ready at publication and is still
  * open, it gets the message or a `gap`, as long as the publisher runs. In the end, all peers know all subscriptions.
  */
-import { type Batch, unretainedSeqMin } from "../../protocol/core/model/batch.js";
-import type { Gap, PeerEvent } from "../../protocol/core/peer-events.js";
-import { type Random, seededRandom } from "../../protocol/core/random.js";
-import { entryOf } from "./entry-of.js";
-import { forgeryMarker } from "./forgeries.js";
-import type { GuaranteeWorld, PromiseName, Violation } from "./guarantees.js";
-import { type ProcessKey, processKeyOf, type SimulatedPeer, workloadTopic } from "./simulated-peer.js";
+import { type Batch, unretainedSeqMin } from "../../protocol/core/model/batch.ts";
+import type { Gap, PeerEvent } from "../../protocol/core/peer-events.ts";
+import { type Random, seededRandom } from "../../protocol/core/random.ts";
+import { entryOf } from "./entry-of.ts";
+import { forgeryMarker } from "./forgeries.ts";
+import type { GuaranteeWorld, PromiseName, Violation } from "./guarantees.ts";
+import { type ProcessKey, processKeyOf, type SimulatedPeer, workloadTopic } from "./simulated-peer.ts";
 
 const topics = ["a/1", "a/2", "b"];
 const patterns = [...topics, "a/*", workloadTopic, workloadTopic];

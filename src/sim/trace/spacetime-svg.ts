@@ -1,5 +1,5 @@
 /** Draws a spacetime diagram as SVG: a row for each peer, time from left to right, an arrow for each message. */
-import type { Arrow, Marker, Spacetime, StateInterval } from "./spacetime.js";
+import type { Arrow, Marker, Spacetime, StateInterval } from "./spacetime.ts";
 
 const width = 1_280;
 const left = 84;

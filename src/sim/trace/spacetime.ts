@@ -2,13 +2,13 @@
  * Collects the content of a spacetime diagram: the lifetimes of peers, and all messages between peers in a time window.
  */
 
-import { HearsayError } from "../../peer/api/errors.js";
-import { type Batch, lastOfBatch } from "../../protocol/core/model/batch.js";
-import type { Travel } from "../network.js";
-import type { Scenario } from "../scenario/scenario.js";
-import type { AnyMessage } from "../virtual-peer.js";
-import { type MessageName, TraceNames } from "./trace-filter.js";
-import type { TraceLine } from "./trace-lines.js";
+import { HearsayError } from "../../peer/api/errors.ts";
+import { type Batch, lastOfBatch } from "../../protocol/core/model/batch.ts";
+import type { Travel } from "../network.ts";
+import type { Scenario } from "../scenario/scenario.ts";
+import type { AnyMessage } from "../virtual-peer.ts";
+import { type MessageName, TraceNames } from "./trace-filter.ts";
+import type { TraceLine } from "./trace-lines.ts";
 
 /** The most peers in a diagram. With more rows, or more than `arrowsMax` arrows, it is not readable. */
 export const spacetimePeersMax = 30;

@@ -1,5 +1,5 @@
 /** Selects lines of a trace, and formats them as text. */
-import type { TraceLine } from "./trace-lines.js";
+import type { TraceLine } from "./trace-lines.ts";
 
 /** Conditions for the lines. An undefined one accepts all lines. */
 export interface TraceFilter {

@@ -1,7 +1,7 @@
 /** Lines of a trace, for people and for checks of the guarantees. */
-import { jsonExcess } from "../../peer/api/options/json-limits.js";
-import type { PeerEvent } from "../../protocol/core/peer-events.js";
-import { scenarioJsonLimits } from "../scenario/checks.js";
+import { jsonExcess } from "../../peer/api/options/json-limits.ts";
+import type { PeerEvent } from "../../protocol/core/peer-events.ts";
+import { scenarioJsonLimits } from "../scenario/checks.ts";
 
 /** An event of a run. The further fields describe it, and all of them are JSON. */
 export interface TraceLine {

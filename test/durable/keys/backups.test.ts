@@ -1,8 +1,8 @@
 /** The export and import of a store, below the command line. */
 import { describe, expect, it, onTestFinished } from "vitest";
-import { openStore, Restoration, readBackup, type SavedKey } from "../../../src/durable/keys/internal.js";
-import type { TestNetworkOptions } from "../../../src/index.js";
-import { deployment, layouts, oneMachine, threeMachines } from "./support.js";
+import { openStore, Restoration, readBackup, type SavedKey } from "../../../src/durable/keys/internal.ts";
+import type { TestNetworkOptions } from "../../../src/index.ts";
+import { deployment, layouts, oneMachine, threeMachines } from "./support.ts";
 
 const waitMs = 30_000;
 const large = "x".repeat(20_000);

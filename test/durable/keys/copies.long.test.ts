@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { openStore } from "../../../src/durable/keys/internal.js";
-import { asFileBytes } from "../../../src/durable/queue/file/file-bytes.js";
-import { load } from "../../../src/durable/queue/file/load.js";
-import { readHead } from "../../../src/durable/queue/file/read-head.js";
-import { recoverQueue } from "../../../src/durable/queue/index.js";
-import { Store } from "../../../src/durable/queue/model/store.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { deployment, layouts, oneMachine, replicaAt, threeMachines } from "./support.js";
+import { openStore } from "../../../src/durable/keys/internal.ts";
+import { asFileBytes } from "../../../src/durable/queue/file/file-bytes.ts";
+import { load } from "../../../src/durable/queue/file/load.ts";
+import { readHead } from "../../../src/durable/queue/file/read-head.ts";
+import { recoverQueue } from "../../../src/durable/queue/index.ts";
+import { Store } from "../../../src/durable/queue/model/store.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { deployment, layouts, oneMachine, replicaAt, threeMachines } from "./support.ts";
 
 const file = "hearsay/keys/app";
 const valuesIn = ({ keys }: Store) =>

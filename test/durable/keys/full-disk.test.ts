@@ -1,6 +1,6 @@
 /** A store on a full disk never shows a value that a crash would take back. */
 import { describe, expect, test } from "vitest";
-import { deployment, oneMachine, threeMachines } from "./support.js";
+import { deployment, oneMachine, threeMachines } from "./support.ts";
 
 const soon = { waitMs: 3_000 };
 const failure = { code: "timeout", message: expect.stringContaining("full") };

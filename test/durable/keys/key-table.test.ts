@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { KeyTable, recordsOfTransfer } from "../../../src/durable/queue/model/key-table.js";
-import { decodePage, encodePage } from "../../../src/durable/queue/protocol/codec.js";
-import { sample, seededRandom } from "../../../src/protocol/core/random.js";
+import { KeyTable, recordsOfTransfer } from "../../../src/durable/queue/model/key-table.ts";
+import { decodePage, encodePage } from "../../../src/durable/queue/protocol/codec.ts";
+import { sample, seededRandom } from "../../../src/protocol/core/random.ts";
 
 const origin = { lineage: "first", since: 1 };
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.js";
-import { listQueues, localQueues, openQueue } from "../../../src/durable/queue/index.js";
-import { HeapShare } from "../../../src/durable/queue/model/heap-share.js";
-import { createTestNetwork } from "../../../src/index.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { scheduleOf } from "../queue/support/world.js";
-import { deployment, layouts, oneMachine, replicaAt, threeMachines } from "./support.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { listQueues, localQueues, openQueue } from "../../../src/durable/queue/index.ts";
+import { HeapShare } from "../../../src/durable/queue/model/heap-share.ts";
+import { createTestNetwork } from "../../../src/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { scheduleOf } from "../queue/support/world.ts";
+import { deployment, layouts, oneMachine, replicaAt, threeMachines } from "./support.ts";
 
 describe.each(layouts)("on %s", (_name, layout) => {
   test("a write is read by every process, and each has a higher version", async () => {

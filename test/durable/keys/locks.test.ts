@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { Keys, Lock } from "../../../src/durable/keys/index.js";
-import { sleep } from "../queue/support/world.js";
-import { deployment, layouts, replicaAt, threeMachines } from "./support.js";
+import type { Keys, Lock } from "../../../src/durable/keys/index.ts";
+import { sleep } from "../queue/support/world.ts";
+import { deployment, layouts, replicaAt, threeMachines } from "./support.ts";
 
 describe.each(layouts)("on %s", (_name, layout) => {
   test("a lock has one holder at a time, processes take turns, and tokens rise", async () => {

@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { listStores, openKeys } from "../../../src/durable/keys/index.js";
-import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { patienceMs } from "../../support/patience.js";
-import { start } from "../queue/support/two-releases.js";
+import { listStores, openKeys } from "../../../src/durable/keys/index.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { start } from "../queue/support/two-releases.ts";
 
 const patient = { waitMs: patienceMs };
 

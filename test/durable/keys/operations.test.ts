@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { deleteStore, listStores, localStores, recoverStore } from "../../../src/durable/keys/index.js";
-import { visitStore } from "../../../src/durable/keys/internal.js";
-import { deleteQueue, listQueues, openQueue, retireDirectory } from "../../../src/durable/queue/index.js";
-import type { TestNetworkOptions } from "../../../src/index.js";
-import type { QueueTroubleEvent } from "../../../src/peer/api/events/queue-trouble-event.js";
-import { deployment, layouts, oneMachine, threeMachines } from "./support.js";
+import { deleteStore, listStores, localStores, recoverStore } from "../../../src/durable/keys/index.ts";
+import { visitStore } from "../../../src/durable/keys/internal.ts";
+import { deleteQueue, listQueues, openQueue, retireDirectory } from "../../../src/durable/queue/index.ts";
+import type { TestNetworkOptions } from "../../../src/index.ts";
+import type { QueueTroubleEvent } from "../../../src/peer/api/events/queue-trouble-event.ts";
+import { deployment, layouts, oneMachine, threeMachines } from "./support.ts";
 
 async function started(options: TestNetworkOptions) {
   const all = await deployment(options);

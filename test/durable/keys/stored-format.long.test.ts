@@ -1,9 +1,9 @@
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 // The file has a snapshot, a transfer, a floor far ahead of the clock, later writes, a deletion and a held lock.
 test("the first format of a store's file opens whole", async () => {

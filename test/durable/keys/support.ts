@@ -1,12 +1,12 @@
 /** A test network whose peers have data directories. */
 
-import { type Keys, type KeysOptions, type ListOptions, openKeys } from "../../../src/durable/keys/index.js";
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
-import { queueOfStore } from "../../../src/durable/queue/model/store-name.js";
-import { createTestNetwork, type TestNetworkOptions, type TestPeerOptions } from "../../../src/index.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { diskOf } from "../../../src/sim/data-directory/virtual-disk.js";
-import { scheduleOf } from "../queue/support/world.js";
+import { type Keys, type KeysOptions, type ListOptions, openKeys } from "../../../src/durable/keys/index.ts";
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
+import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
+import { createTestNetwork, type TestNetworkOptions, type TestPeerOptions } from "../../../src/index.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { scheduleOf } from "../queue/support/world.ts";
 
 export const oneMachine = { dataDir: "a", peers: 2 };
 export const threeMachines = { dataDir: ["a", "b", "c"] };

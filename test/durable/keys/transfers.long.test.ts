@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { deployment, threeMachines } from "./support.js";
+import { deployment, threeMachines } from "./support.ts";
 
 test("a replica that leads after an absence fetches several pages of the keys that it has missed", async () => {
   const { network, peers, open, until, start, leader, contentOf } = await deployment(threeMachines);

@@ -1,8 +1,8 @@
 /** Retrying all failed jobs of a queue. */
 import { expect, test } from "vitest";
-import { retryAllFailed } from "../../../src/durable/queue-admin/actions.js";
-import { DirectoryWorld } from "../queue/support/directory-world.js";
-import { numbers } from "../queue/support/world.js";
+import { retryAllFailed } from "../../../src/durable/queue-admin/actions.ts";
+import { DirectoryWorld } from "../queue/support/directory-world.ts";
+import { numbers } from "../queue/support/world.ts";
 
 const waitMs = 8_000;
 

@@ -1,10 +1,10 @@
 /** The pages of jobs that the dashboard shows. */
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { listRange } from "../../../src/durable/queue-admin/pages.js";
-import { virtualWorld } from "../../integrations/bullmq/virtual-world.js";
-import { alone } from "../../integrations/bullmq/world.js";
-import { numbers, queueWorld } from "../queue/support/world.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { listRange } from "../../../src/durable/queue-admin/pages.ts";
+import { virtualWorld } from "../../integrations/bullmq/virtual-world.ts";
+import { alone } from "../../integrations/bullmq/world.ts";
+import { numbers, queueWorld } from "../queue/support/world.ts";
 
 async function pageOf(...args: Parameters<typeof listRange>) {
   const jobs = [];

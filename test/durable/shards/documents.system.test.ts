@@ -10,12 +10,12 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { findPostgres, startPostgres } from "../../../bench/systems/servers.js";
-import { openShards } from "../../../src/durable/shards/index.js";
-import { createPeer } from "../../../src/index.js";
-import { isInstalled } from "../../integrations/redis/redis-server.js";
-import { atFileEnd, closedAtEnd, killedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { inTime } from "../../support/patience.js";
+import { findPostgres, startPostgres } from "../../../bench/systems/servers.ts";
+import { openShards } from "../../../src/durable/shards/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { isInstalled } from "../../integrations/redis/redis-server.ts";
+import { atFileEnd, closedAtEnd, killedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { inTime } from "../../support/patience.ts";
 
 const example = "examples/documents.ts";
 const programs = findPostgres(undefined);

@@ -1,9 +1,9 @@
 /** Crashes, partitions and processes that disagree. */
 import { describe, expect, test } from "vitest";
-import { type OpenShard, openShards } from "../../../src/durable/shards/index.js";
-import { json } from "../../../src/index.js";
-import { peerWithWarnings } from "../../peer/api/membership/warnings.js";
-import { type Host, loadsOf, Rooms } from "./rooms.js";
+import { type OpenShard, openShards } from "../../../src/durable/shards/index.ts";
+import { json } from "../../../src/index.ts";
+import { peerWithWarnings } from "../../peer/api/membership/warnings.ts";
+import { type Host, loadsOf, Rooms } from "./rooms.ts";
 
 describe("after a crash", () => {
   test("the host's shards open from their last checkpoint, and the others keep their memory", async () => {

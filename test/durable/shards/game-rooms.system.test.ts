@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { openShards } from "../../../src/durable/shards/index.js";
-import { createPeer } from "../../../src/index.js";
-import { closedAtEnd, killedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { inTime } from "../../support/patience.js";
+import { openShards } from "../../../src/durable/shards/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { closedAtEnd, killedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { inTime } from "../../support/patience.ts";
 
 const keys = Array.from({ length: 30 }, (_, index) => `room-${index}`);
 

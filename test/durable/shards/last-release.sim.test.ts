@@ -3,13 +3,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { hasRelease, lastRelease } from "../../../tools/build/release.js";
-import { bundleRelease } from "../../../tools/checker/machines/release-library.js";
-import { addPeerOf, type ShardRelease } from "../../../tools/checker/shards/releases.js";
-import { type AddCandidate, runsAfterHealedClaim } from "../../peer/api/membership/healed-claim.js";
-import { Runs } from "../../peer/api/membership/runs.js";
-import { type Host, type HostPlan, loadsOf, Rooms } from "./rooms.js";
-import { callAll, networkOf, serve } from "./served.js";
+import { hasRelease, lastRelease } from "../../../tools/build/release.ts";
+import { bundleRelease } from "../../../tools/checker/machines/release-library.ts";
+import { addPeerOf, type ShardRelease } from "../../../tools/checker/shards/releases.ts";
+import { type AddCandidate, runsAfterHealedClaim } from "../../peer/api/membership/healed-claim.ts";
+import { Runs } from "../../peer/api/membership/runs.ts";
+import { type Host, type HostPlan, loadsOf, Rooms } from "./rooms.ts";
+import { callAll, networkOf, serve } from "./served.ts";
 
 describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.version}`, () => {
   let release: ShardRelease;

@@ -1,8 +1,8 @@
 /** `host` without `atLeast`. */
 import { expect, onTestFinished, test } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.js";
-import { openShards, type ShardsOptions } from "../../../src/durable/shards/index.js";
-import { createTestNetwork, type Peer, type TestNetworkOptions } from "../../../src/index.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { openShards, type ShardsOptions } from "../../../src/durable/shards/index.ts";
+import { createTestNetwork, type Peer, type TestNetworkOptions } from "../../../src/index.ts";
 
 const count = 6;
 

@@ -1,9 +1,9 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { openShards } from "../../../src/durable/shards/index.js";
-import { createPeer } from "../../../src/index.js";
-import { registerMetrics } from "../../../src/operate/admin/index.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+import { openShards } from "../../../src/durable/shards/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { registerMetrics } from "../../../src/operate/admin/index.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 test("a host's metrics count open shards, moves and failed opens, and outlast it", async () => {
   const peer = closedAtEnd(await createPeer());

@@ -1,9 +1,9 @@
 /** Graceful moves, and an application that fails in them. */
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import { type OpenShard, openShards } from "../../../src/durable/shards/index.js";
-import { createPeer, type HearsayError } from "../../../src/index.js";
-import { type Host, loadsOf, Rooms } from "./rooms.js";
+import { type OpenShard, openShards } from "../../../src/durable/shards/index.ts";
+import { createPeer, type HearsayError } from "../../../src/index.ts";
+import { type Host, loadsOf, Rooms } from "./rooms.ts";
 
 const never = new Promise<never>(() => {});
 const codesOf = ({ errors }: Host): string[] => errors.map(({ code }) => code);

@@ -6,10 +6,10 @@ import {
   openShards,
   type Shards,
   type ShardsOptions,
-} from "../../../src/durable/shards/index.js";
-import { Runtime } from "../../../src/durable/shards/runtime.js";
-import { createTestNetwork, type HearsayError, json, type Peer, type TestNetwork } from "../../../src/index.js";
-import { addPeerOf, type ShardRelease } from "../../../tools/checker/shards/releases.js";
+} from "../../../src/durable/shards/index.ts";
+import { Runtime } from "../../../src/durable/shards/runtime.ts";
+import { createTestNetwork, type HearsayError, json, type Peer, type TestNetwork } from "../../../src/index.ts";
+import { addPeerOf, type ShardRelease } from "../../../tools/checker/shards/releases.ts";
 
 /** A process that hosts the counters. */
 export interface Host {

@@ -1,11 +1,11 @@
 /** `serve` through deployments and faults. The checker mixes them at random. */
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.js";
-import { openShards, type StatefulCall } from "../../../src/durable/shards/index.js";
-import { createTestNetwork } from "../../../src/index.js";
-import { simulateServed } from "../../../tools/checker/shards/served-run.js";
-import { callAll, counter, keyAt, keys, networkOf, outcomeOf, type Server, serve } from "./served.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { openShards, type StatefulCall } from "../../../src/durable/shards/index.ts";
+import { createTestNetwork } from "../../../src/index.ts";
+import { simulateServed } from "../../../tools/checker/shards/served-run.ts";
+import { callAll, counter, keyAt, keys, networkOf, outcomeOf, type Server, serve } from "./served.ts";
 
 describe.each([
   ["one directory", ["a", "a", "a"]],

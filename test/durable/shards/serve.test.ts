@@ -1,12 +1,12 @@
 /** The rules of `serve` in one process. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.js";
-import { type HostOptions, type KeyHandler, openShards, type StatefulCall } from "../../../src/durable/shards/index.js";
-import { Runtime } from "../../../src/durable/shards/runtime.js";
-import { StateStore } from "../../../src/durable/shards/state-store.js";
-import { StoredKey } from "../../../src/durable/shards/stored-key.js";
-import { AnswerError, createPeer, json } from "../../../src/index.js";
-import { counter, networkOf, outcomeOf, serve } from "./served.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { type HostOptions, type KeyHandler, openShards, type StatefulCall } from "../../../src/durable/shards/index.ts";
+import { Runtime } from "../../../src/durable/shards/runtime.ts";
+import { StateStore } from "../../../src/durable/shards/state-store.ts";
+import { StoredKey } from "../../../src/durable/shards/stored-key.ts";
+import { AnswerError, createPeer, json } from "../../../src/index.ts";
+import { counter, networkOf, outcomeOf, serve } from "./served.ts";
 
 async function start<State = number>(handler?: KeyHandler<State>, options?: HostOptions) {
   const network = await networkOf("data");

@@ -1,8 +1,8 @@
 /** Rooms whose hosts call `serve`, on a test network with data directories. */
 import { onTestFinished } from "vitest";
-import { type HostOptions, type KeyHandler, openShards, type Shards } from "../../../src/durable/shards/index.js";
-import { Runtime } from "../../../src/durable/shards/runtime.js";
-import { createTestNetwork, type HearsayError, json, type Peer, type TestNetwork } from "../../../src/index.js";
+import { type HostOptions, type KeyHandler, openShards, type Shards } from "../../../src/durable/shards/index.ts";
+import { Runtime } from "../../../src/durable/shards/runtime.ts";
+import { createTestNetwork, type HearsayError, json, type Peer, type TestNetwork } from "../../../src/index.ts";
 
 /** A process that serves the rooms. */
 export interface Server {

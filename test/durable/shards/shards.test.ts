@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { assign, shardOfKey } from "../../../src/durable/shards/assignment.js";
-import { openShards } from "../../../src/durable/shards/index.js";
-import { AnswerError, createTestNetwork, json } from "../../../src/index.js";
-import { loadsOf, Rooms } from "./rooms.js";
+import { assign, shardOfKey } from "../../../src/durable/shards/assignment.ts";
+import { openShards } from "../../../src/durable/shards/index.ts";
+import { AnswerError, createTestNetwork, json } from "../../../src/index.ts";
+import { loadsOf, Rooms } from "./rooms.ts";
 
 test("shards pass their checkpoints on while a host joins and another drains", async () => {
   const rooms = await Rooms.start({ count: 5 });

@@ -1,9 +1,9 @@
 /** One host that stalls or can't open its shards harms only its own work. */
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import type { OpenShard, Shard } from "../../../src/durable/shards/index.js";
-import { Runtime } from "../../../src/durable/shards/runtime.js";
-import { type Host, loadsOf, Rooms } from "./rooms.js";
+import type { OpenShard, Shard } from "../../../src/durable/shards/index.ts";
+import { Runtime } from "../../../src/durable/shards/runtime.ts";
+import { type Host, loadsOf, Rooms } from "./rooms.ts";
 
 const patient = { maxPauseMs: 30_000 };
 const never = new Promise<never>(() => {});

@@ -2,10 +2,10 @@ import { Bus } from "@boringnode/bus";
 import { BentoCache, bentostore } from "bentocache";
 import { memoryDriver } from "bentocache/drivers/memory";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { HearsayTransport, hearsayBusDriver } from "../../../src/integrations/adapters/bentocache.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { HearsayTransport, hearsayBusDriver } from "../../../src/integrations/adapters/bentocache.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 let here: Peer;
 let there: Peer;

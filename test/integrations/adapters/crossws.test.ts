@@ -3,11 +3,11 @@ import nodeAdapter from "crossws/adapters/node";
 import type { SyncMessage } from "crossws/sync";
 import WebSocket from "crossws/websocket";
 import { expect, test } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { hearsay } from "../../../src/integrations/adapters/crossws.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { atEnd, closedAtEnd } from "../../support/cleanup.js";
-import { serve } from "../../support/ports.js";
+import type { Peer } from "../../../src/index.ts";
+import { hearsay } from "../../../src/integrations/adapters/crossws.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { atEnd, closedAtEnd } from "../../support/cleanup.ts";
+import { serve } from "../../support/ports.ts";
 
 /** A server whose clients are all in one chat. */
 async function startServer(peer: Peer) {

@@ -4,17 +4,17 @@ import { ServiceBroker } from "moleculer";
 import cron from "node-cron";
 import { BehaviorSubject, defer, firstValueFrom, lastValueFrom, NEVER, Subject } from "rxjs";
 import { describe, expect, test, vi } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { HearsayTransport } from "../../../src/integrations/adapters/bentocache.js";
-import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.js";
-import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.js";
-import { mqemitter } from "../../../src/integrations/adapters/mqemitter.js";
-import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.js";
-import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.js";
-import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.js";
-import { stateOf } from "../../support/api/api-world.js";
-import { linkedPeers, startTestPeer } from "../../support/api/loopback.js";
-import { atEnd, closedAtEnd } from "../../support/cleanup.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { HearsayTransport } from "../../../src/integrations/adapters/bentocache.ts";
+import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.ts";
+import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.ts";
+import { mqemitter } from "../../../src/integrations/adapters/mqemitter.ts";
+import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.ts";
+import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.ts";
+import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.ts";
+import { stateOf } from "../../support/api/api-world.ts";
+import { linkedPeers, startTestPeer } from "../../support/api/loopback.ts";
+import { atEnd, closedAtEnd } from "../../support/cleanup.ts";
 
 /** A drain that waited for its timeout would outlast the test. */
 const unlimited = { timeoutMs: 3_600_000 };

@@ -5,16 +5,16 @@
 import { Queue, Worker } from "bullmq";
 import { Server } from "socket.io";
 import { expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { HearsayTransport } from "../../../src/integrations/adapters/bentocache.js";
-import { mqemitter } from "../../../src/integrations/adapters/mqemitter.js";
-import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.js";
-import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.js";
-import { createAdapter, Emitter } from "../../../src/integrations/adapters/socket.io.js";
-import { createTestBackendFactory } from "../../../src/integrations/bullmq/test/index.js";
-import { createAdmin } from "../../../src/operate/admin/index.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { HearsayTransport } from "../../../src/integrations/adapters/bentocache.ts";
+import { mqemitter } from "../../../src/integrations/adapters/mqemitter.ts";
+import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.ts";
+import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.ts";
+import { createAdapter, Emitter } from "../../../src/integrations/adapters/socket.io.ts";
+import { createTestBackendFactory } from "../../../src/integrations/bullmq/test/index.ts";
+import { createAdmin } from "../../../src/operate/admin/index.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 const twoPeers = async () => (await linkedPeers(2)) as [Peer, Peer];
 

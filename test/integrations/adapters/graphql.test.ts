@@ -1,9 +1,9 @@
 import { buildSchema, parse, subscribe } from "graphql";
 import { withFilter } from "graphql-subscriptions";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.js";
-import { startTestPeer } from "../../support/api/loopback.js";
+import type { Peer } from "../../../src/index.ts";
+import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
 
 let first: Peer;
 let second: Peer;

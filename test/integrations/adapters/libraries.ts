@@ -15,15 +15,15 @@ import { type Context, ServiceBroker, Transporters } from "moleculer";
 import { lastValueFrom } from "rxjs";
 import { Server } from "socket.io";
 import { io as connect } from "socket.io-client";
-import type { Peer } from "../../../src/index.js";
-import { hearsayBusDriver } from "../../../src/integrations/adapters/bentocache.js";
-import { hearsay } from "../../../src/integrations/adapters/crossws.js";
-import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.js";
-import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.js";
-import { type MQEmitter, mqemitter } from "../../../src/integrations/adapters/mqemitter.js";
-import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.js";
-import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.js";
-import { createAdapter } from "../../../src/integrations/adapters/socket.io.js";
+import type { Peer } from "../../../src/index.ts";
+import { hearsayBusDriver } from "../../../src/integrations/adapters/bentocache.ts";
+import { hearsay } from "../../../src/integrations/adapters/crossws.ts";
+import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.ts";
+import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.ts";
+import { type MQEmitter, mqemitter } from "../../../src/integrations/adapters/mqemitter.ts";
+import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.ts";
+import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.ts";
+import { createAdapter } from "../../../src/integrations/adapters/socket.io.ts";
 
 /** A peer, or the port of a Redis server on loopback. */
 export type Carrier = Peer | number;

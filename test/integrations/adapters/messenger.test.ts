@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { beforeEach, expect, test } from "vitest";
-import { createTestNetwork, type Peer, type TestNetwork } from "../../../src/index.js";
-import { Messenger } from "../../../src/integrations/adapters/messenger.js";
-import { stateOf } from "../../support/api/api-world.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+import { createTestNetwork, type Peer, type TestNetwork } from "../../../src/index.ts";
+import { Messenger } from "../../../src/integrations/adapters/messenger.ts";
+import { stateOf } from "../../support/api/api-world.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 let network: TestNetwork;
 let sender: Peer;

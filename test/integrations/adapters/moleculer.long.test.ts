@@ -5,10 +5,10 @@ import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type BrokerOptions, type Context, Errors, ServiceBroker, type ServiceSchema } from "moleculer";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { HearsayDiscoverer, HearsayTransporter } from "../../../src/integrations/adapters/moleculer.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { patienceMs } from "../../support/patience.js";
+import type { Peer } from "../../../src/index.ts";
+import { HearsayDiscoverer, HearsayTransporter } from "../../../src/integrations/adapters/moleculer.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 /** Heartbeats are off, so any detected death comes from Hearsay and not from Moleculer. */
 const silent: BrokerOptions = { logger: false, heartbeatInterval: 0, namespace: "test" };

@@ -1,7 +1,7 @@
 import { ServiceBroker } from "moleculer";
 import { expect, test } from "vitest";
-import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.js";
-import { linkedPeers } from "../../support/api/loopback.js";
+import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
 
 test("a broker calls an action of a broker in another process", async () => {
   const brokers = (await linkedPeers(2)).map(

@@ -5,11 +5,11 @@ import { duplexPair } from "node:stream";
 import { Aedes } from "aedes";
 import { generate, type Packet, parser } from "mqtt-packet";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { type MQEmitter, type MQEmitterOptions, mqemitter } from "../../../src/integrations/adapters/mqemitter.js";
-import { stateOf } from "../../support/api/api-world.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { type MQEmitter, type MQEmitterOptions, mqemitter } from "../../../src/integrations/adapters/mqemitter.ts";
+import { stateOf } from "../../support/api/api-world.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 const require = createRequire(import.meta.url);
 

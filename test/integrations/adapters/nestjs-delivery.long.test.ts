@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { concatMap, from, lastValueFrom, NEVER, of, startWith, tap, toArray } from "rxjs";
 import { beforeEach, expect, test } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { burst, compute } from "./slow-handlers.js";
+import type { Peer } from "../../../src/index.ts";
+import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { burst, compute } from "./slow-handlers.ts";
 
 let here: Peer;
 let there: Peer;

@@ -15,18 +15,18 @@ import {
 } from "@nestjs/microservices";
 import { defer, from, lastValueFrom, NEVER, of, toArray } from "rxjs";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { createPeer, createTestNetwork, type Peer } from "../../../src/index.js";
+import { createPeer, createTestNetwork, type Peer } from "../../../src/index.ts";
 import {
   ClientHearsay,
   type HearsayContext,
   type HearsayServerOptions,
   hearsayTransport,
   ServerHearsay,
-} from "../../../src/integrations/adapters/nestjs.js";
-import { stateOf } from "../../support/api/api-world.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { patienceMs } from "../../support/patience.js";
+} from "../../../src/integrations/adapters/nestjs.ts";
+import { stateOf } from "../../support/api/api-world.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 /** What controllers have heard: `server event`. */
 const heard: string[] = [];

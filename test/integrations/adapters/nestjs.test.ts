@@ -1,8 +1,8 @@
 import "reflect-metadata";
 import { lastValueFrom } from "rxjs";
 import { expect, test } from "vitest";
-import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.js";
-import { linkedPeers } from "../../support/api/loopback.js";
+import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
 
 test("a client gets the reply of a server in another process", async () => {
   const [here, there] = await linkedPeers(2);

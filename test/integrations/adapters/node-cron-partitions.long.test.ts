@@ -1,7 +1,7 @@
 /** What keeps a run of node-cron to one side of a partition. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { createTestNetwork, type TestNetworkOptions } from "../../../src/index.js";
-import { HearsayRunCoordinator, type RunCoordinatorOptions } from "../../../src/integrations/adapters/node-cron.js";
+import { createTestNetwork, type TestNetworkOptions } from "../../../src/index.ts";
+import { HearsayRunCoordinator, type RunCoordinatorOptions } from "../../../src/integrations/adapters/node-cron.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout"] }));
 afterEach(() => void vi.useRealTimers());

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import cron from "node-cron";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { createPeer, createTestNetwork, type TestNetwork } from "../../../src/index.js";
-import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.js";
-import { stateOf } from "../../support/api/api-world.js";
-import { atEnd } from "../../support/cleanup.js";
+import { createPeer, createTestNetwork, type TestNetwork } from "../../../src/index.ts";
+import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.ts";
+import { stateOf } from "../../support/api/api-world.ts";
+import { atEnd } from "../../support/cleanup.ts";
 
 const runs = Array.from({ length: 30 }, (_, index) => `backup:${index}`);
 

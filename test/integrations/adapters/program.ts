@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import cron from "node-cron";
 import { lastValueFrom, of, toArray } from "rxjs";
 import { Server } from "socket.io";
-import { createPeer } from "../../../src/index.js";
-import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.js";
-import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.js";
-import { createAdapter } from "../../../src/integrations/adapters/socket.io.js";
-import { libraries, libraryNames } from "./libraries.js";
+import { createPeer } from "../../../src/index.ts";
+import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.ts";
+import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.ts";
+import { createAdapter } from "../../../src/integrations/adapters/socket.io.ts";
+import { libraries, libraryNames } from "./libraries.ts";
 
 /** A test's command: send a string of the given size through a library, or make Socket.IO and NestJS requests. */
 export type Order = { readonly library: string; readonly label: string; readonly bytes: number } | "request";

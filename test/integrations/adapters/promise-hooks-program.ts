@@ -2,10 +2,10 @@
 import { executionAsyncId } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import cron from "node-cron";
-import { createPeer } from "../../../src/index.js";
-import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.js";
-import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.js";
-import { libraries, libraryNames } from "./libraries.js";
+import { createPeer } from "../../../src/index.ts";
+import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.ts";
+import { HearsayRunCoordinator } from "../../../src/integrations/adapters/node-cron.ts";
+import { libraries, libraryNames } from "./libraries.ts";
 
 /** With promise hooks, each continuation gets an async id of its own. */
 async function countTrackedAwaits(): Promise<number> {

@@ -3,8 +3,8 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { build } from "rolldown";
 import { beforeAll, expect, test } from "vitest";
-import { isPackage } from "../../../tools/build/packages.js";
-import { others, type Runtime } from "../../environments/runtimes.js";
+import { isPackage } from "../../../tools/build/packages.ts";
+import { others, type Runtime } from "../../environments/runtimes.ts";
 
 const file = "test/integrations/adapters/versions/promise-hooks/dist/program.mjs";
 const runtimes: Record<string, Runtime> = { "Node.js": [process.execPath], ...others };

@@ -1,10 +1,10 @@
 import { Cacheable } from "cacheable";
 import { type Message, Qified } from "qified";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { virtualStage } from "./stages.js";
+import type { Peer } from "../../../src/index.ts";
+import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { virtualStage } from "./stages.ts";
 
 let here: Peer;
 let there: Peer;

@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Server } from "socket.io";
 import { expect, test } from "vitest";
-import { createTestNetwork, type Peer, type TestNetwork } from "../../../src/index.js";
-import { createAdapter } from "../../../src/integrations/adapters/socket.io.js";
-import { stateOf } from "../../support/api/api-world.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { Servers } from "./socket.io-servers.js";
+import { createTestNetwork, type Peer, type TestNetwork } from "../../../src/index.ts";
+import { createAdapter } from "../../../src/integrations/adapters/socket.io.ts";
+import { stateOf } from "../../support/api/api-world.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { Servers } from "./socket.io-servers.ts";
 
 const serverAt = (peer: Peer): Server => new Server({ adapter: createAdapter(peer, { requestsTimeout: 20 }) });
 

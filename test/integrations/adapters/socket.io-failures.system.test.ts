@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { io as connect } from "socket.io-client";
 import { beforeAll, expect, test } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { killedAtEnd } from "../../support/cleanup.js";
-import { patienceMs } from "../../support/patience.js";
-import { Servers, until } from "./socket.io-servers.js";
-import { virtualStage } from "./stages.js";
+import type { Peer } from "../../../src/index.ts";
+import { killedAtEnd } from "../../support/cleanup.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { Servers, until } from "./socket.io-servers.ts";
+import { virtualStage } from "./stages.ts";
 
 const servers = new Servers();
 beforeAll(async () => {

@@ -2,9 +2,9 @@
 
 import { MessageType } from "socket.io-adapter";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Recovery } from "../../../src/integrations/adapters/socket.io/recovery.js";
-import { Emitter } from "../../../src/integrations/adapters/socket.io.js";
-import { type Place, Servers, until, type Visitor } from "./socket.io-servers.js";
+import { Recovery } from "../../../src/integrations/adapters/socket.io/recovery.ts";
+import { Emitter } from "../../../src/integrations/adapters/socket.io.ts";
+import { type Place, Servers, until, type Visitor } from "./socket.io-servers.ts";
 
 let servers: Servers;
 

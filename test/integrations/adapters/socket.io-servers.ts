@@ -5,10 +5,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type DefaultEventsMap, Server, type ServerOptions, type Socket } from "socket.io";
 import { type Socket as Client, io as connect, type ManagerOptions, type SocketOptions } from "socket.io-client";
-import { createPeer, type Peer } from "../../../src/index.js";
-import { createAdapter } from "../../../src/integrations/adapters/socket.io.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { patienceMs, until as untilTrue } from "../../support/patience.js";
+import { createPeer, type Peer } from "../../../src/index.ts";
+import { createAdapter } from "../../../src/integrations/adapters/socket.io.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { patienceMs, until as untilTrue } from "../../support/patience.ts";
 
 type AnyServer = Server<DefaultEventsMap, DefaultEventsMap, DefaultEventsMap, unknown>;
 export type AnySocket = Socket<DefaultEventsMap, DefaultEventsMap, DefaultEventsMap, unknown>;

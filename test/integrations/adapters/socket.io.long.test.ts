@@ -1,9 +1,9 @@
 import { createServer } from "node:http";
 import { Server } from "socket.io";
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { createAdapter, Emitter, type HearsayAdapter } from "../../../src/integrations/adapters/socket.io.js";
-import { Servers, until, type Visitor } from "./socket.io-servers.js";
+import { createPeer } from "../../../src/index.ts";
+import { createAdapter, Emitter, type HearsayAdapter } from "../../../src/integrations/adapters/socket.io.ts";
+import { Servers, until, type Visitor } from "./socket.io-servers.ts";
 
 const servers = new Servers();
 beforeAll(async () => {

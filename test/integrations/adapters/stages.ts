@@ -2,11 +2,11 @@
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { vi } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { atEnd, closedAtEnd } from "../../support/cleanup.js";
-import { patienceMs, until } from "../../support/patience.js";
-import { serve } from "../../support/ports.js";
-import type { Carrier } from "./libraries.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { atEnd, closedAtEnd } from "../../support/cleanup.ts";
+import { patienceMs, until } from "../../support/patience.ts";
+import { serve } from "../../support/ports.ts";
+import type { Carrier } from "./libraries.ts";
 
 /** The carrier of one member. */
 export interface Place {

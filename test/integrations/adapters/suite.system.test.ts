@@ -4,10 +4,10 @@
  */
 import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
-import { patienceMs } from "../../support/patience.js";
-import { hasRedisServer, startRedisServer } from "../redis/redis-server.js";
-import { type Library, type LibraryName, libraries, libraryNames, type Member } from "./libraries.js";
-import { type Place, redisStage, type Stage, virtualStage } from "./stages.js";
+import { patienceMs } from "../../support/patience.ts";
+import { hasRedisServer, startRedisServer } from "../redis/redis-server.ts";
+import { type Library, type LibraryName, libraries, libraryNames, type Member } from "./libraries.ts";
+import { type Place, redisStage, type Stage, virtualStage } from "./stages.ts";
 
 interface Actor extends Member {
   readonly name: string;

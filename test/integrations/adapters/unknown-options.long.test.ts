@@ -1,14 +1,14 @@
 import { beforeAll, expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { hearsayBusDriver } from "../../../src/integrations/adapters/bentocache.js";
-import { hearsay } from "../../../src/integrations/adapters/crossws.js";
-import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.js";
-import { HearsayDiscoverer } from "../../../src/integrations/adapters/moleculer.js";
-import { mqemitter } from "../../../src/integrations/adapters/mqemitter.js";
-import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.js";
-import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.js";
-import { createAdapter, Emitter } from "../../../src/integrations/adapters/socket.io.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { hearsayBusDriver } from "../../../src/integrations/adapters/bentocache.ts";
+import { hearsay } from "../../../src/integrations/adapters/crossws.ts";
+import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.ts";
+import { HearsayDiscoverer } from "../../../src/integrations/adapters/moleculer.ts";
+import { mqemitter } from "../../../src/integrations/adapters/mqemitter.ts";
+import { ClientHearsay, ServerHearsay } from "../../../src/integrations/adapters/nestjs.ts";
+import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.ts";
+import { createAdapter, Emitter } from "../../../src/integrations/adapters/socket.io.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 let peer: Peer;
 beforeAll(async () => {

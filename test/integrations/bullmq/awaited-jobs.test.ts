@@ -1,9 +1,9 @@
 /** Drains of a process whose jobs call `waitUntilFinished` for jobs that the same process must run. */
 import { expect, test } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { bullOn } from "./world.js";
+import { createPeer } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { bullOn } from "./world.ts";
 
 /** The job "order" is running, and awaits three parcels in turn once the drain has paused their worker. */
 async function shop() {

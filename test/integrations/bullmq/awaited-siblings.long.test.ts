@@ -1,11 +1,11 @@
 /** Which of BullMQ's jobs a drain starts besides those that `waitUntilFinished` awaits. */
 import { expect, test } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { extensionKey } from "../../../src/peer/api/extension.js";
-import { numbers } from "../../durable/queue/support/world.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { bullOn } from "./world.js";
+import { createPeer } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { extensionKey } from "../../../src/peer/api/extension.ts";
+import { numbers } from "../../durable/queue/support/world.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { bullOn } from "./world.ts";
 
 /**
  * Runs one order, which adds parcels, and drains when the order calls `drain`. The queue of the parcels is paused until

@@ -3,11 +3,11 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FlowProducer } from "bullmq";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createPeer } from "../../../src/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { alone, bullOn, bullPeers } from "./world.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { alone, bullOn, bullPeers } from "./world.ts";
 
 const never = () => new Promise(() => {});
 

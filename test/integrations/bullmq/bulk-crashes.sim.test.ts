@@ -1,6 +1,6 @@
 /** `addBulk` stores all of its jobs or none, also if a process crashes between its pages. */
 import { expect, test } from "vitest";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
 
 /** Five of these fill a page. */
 const large = "x".repeat(50_000);

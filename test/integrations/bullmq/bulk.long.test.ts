@@ -1,7 +1,7 @@
 /** `addBulk` stores all of its jobs or none. */
 import { expect, test } from "vitest";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
-import { alone } from "./world.js";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
+import { alone } from "./world.ts";
 
 /** Five of these fill a page. */
 const large = "x".repeat(50_000);

@@ -1,8 +1,8 @@
 /** Completed jobs are evicted before new ones are refused, and the queues of a process share its heap. */
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
-import { alone } from "./world.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
+import { alone } from "./world.ts";
 
 /** The queues' share of this heap holds about 38 jobs with the payload `mail`. */
 const smallHeap = 2_000_000;

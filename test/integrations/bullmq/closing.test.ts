@@ -1,8 +1,8 @@
 /** Closing BullMQ's objects always ends, and the process may be killed right afterwards. */
 import { expect, test } from "vitest";
-import { closeWaitMs } from "../../../src/integrations/bullmq/close-deadline.js";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
-import { alone } from "./world.js";
+import { closeWaitMs } from "../../../src/integrations/bullmq/close-deadline.ts";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
+import { alone } from "./world.ts";
 
 test.each(["crash", "freeze"] as const)(
   "a worker closes after a %s of the only replica, and reports the job whose result is unsaved",

@@ -1,7 +1,7 @@
 /** A value that is too long to store is cut, and says so. */
 import { expect, test } from "vitest";
-import { virtualWorld } from "./virtual-world.js";
-import { alone } from "./world.js";
+import { virtualWorld } from "./virtual-world.ts";
+import { alone } from "./world.ts";
 
 async function running(data: unknown = 0, opts = {}) {
   const { until, start } = await virtualWorld();

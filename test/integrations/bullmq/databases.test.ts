@@ -3,12 +3,12 @@ import { FlowProducer, Queue, QueueEvents, Worker } from "bullmq";
 import { Cluster, Redis } from "ioredis";
 import { createClient } from "redis";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { listQueues, openQueue } from "../../../src/durable/queue/index.js";
-import { createBackendFactory, moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { redisAddressOf } from "../../../src/integrations/bullmq/redis-address.js";
-import { createTestBackendFactory } from "../../../src/integrations/bullmq/test/index.js";
-import { virtualWorld } from "./virtual-world.js";
-import { alone, bullOn } from "./world.js";
+import { listQueues, openQueue } from "../../../src/durable/queue/index.ts";
+import { createBackendFactory, moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { redisAddressOf } from "../../../src/integrations/bullmq/redis-address.ts";
+import { createTestBackendFactory } from "../../../src/integrations/bullmq/test/index.ts";
+import { virtualWorld } from "./virtual-world.ts";
+import { alone, bullOn } from "./world.ts";
 
 /** A store, and a function that starts a process of one database. */
 async function tenants() {

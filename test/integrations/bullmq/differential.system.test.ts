@@ -1,9 +1,9 @@
 /** BullMQ behaves on Hearsay as it does on a real Redis. */
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import { hasRedisServer, startRedisServer } from "../redis/redis-server.js";
-import { testRandomCalls } from "./random-calls.js";
-import { bullOn, bullPeers } from "./world.js";
+import { hasRedisServer, startRedisServer } from "../redis/redis-server.ts";
+import { testRandomCalls } from "./random-calls.ts";
+import { bullOn, bullPeers } from "./world.ts";
 
 /** Programs whose calls overlap, so that only their outcome can be compared. */
 const programs: Record<string, (bull: ReturnType<typeof bullOn>) => Promise<unknown>> = {

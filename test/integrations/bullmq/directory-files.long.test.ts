@@ -1,13 +1,13 @@
 /** The files of BullMQ's queues in a data directory. */
 import { readdirSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DiskFile } from "../../../src/durable/queue/file/disk-file.js";
-import { localQueues, openQueue } from "../../../src/durable/queue/index.js";
-import { createPeer, type Peer, type PeerOptions } from "../../../src/index.js";
-import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { bullOn } from "./world.js";
+import { DiskFile } from "../../../src/durable/queue/file/disk-file.ts";
+import { localQueues, openQueue } from "../../../src/durable/queue/index.ts";
+import { createPeer, type Peer, type PeerOptions } from "../../../src/index.ts";
+import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { bullOn } from "./world.ts";
 
 const filesIn = (folder: string) => readdirSync(folder).filter((file) => file.endsWith(".queue"));
 const bullOf = (peer: Peer, options?: BackendOptions) => bullOn(createBackendFactory(peer, options));

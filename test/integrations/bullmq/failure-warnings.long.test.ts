@@ -1,9 +1,9 @@
 /** Where the warning about a failed job says that its processor has thrown. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { alone, bullOn } from "./world.js";
+import { createPeer } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { alone, bullOn } from "./world.ts";
 
 test.each([
   ["a process warning", 1, /will not be retried: no mailbox for \[payload\].*\n {4}at .*findMailbox .*\n {4}at /],

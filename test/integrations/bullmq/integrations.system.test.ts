@@ -9,9 +9,9 @@ import { NestFactory } from "@nestjs/core";
 import { setDefaultBackendFactory } from "bullmq";
 import express from "express";
 import { expect, onTestFinished, test } from "vitest";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { hasBrowser, launchBrowser, watchedPage } from "../../web/browser.js";
-import { alone, bullPeers } from "./world.js";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "../../web/browser.ts";
+import { alone, bullPeers } from "./world.ts";
 
 test("@nestjs/bullmq runs a processor, and closes with its application", async () => {
   const [{ factory, events, peer }] = await bullPeers(alone);

@@ -1,9 +1,9 @@
 /** The usual shutdown of a BullMQ application: it closes its workers, and exits without a drain. */
 import { Queue, Worker } from "bullmq";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { virtualWorld } from "./virtual-world.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { virtualWorld } from "./virtual-world.ts";
 
 /** Three old machines with two workers each and one job, and three new machines. */
 async function blueAndGreen() {

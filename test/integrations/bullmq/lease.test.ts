@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { factoryOf } from "../../../src/integrations/bullmq/factory.js";
-import { leasesOn } from "../../../src/integrations/bullmq/lease.js";
+import { factoryOf } from "../../../src/integrations/bullmq/factory.ts";
+import { leasesOn } from "../../../src/integrations/bullmq/lease.ts";
 
 test("the last release secures the queues, even after a backend was refused", async () => {
   const queues = { peer: {}, hooks: { peer: () => ({ isObserver: true }) }, secure: vi.fn() };

@@ -1,7 +1,7 @@
 /** Delays, listings and outages, in virtual time. `differential.system.test.ts` compares the first two with a real Redis. */
 import { expect, test } from "vitest";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
-import { alone } from "./world.js";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
+import { alone } from "./world.ts";
 
 test("a due job stays delayed until a worker asks for a job, and a failover keeps waiting and delayed jobs apart", async () => {
   const { network, until, cluster } = await virtualWorld();

@@ -1,6 +1,6 @@
 /** Jobs that were stored under higher limits are not deleted because a process with lower ones loads them. */
 import { expect, test } from "vitest";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
 
 /** The queues' share of this heap holds about 35 finished jobs with the payload `mail`. */
 const smallHeap = 2_000_000;

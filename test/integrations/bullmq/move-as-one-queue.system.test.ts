@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createRedisBackend } from "bullmq";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
 import {
   addNumbers,
   dataOf,
@@ -17,8 +17,8 @@ import {
   open,
   runAll,
   startServers,
-} from "./move-world.js";
-import { bullOn } from "./world.js";
+} from "./move-world.ts";
+import { bullOn } from "./world.ts";
 
 const directions = [
   ["Redis", "Hearsay"],

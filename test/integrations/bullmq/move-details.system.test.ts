@@ -1,7 +1,7 @@
 /** A move keeps the order, the options and the times that one queue would have had. */
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { crashMove, dataOf, day, dueBefore, hasServers, listed, open, startServers } from "./move-world.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { crashMove, dataOf, day, dueBefore, hasServers, listed, open, startServers } from "./move-world.ts";
 
 beforeAll(startServers);
 

@@ -1,7 +1,7 @@
 /** A move deletes a duplicate only for a job that takes its place, and only if one queue would have dropped it. */
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { dataOf, day, dueBefore, hasServers, numbers, open, startServers } from "./move-world.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { dataOf, day, dueBefore, hasServers, numbers, open, startServers } from "./move-world.ts";
 
 beforeAll(startServers);
 

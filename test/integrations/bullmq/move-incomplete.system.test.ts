@@ -1,9 +1,9 @@
 /** A move that can't finish leaves a side running, and one that has finished stays finished. */
 import { createRedisBackend, FlowProducer } from "bullmq";
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { startRedisServer } from "../redis/redis-server.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { startRedisServer } from "../redis/redis-server.ts";
 import {
   addNumbers,
   connections,
@@ -17,8 +17,8 @@ import {
   open,
   runAll,
   startServers,
-} from "./move-world.js";
-import { alone, bullOn, bullPeers } from "./world.js";
+} from "./move-world.ts";
+import { alone, bullOn, bullPeers } from "./world.ts";
 
 const leapDay = { pattern: "0 0 29 2 *" };
 const deleted = { opts: { removeOnComplete: true } };

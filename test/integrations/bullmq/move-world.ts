@@ -2,11 +2,11 @@
 import { tmpdir } from "node:os";
 import { createPostgresBackend, createRedisBackend } from "bullmq";
 import { expect } from "vitest";
-import { findPostgres, startPostgres } from "../../../bench/systems/servers.js";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { atFileEnd } from "../../support/cleanup.js";
-import { hasRedisServer, isInstalled, startRedisServer } from "../redis/redis-server.js";
-import { alone, bullOn, bullPeers } from "./world.js";
+import { findPostgres, startPostgres } from "../../../bench/systems/servers.ts";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { atFileEnd } from "../../support/cleanup.ts";
+import { hasRedisServer, isInstalled, startRedisServer } from "../redis/redis-server.ts";
+import { alone, bullOn, bullPeers } from "./world.ts";
 
 const programs = findPostgres(undefined);
 export const hasServers = hasRedisServer && isInstalled("postgresql", `${programs}/postgres`, "--version");

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { FlowProducer } from "bullmq";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { closedAtEnd, killedAtEnd } from "../../support/cleanup.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { closedAtEnd, killedAtEnd } from "../../support/cleanup.ts";
 import {
   addNumbers,
   connections,
@@ -21,10 +21,10 @@ import {
   numbers,
   open,
   startServers,
-} from "./move-world.js";
-import { bullProject } from "./project.js";
-import { jobsOf } from "./virtual-world.js";
-import { alone, bullPeers } from "./world.js";
+} from "./move-world.ts";
+import { bullProject } from "./project.ts";
+import { jobsOf } from "./virtual-world.ts";
+import { alone, bullPeers } from "./world.ts";
 
 const complete = { isComplete: true, left: nothing, skipped: [], deduplicated: [] };
 

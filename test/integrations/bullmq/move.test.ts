@@ -1,7 +1,7 @@
 /** `moveQueue` between two queues on Hearsay, in virtual time. The system tests move to and from Redis and PostgreSQL. */
 import { expect, test, vi } from "vitest";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
 
 const hourMs = 3_600_000;
 

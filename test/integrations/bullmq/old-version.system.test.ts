@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { describe, expect, test } from "vitest";
-import { tempFolder } from "../../support/cleanup.js";
-import { patienceMs } from "../../support/patience.js";
-import { bullProject, linkPackage } from "./project.js";
+import { tempFolder } from "../../support/cleanup.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { bullProject, linkPackage } from "./project.ts";
 
 const folder = "test/integrations/adapters/versions/unsupported";
 const old = `${folder}/node_modules`;

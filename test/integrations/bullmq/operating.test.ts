@@ -1,9 +1,9 @@
 /** BullMQ's jobs and schedulers, as the tools for operators see and change them. */
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { jobWithOptions, schedulesWithTiming } from "../../../src/durable/queue-admin/details.js";
-import { addJob } from "../../../src/durable/queue-admin/pages.js";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { jobWithOptions, schedulesWithTiming } from "../../../src/durable/queue-admin/details.ts";
+import { addJob } from "../../../src/durable/queue-admin/pages.ts";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
 
 async function scene() {
   const { until, start } = await virtualWorld();

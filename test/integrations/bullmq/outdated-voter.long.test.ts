@@ -1,9 +1,9 @@
 /** A worker reports to a voter that has missed its claim, and has no majority to learn of it from. */
 import { Queue, Worker } from "bullmq";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { virtualWorld } from "./virtual-world.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { virtualWorld } from "./virtual-world.ts";
 
 test.each([
   ["has never had the job", false],

@@ -1,7 +1,7 @@
 /** An application of BullMQ in a folder of its own, with the built package. */
 import { mkdirSync, symlinkSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { projectWith } from "../../environments/project.js";
+import { projectWith } from "../../environments/project.ts";
 
 /** Makes a package of this repository's `node_modules`, or of another one, available in a folder. */
 export function linkPackage(folder: string, name: string, from = "node_modules"): void {

@@ -5,9 +5,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Job, QueueEventsProducer, UnrecoverableError } from "bullmq";
 import { expect, test } from "vitest";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { hasRedisServer, startRedisServer } from "../redis/redis-server.js";
-import { bullOn, bullPeers } from "./world.js";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { hasRedisServer, startRedisServer } from "../redis/redis-server.ts";
+import { bullOn, bullPeers } from "./world.ts";
 
 const hourMs = 3_600_000;
 const states = ["waiting", "prioritized", "delayed", "active", "completed", "failed"] as const;

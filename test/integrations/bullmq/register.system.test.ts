@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createPeer } from "../../../src/index.js";
-import { others, type Runtime } from "../../environments/runtimes.js";
-import { closedAtEnd, killedAtEnd } from "../../support/cleanup.js";
-import { freePorts } from "../../support/ports.js";
-import { bullProject, linkPackage } from "./project.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { others, type Runtime } from "../../environments/runtimes.ts";
+import { closedAtEnd, killedAtEnd } from "../../support/cleanup.ts";
+import { freePorts } from "../../support/ports.ts";
+import { bullProject, linkPackage } from "./project.ts";
 
 const register = "hearsay/bullmq/register";
 const node: Runtime = [process.execPath, "--import", register];

@@ -1,6 +1,6 @@
 /** A worker resends its result to a new leader, while the old leader has applied it but could not confirm it. */
 import { expect, test } from "vitest";
-import { virtualWorld } from "./virtual-world.js";
+import { virtualWorld } from "./virtual-world.ts";
 
 /** The job has been given to a second worker, and the first can't reach any replica. */
 async function afterFailover(outcome: "completed" | "failed", options = {}) {

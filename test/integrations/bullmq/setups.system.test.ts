@@ -4,9 +4,9 @@ import { cpSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { buildSync } from "esbuild";
 import { describe, expect, test } from "vitest";
-import { hasNoOthers, within } from "../../environments/runtimes.js";
-import { patienceMs } from "../../support/patience.js";
-import { bullProject, linkPackage } from "./project.js";
+import { hasNoOthers, within } from "../../environments/runtimes.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { bullProject, linkPackage } from "./project.ts";
 
 const flag = ["--import", "hearsay/bullmq/register"];
 const head = `

@@ -1,7 +1,7 @@
 /** What operators see of a capacity that many queues share. */
 import { expect, test } from "vitest";
-import { numbers } from "../../durable/queue/support/world.js";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { numbers } from "../../durable/queue/support/world.ts";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
 
 const mail = "x".repeat(10_000);
 /** Its share holds about 36 waiting jobs with the payload `mail`. */

@@ -1,13 +1,13 @@
 /** BullMQ's claims and events on the short path, whose calls overtake gossip and whose sockets may close. */
 import { expect, onTestFinished, vi } from "vitest";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { frameMaxBytes } from "../../../src/peer/api/short-path/frames.js";
-import { InternalCalls } from "../../../src/peer/api/short-path/internal-calls.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { createTestNetwork } from "../../../src/sim/test-network.js";
-import { hooksOf } from "../../durable/queue/support/world.js";
-import { seededRuns } from "../../support/seeded.js";
-import { bullOn } from "./world.js";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { frameMaxBytes } from "../../../src/peer/api/short-path/frames.ts";
+import { InternalCalls } from "../../../src/peer/api/short-path/internal-calls.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { createTestNetwork } from "../../../src/sim/test-network.ts";
+import { hooksOf } from "../../durable/queue/support/world.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { bullOn } from "./world.ts";
 
 const jobs = 80;
 

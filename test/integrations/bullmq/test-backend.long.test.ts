@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { createTestBackendFactory } from "../../../src/integrations/bullmq/test/index.js";
+import { createTestBackendFactory } from "../../../src/integrations/bullmq/test/index.ts";
 import defineCases from "./fake-timer-cases.cjs";
-import { bullOn } from "./world.js";
+import { bullOn } from "./world.ts";
 
 afterEach(() => void vi.useRealTimers());
 

@@ -2,9 +2,9 @@
 import { rmSync } from "node:fs";
 import { Queue } from "bullmq";
 import { expect, onTestFinished, test } from "vitest";
-import { localQueues } from "../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../src/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
+import { localQueues } from "../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
 
 async function started(dataDir: string) {
   const network = await createTestNetwork({ peers: 0, dataDir });

@@ -3,9 +3,9 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { hasNoOthers, within } from "../../environments/runtimes.js";
-import { patienceMs } from "../../support/patience.js";
-import { bullProject } from "./project.js";
+import { hasNoOthers, within } from "../../environments/runtimes.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { bullProject } from "./project.ts";
 
 const cases = readFileSync(new URL("fake-timer-cases.cjs", import.meta.url), "utf8");
 const head = `

@@ -2,9 +2,9 @@
  * With one copy, claims and completions wait only for the write to the file. All other calls also wait for the sync.
  */
 import { expect, test } from "vitest";
-import { diskOf } from "../../../src/sim/data-directory/virtual-disk.js";
-import { sleep } from "../../durable/queue/support/world.js";
-import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { sleep } from "../../durable/queue/support/world.ts";
+import { jobsOf, virtualWorld } from "./virtual-world.ts";
 
 const syncMs = 20;
 

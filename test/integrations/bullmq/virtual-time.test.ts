@@ -1,9 +1,9 @@
 /** The adapter's clock and timers are those of its peer. */
 import { expect, test } from "vitest";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { createTestNetwork } from "../../../src/sim/test-network.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { alone, bullOn, bullPeers } from "./world.js";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { createTestNetwork } from "../../../src/sim/test-network.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { alone, bullOn, bullPeers } from "./world.ts";
 
 async function virtualBull() {
   const network = closedAtEnd(await createTestNetwork({ peers: 1 }));

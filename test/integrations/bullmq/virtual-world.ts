@@ -1,11 +1,11 @@
 /** BullMQ's objects in a test network. Workers fetch their jobs by hand, so nothing needs a real timer. */
 import { Queue, QueueEvents, Worker } from "bullmq";
 import { onTestFinished } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { HeapShare } from "../../../src/durable/queue/model/heap-share.js";
-import { createTestNetwork, type StorageEvent } from "../../../src/index.js";
-import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { scheduleOf } from "../../durable/queue/support/world.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { HeapShare } from "../../../src/durable/queue/model/heap-share.ts";
+import { createTestNetwork, type StorageEvent } from "../../../src/index.ts";
+import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { scheduleOf } from "../../durable/queue/support/world.ts";
 
 export const jobsOf = (count: number, data: unknown = 0, optsOf = (_index: number) => ({})) =>
   Array.from({ length: count }, (_, index) => ({ name: "job", data, opts: optsOf(index) }));

@@ -1,11 +1,11 @@
 /** Factories with `store: true` also join the running queues that only other processes use. */
 import { expect, test } from "vitest";
-import { localQueues, openQueue } from "../../../src/durable/queue/index.js";
-import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { createTestNetwork } from "../../../src/sim/test-network.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { virtualWorld } from "./virtual-world.js";
-import { bullOn } from "./world.js";
+import { localQueues, openQueue } from "../../../src/durable/queue/index.ts";
+import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { createTestNetwork } from "../../../src/sim/test-network.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { virtualWorld } from "./virtual-world.ts";
+import { bullOn } from "./world.ts";
 
 const outcomeOf = (call) =>
   call.then(

@@ -1,7 +1,7 @@
 /** Rules of BullMQ's scripts for Redis that decide whether and when a job runs. `npm run differential` compares them with a real Redis. */
 import type { Job, JobsOptions } from "bullmq";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { virtualWorld } from "./virtual-world.js";
+import { virtualWorld } from "./virtual-world.ts";
 
 const hourMs = 3_600_000;
 

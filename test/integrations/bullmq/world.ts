@@ -1,8 +1,8 @@
 /** BullMQ's objects on one backend. They are closed when the test ends. */
 import { type BackendFactory, Queue, QueueEvents, Worker } from "bullmq";
 import { onTestFinished } from "vitest";
-import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { linkedPeers } from "../../support/api/loopback.js";
+import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
 
 /** @param factory - undefined for Redis */
 export function bullOn(factory: BackendFactory | undefined, connection = {}) {

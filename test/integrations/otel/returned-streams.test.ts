@@ -3,8 +3,8 @@ import { PassThrough } from "node:stream";
 import { setImmediate as turn } from "node:timers/promises";
 import { ROOT_CONTEXT } from "@opentelemetry/api";
 import { expect, test, vi } from "vitest";
-import { runIn } from "../../../src/integrations/otel/span-end.js";
-import { streamOf } from "../../../src/peer/api/calls/returned-stream.js";
+import { runIn } from "../../../src/integrations/otel/span-end.ts";
+import { streamOf } from "../../../src/peer/api/calls/returned-stream.ts";
 
 function traced(source) {
   const [end, onError] = [vi.fn(), vi.fn()];

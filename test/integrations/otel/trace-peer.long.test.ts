@@ -6,14 +6,14 @@ import { context, propagation, SpanKind, SpanStatusCode, trace } from "@opentele
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import * as names from "@opentelemetry/semantic-conventions/incubating";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import type { Peer, PeerId } from "../../../src/index.js";
-import { tracePeer } from "../../../src/integrations/otel/index.js";
-import { serveAdmin } from "../../../src/operate/admin/index.js";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { linkedPeers, startTestPeer } from "../../support/api/loopback.js";
-import { atEnd, killedAtEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import type { Peer, PeerId } from "../../../src/index.ts";
+import { tracePeer } from "../../../src/integrations/otel/index.ts";
+import { serveAdmin } from "../../../src/operate/admin/index.ts";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { linkedPeers, startTestPeer } from "../../support/api/loopback.ts";
+import { atEnd, killedAtEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
 
 const exporter = new InMemorySpanExporter();
 const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });

@@ -1,7 +1,7 @@
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import { expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { tracePeer } from "../../../src/integrations/otel/index.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { tracePeer } from "../../../src/integrations/otel/index.ts";
 
 test("a request has a span at its caller and at its responder", async () => {
   const exporter = new InMemorySpanExporter();

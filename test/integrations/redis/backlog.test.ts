@@ -1,8 +1,8 @@
 /** What waits for a slow client. */
 import { expect } from "vitest";
-import { Backlog } from "../../../src/integrations/redis/backlog.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { seededRuns } from "../../support/seeded.js";
+import { Backlog } from "../../../src/integrations/redis/backlog.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 seededRuns("a backlog returns its bytes in order, in little more memory than they need", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);

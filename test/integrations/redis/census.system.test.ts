@@ -1,7 +1,7 @@
 /** Counts and lists of the whole network are complete, or errors. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { dial, type Reply, servedPeers, subscriber } from "./wire-client.js";
+import { dial, type Reply, servedPeers, subscriber } from "./wire-client.ts";
 
 const commands: readonly (readonly [words: string, reply: Reply])[] = [
   ["PUBSUB NUMSUB a", ["a", 1]],

@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { until, Workshop } from "../../operate/cli/running.js";
-import { freePort } from "../../support/ports.js";
-import { redisPeers } from "./redis-peers.js";
-import { dial, request, subscriber, WireClient } from "./wire-client.js";
+import { until, Workshop } from "../../operate/cli/running.ts";
+import { freePort } from "../../support/ports.ts";
+import { redisPeers } from "./redis-peers.ts";
+import { dial, request, subscriber, WireClient } from "./wire-client.ts";
 
 describe("three peers with clients", () => {
   test.each(["SIGKILL", "SIGSTOP"] as const)(

@@ -1,7 +1,7 @@
 /** Where the server differs from Redis 7.0, or where random requests don't reach. */
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { dial, request, servedPeer, subscriber } from "./wire-client.js";
+import { dial, request, servedPeer, subscriber } from "./wire-client.ts";
 
 test("a key-value command gets an explanatory error, and the connection stays open", async () => {
   const client = await dial(await servedPeer());

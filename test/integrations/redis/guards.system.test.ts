@@ -5,11 +5,11 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { type RedisOptions, serveRedis } from "../../../src/integrations/redis/index.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { killedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { selfSignedCertificate } from "./redis-server.js";
-import { dial, request, served, servedPeer, servedPeers, subscriber, WireClient } from "./wire-client.js";
+import { type RedisOptions, serveRedis } from "../../../src/integrations/redis/index.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { killedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { selfSignedCertificate } from "./redis-server.ts";
+import { dial, request, served, servedPeer, servedPeers, subscriber, WireClient } from "./wire-client.ts";
 
 const password = "open sesame";
 const mebibyte = "x".repeat(2 ** 20);

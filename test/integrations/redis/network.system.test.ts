@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { LocalNetwork } from "../../../src/operate/local-network/local-network.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { dial, type Reply, request, secret, served, servedPeer, servedPeers, subscriber } from "./wire-client.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { LocalNetwork } from "../../../src/operate/local-network/local-network.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { dial, type Reply, request, secret, served, servedPeer, servedPeers, subscriber } from "./wire-client.ts";
 
 const message = (channel: string, payload: string) => ["message", channel, payload];
 /** Long texts as their digests, so that a failure stays readable. */

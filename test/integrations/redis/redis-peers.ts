@@ -1,6 +1,6 @@
 /** Processes of `hearsay peer --redis`. */
-import { type Running, until, type Workshop } from "../../operate/cli/running.js";
-import { secret } from "./wire-client.js";
+import { type Running, until, type Workshop } from "../../operate/cli/running.ts";
+import { secret } from "./wire-client.ts";
 
 export interface RedisPeer {
   readonly running: Running;

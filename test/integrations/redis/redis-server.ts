@@ -2,9 +2,9 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { type RedisSettings, startRedisServer as startServer } from "../../../tools/redis-server.js";
-import { killedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { freePort } from "../../support/ports.js";
+import { type RedisSettings, startRedisServer as startServer } from "../../../tools/redis-server.ts";
+import { killedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { freePort } from "../../support/ports.ts";
 
 /**
  * Whether a command succeeds, for `describe.runIf`. If not, it says which Debian package is missing. With CI=true the

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ProtocolError, RequestParser } from "../../../src/integrations/redis/resp/request-parser.js";
-import { chunkPlaces, chunksOf, mutatedBytes, mutatedText } from "../../support/mutations.js";
-import { request } from "./wire-client.js";
+import { ProtocolError, RequestParser } from "../../../src/integrations/redis/resp/request-parser.ts";
+import { chunkPlaces, chunksOf, mutatedBytes, mutatedText } from "../../support/mutations.ts";
+import { request } from "./wire-client.ts";
 
 function parse(chunks: readonly Buffer[], isAuthenticated: boolean) {
   const parser = new RequestParser();

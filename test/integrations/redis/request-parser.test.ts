@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { ProtocolError, RequestParser } from "../../../src/integrations/redis/resp/request-parser.js";
-import { seededRuns } from "../../support/seeded.js";
-import { Dice } from "./requests.js";
-import { request } from "./wire-client.js";
+import { ProtocolError, RequestParser } from "../../../src/integrations/redis/resp/request-parser.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { Dice } from "./requests.ts";
+import { request } from "./wire-client.ts";
 
 /** The requests in some chunks, and the error that ends them. */
 function parse(chunks: readonly string[], isAuthenticated = true): (string[] | string)[] {

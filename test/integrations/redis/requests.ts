@@ -1,6 +1,6 @@
 /** Random requests, for a comparison with a real Redis. */
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import { request } from "./wire-client.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import { request } from "./wire-client.ts";
 
 export class Dice {
   readonly #random: Random;

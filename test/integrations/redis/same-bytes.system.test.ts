@@ -3,11 +3,11 @@
  * the doc comment of `serveRedis`.
  */
 import { beforeAll, describe, expect, test } from "vitest";
-import { keyCommands } from "../../../src/integrations/redis/commands/key-commands.js";
-import { seededRuns } from "../../support/seeded.js";
-import { hasRedisServer, startRedisServer } from "./redis-server.js";
-import { Dice, type Step, steps } from "./requests.js";
-import { dial, type Reply, replyAt, request, servedPeer, type WireClient } from "./wire-client.js";
+import { keyCommands } from "../../../src/integrations/redis/commands/key-commands.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { hasRedisServer, startRedisServer } from "./redis-server.ts";
+import { Dice, type Step, steps } from "./requests.ts";
+import { dial, type Reply, replyAt, request, servedPeer, type WireClient } from "./wire-client.ts";
 
 type Server = { readonly port: number };
 const password = "open sesame";

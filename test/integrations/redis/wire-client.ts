@@ -1,10 +1,10 @@
 /** A Redis client that exposes the raw bytes, and servers for it. Bytes are held in strings, one per character. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import type { Peer, PeerOptions } from "../../../src/index.js";
-import { type RedisOptions, type RedisServer, serveRedis } from "../../../src/integrations/redis/index.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { atEnd, closedAtEnd } from "../../support/cleanup.js";
+import type { Peer, PeerOptions } from "../../../src/index.ts";
+import { type RedisOptions, type RedisServer, serveRedis } from "../../../src/integrations/redis/index.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { atEnd, closedAtEnd } from "../../support/cleanup.ts";
 
 export const secret = "the secret of the tests with Redis clients";
 

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AggregatorRegistry, Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { addMetrics } from "../../../src/index.js";
-import { registerMetrics } from "../../../src/operate/admin/index.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { until } from "../../support/patience.js";
+import { addMetrics } from "../../../src/index.ts";
+import { registerMetrics } from "../../../src/operate/admin/index.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { until } from "../../support/patience.ts";
 
 const valueIn = (text: string, series: string) =>
   Number(

@@ -1,10 +1,10 @@
 /** A route that gets no option behaves like the library's call without one. */
 import { expect, test, vi } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import type { Peer } from "../../../src/index.js";
-import { serveAdmin } from "../../../src/operate/admin/index.js";
-import { linkedPeers, startTestPeer } from "../../support/api/loopback.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import type { Peer } from "../../../src/index.ts";
+import { serveAdmin } from "../../../src/operate/admin/index.ts";
+import { linkedPeers, startTestPeer } from "../../support/api/loopback.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 async function post(peer: Peer, route: string, body: object): Promise<[status: number, answer: unknown]> {
   const { url } = await serveAdmin(peer);

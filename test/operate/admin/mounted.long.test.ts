@@ -8,11 +8,11 @@ import { fastify } from "fastify";
 import { Hono } from "hono";
 import { mount } from "hono/mount";
 import { describe, expect, test } from "vitest";
-import { type Admin, type CreateAdminOptions, createAdmin } from "../../../src/operate/admin/index.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { atEnd } from "../../support/cleanup.js";
-import { serve } from "../../support/ports.js";
-import { eventsUntil, json } from "../http/endpoints.js";
+import { type Admin, type CreateAdminOptions, createAdmin } from "../../../src/operate/admin/index.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { atEnd } from "../../support/cleanup.ts";
+import { serve } from "../../support/ports.ts";
+import { eventsUntil, json } from "../http/endpoints.ts";
 
 const token = "correct-horse-battery-staple";
 const bearer = { Authorization: `Bearer ${token}` };

@@ -2,14 +2,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { type CreateAdminOptions, createAdmin, serveAdmin } from "../../../src/operate/admin/index.js";
-import { routesFor } from "../../../src/operate/http/routes.js";
-import { followTokens } from "../../../src/peer/net/security/endpoint-tokens.js";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { atEnd, tempFolder } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { Workshop } from "../cli/running.js";
+import { type CreateAdminOptions, createAdmin, serveAdmin } from "../../../src/operate/admin/index.ts";
+import { routesFor } from "../../../src/operate/http/routes.ts";
+import { followTokens } from "../../../src/peer/net/security/endpoint-tokens.ts";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { atEnd, tempFolder } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { Workshop } from "../cli/running.ts";
 
 const [token, metricsToken] = [createSecret(), createSecret()];
 const startPeer = () => startTestPeer({ listen: { host: "127.0.0.1" } });

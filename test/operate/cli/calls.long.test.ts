@@ -1,8 +1,8 @@
 /** `hearsay request`, `dispatch` and `topics` of the built command line. */
 import { expect, test } from "vitest";
-import { AnswerError } from "../../../src/index.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { Workshop } from "./running.js";
+import { AnswerError } from "../../../src/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { Workshop } from "./running.ts";
 
 async function service() {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { TestAuthority } from "../../peer/net/security/test-authority.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { Workshop } from "./running.js";
+import { TestAuthority } from "../../peer/net/security/test-authority.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { Workshop } from "./running.ts";
 
 const folder = tempFolder();
 const workshop = new Workshop();

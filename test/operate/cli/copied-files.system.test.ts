@@ -3,10 +3,10 @@ import { randomUUID } from "node:crypto";
 import { copyFileSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createPeer, createSeed } from "../../../src/index.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { until, Workshop } from "./running.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createPeer, createSeed } from "../../../src/index.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { until, Workshop } from "./running.ts";
 
 const workshop = new Workshop();
 const listen = { host: "127.0.0.1" };

@@ -1,6 +1,6 @@
 /** Reads the output of `hearsay doctor --json`. */
 import { expect } from "vitest";
-import type { Running } from "./running.js";
+import type { Running } from "./running.ts";
 
 /** The result of one run. */
 export interface Diagnosis {

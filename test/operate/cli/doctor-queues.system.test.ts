@@ -1,11 +1,11 @@
 /** What `hearsay doctor` says about durable queues. */
 import { expect, onTestFinished, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { HeapShare } from "../../../src/durable/queue/model/heap-share.js";
-import { numbers, scheduleOf } from "../../durable/queue/support/world.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { Workshop } from "./running.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { HeapShare } from "../../../src/durable/queue/model/heap-share.ts";
+import { numbers, scheduleOf } from "../../durable/queue/support/world.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { Workshop } from "./running.ts";
 
 test("doctor names each queue in trouble with its remedy, and counts the healthy ones", async () => {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });

@@ -1,6 +1,6 @@
 /** Which places `hearsay doctor` takes for temporary, given the mount tables of the usual runtimes. */
 import { expect, test } from "vitest";
-import { temporaryPlaceOf } from "../../../src/operate/cli/commands/doctor/volume.js";
+import { temporaryPlaceOf } from "../../../src/operate/cli/commands/doctor/volume.ts";
 
 const mount = (id: number, parent: number, root: string, point: string, type: string) =>
   `${id} ${parent} 0:${id} ${root} ${point} rw,relatime shared:${id} - ${type} source rw`;

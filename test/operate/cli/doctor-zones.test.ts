@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { reportZoneMajorities } from "../../../src/operate/cli/commands/doctor/zones.js";
+import { reportZoneMajorities } from "../../../src/operate/cli/commands/doctor/zones.ts";
 
 /** Each queue has one letter per voter, which names its zone. `-` has no zone, and `?` is missing. */
 function warningsFor(...queues: string[]): string[] {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { endpointValue } from "../../../src/operate/cli/options/values.js";
+import { endpointValue } from "../../../src/operate/cli/options/values.ts";
 
 test.each([
   ["8080", "http://127.0.0.1:8080/"],

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { parseEnvFile } from "../../../src/operate/cli/commands/doctor/env-file.js";
+import { parseEnvFile } from "../../../src/operate/cli/commands/doctor/env-file.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "hearsay-"));
 afterAll(() => rmSync(folder, { recursive: true }));

@@ -1,9 +1,9 @@
 /** Reading exports of queues, as they were written and as people save them. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { isJob } from "../../../src/durable/queue/model/export-items.js";
-import { itemLines } from "../../../src/operate/cli/commands/queue/export-format.js";
-import { ExportReader } from "../../../src/operate/cli/commands/queue/export-reader.js";
+import { isJob } from "../../../src/durable/queue/model/export-items.ts";
+import { itemLines } from "../../../src/operate/cli/commands/queue/export-format.ts";
+import { ExportReader } from "../../../src/operate/cli/commands/queue/export-reader.ts";
 
 const stored = readFileSync("test/operate/cli/queue-export-1.jsonl", "utf8");
 const jobLines = stored.split(/(?<=\n)/).slice(1, -1);

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { itemLines } from "../../../src/operate/cli/commands/queue/export-format.js";
-import { ExportReader } from "../../../src/operate/cli/commands/queue/export-reader.js";
-import { Failure } from "../../../src/operate/cli/failure.js";
-import { LineSplitter, tooLong } from "../../../src/operate/cli/terminal/line-splitter.js";
-import { chunkPlaces, chunksOf, engineErrors, mutatedBytes, mutatedJson } from "../../support/mutations.js";
-import { releasedFiles } from "../../support/released-files.js";
+import { itemLines } from "../../../src/operate/cli/commands/queue/export-format.ts";
+import { ExportReader } from "../../../src/operate/cli/commands/queue/export-reader.ts";
+import { Failure } from "../../../src/operate/cli/failure.ts";
+import { LineSplitter, tooLong } from "../../../src/operate/cli/terminal/line-splitter.ts";
+import { chunkPlaces, chunksOf, engineErrors, mutatedBytes, mutatedJson } from "../../support/mutations.ts";
+import { releasedFiles } from "../../support/released-files.ts";
 
 const samples = [1, 2].map((version) => readFileSync(`test/operate/cli/queue-export-${version}.jsonl`));
 samples.push(...releasedFiles(/\.jsonl$/));

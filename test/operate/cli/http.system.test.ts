@@ -5,12 +5,12 @@ import { join, resolve } from "node:path";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { describe, expect, test } from "vitest";
-import { ratesOf } from "../../../src/operate/cli/commands/top/snapshot.js";
-import { renderTop, type TopState } from "../../../src/operate/cli/commands/top/view.js";
-import { environment } from "../../../src/runtime/environment.js";
-import { killedAtEnd } from "../../support/cleanup.js";
-import { serve } from "../../support/ports.js";
-import { type Running, until, Workshop } from "./running.js";
+import { ratesOf } from "../../../src/operate/cli/commands/top/snapshot.ts";
+import { renderTop, type TopState } from "../../../src/operate/cli/commands/top/view.ts";
+import { environment } from "../../../src/runtime/environment.ts";
+import { killedAtEnd } from "../../support/cleanup.ts";
+import { serve } from "../../support/ports.ts";
+import { type Running, until, Workshop } from "./running.ts";
 
 const workshop = new Workshop();
 

@@ -3,10 +3,10 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSyn
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { localStores, openKeys } from "../../../src/durable/keys/index.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { until } from "../../support/patience.js";
-import { Workshop } from "./running.js";
+import { localStores, openKeys } from "../../../src/durable/keys/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { until } from "../../support/patience.ts";
+import { Workshop } from "./running.ts";
 
 const fixture = fileURLToPath(new URL("keys-export-1.jsonl", import.meta.url));
 

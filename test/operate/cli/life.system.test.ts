@@ -1,8 +1,8 @@
 import { chmodSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { freePort } from "../../support/ports.js";
-import { until, Workshop } from "./running.js";
+import { freePort } from "../../support/ports.ts";
+import { until, Workshop } from "./running.ts";
 
 const quick = ["--dialect", "classic", "--port", "0", "--every", "200ms", "--liveness", "1s"];
 

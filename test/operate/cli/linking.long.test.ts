@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { allLinked } from "../../../src/operate/cli/commands/up/run-up.js";
+import { allLinked } from "../../../src/operate/cli/commands/up/run-up.ts";
 
 vi.mock("node:timers/promises", async (original) => ({
   ...(await original<typeof import("node:timers/promises")>()),

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import { afterEach, expect, test, vi } from "vitest";
-import { printedLog } from "../../../src/operate/cli/terminal/log-print.js";
-import { Output, type OutputOptions } from "../../../src/operate/cli/terminal/output.js";
+import { printedLog } from "../../../src/operate/cli/terminal/log-print.ts";
+import { Output, type OutputOptions } from "../../../src/operate/cli/terminal/output.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { checkMemory } from "../../../src/operate/cli/commands/sim/memory.js";
-import { scenario } from "../../../src/sim/scenario/scenario.js";
+import { checkMemory } from "../../../src/operate/cli/commands/sim/memory.ts";
+import { scenario } from "../../../src/sim/scenario/scenario.ts";
 
 const limits = { node: 4e9, machine: 16e9 };
 const neighbors = { directory: { directory: "neighbors" } } as const;

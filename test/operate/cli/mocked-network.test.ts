@@ -1,14 +1,14 @@
 /** What commands ask of a peer, a queue or a server, and what they make of the answers. */
 import { Command } from "commander";
 import { expect, test, vi } from "vitest";
-import { askCommand } from "../../../src/operate/cli/commands/ask-command.js";
-import { requestCommand } from "../../../src/operate/cli/commands/call-commands.js";
-import { getCommand, setCommand } from "../../../src/operate/cli/commands/latest-commands.js";
-import { prepareRedis } from "../../../src/operate/cli/commands/peer/redis-port.js";
-import { runJobs } from "../../../src/operate/cli/commands/queue/change.js";
-import { failureOf } from "../../../src/operate/cli/failure.js";
-import { withRedisFlags } from "../../../src/operate/cli/options/redis-flags.js";
-import { HearsayError } from "../../../src/peer/api/errors.js";
+import { askCommand } from "../../../src/operate/cli/commands/ask-command.ts";
+import { requestCommand } from "../../../src/operate/cli/commands/call-commands.ts";
+import { getCommand, setCommand } from "../../../src/operate/cli/commands/latest-commands.ts";
+import { prepareRedis } from "../../../src/operate/cli/commands/peer/redis-port.ts";
+import { runJobs } from "../../../src/operate/cli/commands/queue/change.ts";
+import { failureOf } from "../../../src/operate/cli/failure.ts";
+import { withRedisFlags } from "../../../src/operate/cli/options/redis-flags.ts";
+import { HearsayError } from "../../../src/peer/api/errors.ts";
 
 const given = vi.hoisted(() => ({
   peer: {},
@@ -16,13 +16,13 @@ const given = vi.hoisted(() => ({
   serveRedis: vi.fn(async () => ({ url: "" })),
   output: { line() {}, jsonLine() {}, note() {}, event() {}, waitForDrain() {}, warning: vi.fn() },
 }));
-vi.mock("../../../src/operate/cli/observer.js", () => ({
+vi.mock("../../../src/operate/cli/observer.ts", () => ({
   withObserver: (_options, _text, work) => work(given.peer, given.output),
 }));
-vi.mock("../../../src/operate/cli/commands/queue/observer-queue.js", () => ({
+vi.mock("../../../src/operate/cli/commands/queue/observer-queue.ts", () => ({
   withObserverQueue: (_name, _options, work) => work(given.queue, given.output),
 }));
-vi.mock("../../../src/integrations/redis/index.js", () => ({ serveRedis: given.serveRedis }));
+vi.mock("../../../src/integrations/redis/index.ts", () => ({ serveRedis: given.serveRedis }));
 
 test.each(["remove", "retry"] as const)("%s matches keys only for jobs that the user names", async (action) => {
   const change = vi.fn(async (_job) => true);

@@ -1,11 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { journalOf } from "../../../src/peer/observe/peer-journal.js";
-import { environment } from "../../../src/runtime/environment.js";
-import { freePort } from "../../support/ports.js";
-import { type Running, until, Workshop } from "./running.js";
+import { createPeer } from "../../../src/index.ts";
+import { journalOf } from "../../../src/peer/observe/peer-journal.ts";
+import { environment } from "../../../src/runtime/environment.ts";
+import { freePort } from "../../support/ports.ts";
+import { type Running, until, Workshop } from "./running.ts";
 
 const workshop = new Workshop();
 let seed: Running & { readonly port: number };

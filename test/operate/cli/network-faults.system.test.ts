@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
-import type { NetworkEvent } from "../../../src/operate/local-network/events.js";
-import { LocalNetwork, type NetworkDialect } from "../../../src/operate/local-network/local-network.js";
-import { until } from "./running.js";
+import type { NetworkEvent } from "../../../src/operate/local-network/events.ts";
+import { LocalNetwork, type NetworkDialect } from "../../../src/operate/local-network/local-network.ts";
+import { until } from "./running.ts";
 
 let network: LocalNetwork | undefined;
 let events: NetworkEvent[] = [];

@@ -6,9 +6,9 @@ import { createServer } from "node:net";
 import { devNull } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { tempFolder } from "../../support/cleanup.js";
-import { freePorts, serve } from "../../support/ports.js";
-import { hasScript, until } from "./running.js";
+import { tempFolder } from "../../support/cleanup.ts";
+import { freePorts, serve } from "../../support/ports.ts";
+import { hasScript, until } from "./running.ts";
 
 function clone(): string {
   const folder = tempFolder();

@@ -2,9 +2,9 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { tempFolder } from "../../support/cleanup.js";
-import { freePorts } from "../../support/ports.js";
-import { until } from "./running.js";
+import { tempFolder } from "../../support/cleanup.ts";
+import { freePorts } from "../../support/ports.ts";
+import { until } from "./running.ts";
 
 const folder = tempFolder();
 const running: ChildProcess[] = [];

@@ -5,9 +5,9 @@ import { devNull } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { killedAtEnd } from "../../support/cleanup.js";
-import { hasScript, until, Workshop } from "./running.js";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { killedAtEnd } from "../../support/cleanup.ts";
+import { hasScript, until, Workshop } from "./running.ts";
 
 const workshop = new Workshop();
 

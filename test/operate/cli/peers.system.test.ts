@@ -1,8 +1,8 @@
 import { createServer } from "node:net";
 import { beforeAll, describe, expect, test } from "vitest";
-import { freePort, serve } from "../../support/ports.js";
-import { refused } from "./refused.js";
-import { type Running, until, Workshop } from "./running.js";
+import { freePort, serve } from "../../support/ports.ts";
+import { refused } from "./refused.ts";
+import { type Running, until, Workshop } from "./running.ts";
 
 const begunAt = Date.now();
 const workshop = new Workshop();

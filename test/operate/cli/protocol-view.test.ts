@@ -3,16 +3,16 @@ import * as fc from "fast-check";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { expect, test } from "vitest";
-import { ProtocolFeed } from "../../../src/operate/cli/commands/up/protocol-feed.js";
-import { renderProtocolView } from "../../../src/operate/cli/commands/up/protocol-view.js";
-import { ProtocolWatch } from "../../../src/operate/cli/commands/up/protocol-watch.js";
-import { ClassicTexts } from "../../../src/operate/local-network/classic-texts.js";
-import type { NetworkEvent } from "../../../src/operate/local-network/events.js";
-import type { PeerState } from "../../../src/operate/local-network/local-network.js";
-import { classicMessageId } from "../../../src/operate/local-network/local-peer.js";
-import { composeGossip } from "../../../src/protocol/classic/texts.js";
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
+import { ProtocolFeed } from "../../../src/operate/cli/commands/up/protocol-feed.ts";
+import { renderProtocolView } from "../../../src/operate/cli/commands/up/protocol-view.ts";
+import { ProtocolWatch } from "../../../src/operate/cli/commands/up/protocol-watch.ts";
+import { ClassicTexts } from "../../../src/operate/local-network/classic-texts.ts";
+import type { NetworkEvent } from "../../../src/operate/local-network/events.ts";
+import type { PeerState } from "../../../src/operate/local-network/local-network.ts";
+import { classicMessageId } from "../../../src/operate/local-network/local-peer.ts";
+import { composeGossip } from "../../../src/protocol/classic/texts.ts";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
 
 const ts = "1798233900.204000";
 const addressOf = (name: string) =>

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { chmodSync, closeSync, openSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openQueue, type QueueOptions } from "../../../src/durable/queue/index.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { killedAtEnd } from "../../support/cleanup.js";
-import { Workshop } from "./running.js";
+import { openQueue, type QueueOptions } from "../../../src/durable/queue/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { killedAtEnd } from "../../support/cleanup.ts";
+import { Workshop } from "./running.ts";
 
 const stored = readFileSync("test/operate/cli/queue-export-1.jsonl", "utf8");
 

@@ -1,10 +1,10 @@
 /** BullMQ's queues, through the built command line. */
 import { Queue, setDefaultBackendFactory, Worker } from "bullmq";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { Workshop } from "./running.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { Workshop } from "./running.ts";
 
 test("BullMQ finds its jobs, limits and schedulers after an import", async () => {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });

@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Workshop } from "./running.js";
+import { Workshop } from "./running.ts";
 
 test("a mistyped queue is deleted with its file, but only after confirmation", async () => {
   const workshop = new Workshop();

@@ -2,11 +2,11 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { addCompletedJob, addFailedJobs } from "../../support/api/queues.js";
-import { zeroUnlessRead } from "../../support/exit-codes.js";
-import { until, Workshop } from "./running.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { addCompletedJob, addFailedJobs } from "../../support/api/queues.ts";
+import { zeroUnlessRead } from "../../support/exit-codes.ts";
+import { until, Workshop } from "./running.ts";
 
 async function service() {
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });

@@ -1,7 +1,7 @@
 /** Runs invalid command lines in this process, because starting a process takes far longer than the refusal itself. */
 import type { EventEmitter } from "node:events";
-import { refusalOf } from "../../../src/operate/cli/failure.js";
-import { makeProgram } from "../../../src/operate/cli/program.js";
+import { refusalOf } from "../../../src/operate/cli/failure.ts";
+import { makeProgram } from "../../../src/operate/cli/program.ts";
 
 /** The exit code and the error line that a user would get. */
 export interface Refusal {

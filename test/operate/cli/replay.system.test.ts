@@ -1,12 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { Stepper } from "../../../src/operate/cli/commands/sim/stepper.js";
-import { readTrace } from "../../../src/operate/cli/commands/sim/trace-file.js";
-import { isWanted, lineText, type TraceFilter, TraceNames } from "../../../src/sim/trace/trace-filter.js";
-import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
-import { refused } from "./refused.js";
-import { Workshop } from "./running.js";
+import { Stepper } from "../../../src/operate/cli/commands/sim/stepper.ts";
+import { readTrace } from "../../../src/operate/cli/commands/sim/trace-file.ts";
+import { isWanted, lineText, type TraceFilter, TraceNames } from "../../../src/sim/trace/trace-filter.ts";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
+import { refused } from "./refused.ts";
+import { Workshop } from "./running.ts";
 
 const workshop = new Workshop();
 

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { atEnd, expectNoCrash, tempFolder } from "../../support/cleanup.js";
-import { type Ended, zeroUnlessRead } from "../../support/exit-codes.js";
-import { inTime, until as untilTrue } from "../../support/patience.js";
+import { atEnd, expectNoCrash, tempFolder } from "../../support/cleanup.ts";
+import { type Ended, zeroUnlessRead } from "../../support/exit-codes.ts";
+import { inTime, until as untilTrue } from "../../support/patience.ts";
 
 const commandLine = fileURLToPath(new URL("../../../lib/cli/main.js", import.meta.url));
 

@@ -2,8 +2,8 @@ import { emitKeypressEvents } from "node:readline";
 import { PassThrough } from "node:stream";
 import { createLogUpdate } from "log-update";
 import { expect, test } from "vitest";
-import { frameOf } from "../../../src/operate/cli/terminal/screen.js";
-import { keyName } from "../../../src/operate/cli/terminal/terminal.js";
+import { frameOf } from "../../../src/operate/cli/terminal/screen.ts";
+import { keyName } from "../../../src/operate/cli/terminal/terminal.ts";
 
 const esc = "\u001b";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { secretGroups, secretsLine } from "../../../src/operate/cli/commands/peers/secret-groups.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { DirectoryEntry } from "../../../src/protocol/core/model/message.js";
+import { secretGroups, secretsLine } from "../../../src/operate/cli/commands/peers/secret-groups.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { DirectoryEntry } from "../../../src/protocol/core/model/message.ts";
 
 function peers(count: number, secrets: readonly string[], changes: Partial<DirectoryEntry> = {}): DirectoryEntry[] {
   return Array.from({ length: count }, (_, index) => ({

@@ -2,11 +2,11 @@
 import { existsSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { readProfile } from "../../../src/peer/storage/data-directory/profile.js";
-import { atEnd } from "../../support/cleanup.js";
-import { diagnosisOf } from "./doctor-findings.js";
-import { until, Workshop } from "./running.js";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { readProfile } from "../../../src/peer/storage/data-directory/profile.ts";
+import { atEnd } from "../../support/cleanup.ts";
+import { diagnosisOf } from "./doctor-findings.ts";
+import { until, Workshop } from "./running.ts";
 
 const tmpfsMagic = 0x01021994;
 

@@ -2,12 +2,12 @@
 import { InvalidArgumentError } from "commander";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseEnvFile } from "../../../src/operate/cli/commands/doctor/env-file.js";
-import * as values from "../../../src/operate/cli/options/values.js";
-import { pemBlocks } from "../../../src/peer/net/security/pem.js";
-import { readListenPlace } from "../../../src/runtime/environment.js";
-import { mutatedBytes, mutatedText, unlessRefused } from "../../support/mutations.js";
-import { releasedFiles } from "../../support/released-files.js";
+import { parseEnvFile } from "../../../src/operate/cli/commands/doctor/env-file.ts";
+import * as values from "../../../src/operate/cli/options/values.ts";
+import { pemBlocks } from "../../../src/peer/net/security/pem.ts";
+import { readListenPlace } from "../../../src/runtime/environment.ts";
+import { mutatedBytes, mutatedText, unlessRefused } from "../../support/mutations.ts";
+import { releasedFiles } from "../../support/released-files.ts";
 
 const marks = [":", ".", "..", "-", "[", "]", "%", "/", "=", "#", ",", " ", "0", "e", "s", "ms", "::", "@"];
 const places = ["7946", "10.0.0.1:7946", "[fe80::1]:80", "::ffff:1.2.3.4", "db.example.org:7946-7955", "localhost"];

@@ -1,6 +1,6 @@
 /** Which repeated signals end a command at once. */
 import { afterEach, expect, test, vi } from "vitest";
-import { ShutdownSignal } from "../../../src/operate/cli/terminal/shutdown-signal.js";
+import { ShutdownSignal } from "../../../src/operate/cli/terminal/shutdown-signal.ts";
 
 afterEach(() => {
   vi.useRealTimers();

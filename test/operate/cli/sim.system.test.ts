@@ -2,8 +2,8 @@ import { spawnSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
-import { refused } from "./refused.js";
-import { until, Workshop } from "./running.js";
+import { refused } from "./refused.ts";
+import { until, Workshop } from "./running.ts";
 
 const workshop = new Workshop();
 

@@ -1,6 +1,6 @@
 import { SaxesParser } from "saxes";
 import { describe, expect, test } from "vitest";
-import { runScenario } from "../../../src/sim/scenario/run.js";
+import { runScenario } from "../../../src/sim/scenario/run.ts";
 import {
   at,
   crash,
@@ -11,10 +11,10 @@ import {
   type ScenarioParts,
   scenario,
   these,
-} from "../../../src/sim/scenario/scenario.js";
-import { type Spacetime, type SpacetimeOptions, SpacetimeRecorder } from "../../../src/sim/trace/spacetime.js";
-import { spacetimeSvg } from "../../../src/sim/trace/spacetime-svg.js";
-import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
+} from "../../../src/sim/scenario/scenario.ts";
+import { type Spacetime, type SpacetimeOptions, SpacetimeRecorder } from "../../../src/sim/trace/spacetime.ts";
+import { spacetimeSvg } from "../../../src/sim/trace/spacetime-svg.ts";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
 
 const eight: ScenarioParts = {
   peers: 8,

@@ -1,10 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { readScenario } from "../../../src/operate/cli/commands/sim/scenario-file.js";
-import { readTrace } from "../../../src/operate/cli/commands/sim/trace-file.js";
-import { type InputLine, LineSplitter, tooLong } from "../../../src/operate/cli/terminal/line-splitter.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { readScenario } from "../../../src/operate/cli/commands/sim/scenario-file.ts";
+import { readTrace } from "../../../src/operate/cli/commands/sim/trace-file.ts";
+import { type InputLine, LineSplitter, tooLong } from "../../../src/operate/cli/terminal/line-splitter.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 const windows = (text: string) => `\ufeff${text.replaceAll("\n", "\r\n")}`;
 const forms: Readonly<Record<string, (text: string) => Buffer>> = {

@@ -6,8 +6,8 @@ import { type AddressInfo, createServer } from "node:net";
 import { devNull } from "node:os";
 import { join, resolve } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../support/ports.js";
-import { hasScript, until, Workshop } from "./running.js";
+import { freePorts } from "../../support/ports.ts";
+import { hasScript, until, Workshop } from "./running.ts";
 
 const classicPeer = ["peer", "--dialect", "classic"];
 const openWarning = "warning: everybody who can reach port";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { until, Workshop } from "./running.js";
+import { until, Workshop } from "./running.ts";
 
 const workshop = new Workshop();
 

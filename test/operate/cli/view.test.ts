@@ -2,12 +2,12 @@ import * as fc from "fast-check";
 import pc from "picocolors";
 import stringWidth from "string-width";
 import { describe, expect, test } from "vitest";
-import { messagesThatFit, publishInterval } from "../../../src/operate/cli/commands/up/pace.js";
-import { renderView, type ViewState } from "../../../src/operate/cli/commands/up/view.js";
-import { column, cut, line } from "../../../src/operate/cli/terminal/terminal.js";
-import { Deliveries } from "../../../src/operate/local-network/deliveries.js";
-import type { PeerState } from "../../../src/operate/local-network/local-network.js";
-import { joinAddress } from "../../../src/protocol/core/model/address.js";
+import { messagesThatFit, publishInterval } from "../../../src/operate/cli/commands/up/pace.ts";
+import { renderView, type ViewState } from "../../../src/operate/cli/commands/up/view.ts";
+import { column, cut, line } from "../../../src/operate/cli/terminal/terminal.ts";
+import { Deliveries } from "../../../src/operate/local-network/deliveries.ts";
+import type { PeerState } from "../../../src/operate/local-network/local-network.ts";
+import { joinAddress } from "../../../src/protocol/core/model/address.ts";
 
 const plain = pc.createColors(false);
 

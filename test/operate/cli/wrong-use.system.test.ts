@@ -8,10 +8,10 @@ import {
   durationValue,
   interfaceValue,
   portValue,
-} from "../../../src/operate/cli/options/values.js";
-import { zeroUnlessRead } from "../../support/exit-codes.js";
-import { refused } from "./refused.js";
-import { Workshop } from "./running.js";
+} from "../../../src/operate/cli/options/values.ts";
+import { zeroUnlessRead } from "../../support/exit-codes.ts";
+import { refused } from "./refused.ts";
+import { Workshop } from "./running.ts";
 
 describe("a usage error prints one line on stderr, and has a documented exit code", () => {
   const workshop = new Workshop();

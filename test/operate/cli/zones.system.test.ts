@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { Workshop } from "./running.js";
+import { createPeer } from "../../../src/index.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { Workshop } from "./running.ts";
 
 test("hearsay peer takes a zone, hearsay peers shows zones, and a peer counts the bytes for other zones", async () => {
   const workshop = new Workshop();

@@ -1,9 +1,9 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { beforeAll, describe, expect, test } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.js";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { openOnDisk, queueOfStore } from "../../../src/durable/queue/internal.js";
-import { until } from "../../support/patience.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { openOnDisk, queueOfStore } from "../../../src/durable/queue/internal.ts";
+import { until } from "../../support/patience.ts";
 import {
   eventsUntil,
   json,
@@ -13,7 +13,7 @@ import {
   peerScene,
   type Scene,
   seedScene,
-} from "./endpoints.js";
+} from "./endpoints.ts";
 
 let peer: PeerScene;
 let seed: Scene;

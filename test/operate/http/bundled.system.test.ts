@@ -5,8 +5,8 @@ import { basename, dirname, extname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { build } from "rolldown";
 import { expect, test } from "vitest";
-import { tempFolder } from "../../support/cleanup.js";
-import { patienceMs } from "../../support/patience.js";
+import { tempFolder } from "../../support/cleanup.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 const run = (...words: string[]) => promisify(execFile)(process.execPath, words, { timeout: patienceMs });
 

@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import { connect } from "node:net";
 import { expect, test } from "vitest";
-import type { NetworkAnswer } from "../../../src/operate/http/schemas.js";
-import { LocalNetwork } from "../../../src/operate/local-network/local-network.js";
-import { NetworkSubject } from "../../../src/operate/local-network/subject.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { eventsUntil, json, networkScene } from "./endpoints.js";
+import type { NetworkAnswer } from "../../../src/operate/http/schemas.ts";
+import { LocalNetwork } from "../../../src/operate/local-network/local-network.ts";
+import { NetworkSubject } from "../../../src/operate/local-network/subject.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { eventsUntil, json, networkScene } from "./endpoints.ts";
 
 const classicScene = (peers: number, livenessMs?: number) => networkScene(peers, {}, {}, "classic", livenessMs);
 

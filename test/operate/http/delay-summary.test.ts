@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { DelaySummary } from "../../../src/operate/http/delay-summary.js";
+import { DelaySummary } from "../../../src/operate/http/delay-summary.ts";
 
 test.each([
   ["some timers later", 50],

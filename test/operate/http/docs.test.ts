@@ -2,9 +2,9 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { beforeAll, expect, test } from "vitest";
-import { routesFor } from "../../../src/operate/http/routes.js";
-import { streamEventTypes } from "../../../src/operate/http/schemas.js";
-import { type NetworkScene, networkScene } from "./endpoints.js";
+import { routesFor } from "../../../src/operate/http/routes.ts";
+import { streamEventTypes } from "../../../src/operate/http/schemas.ts";
+import { type NetworkScene, networkScene } from "./endpoints.ts";
 
 /** The parts of the OpenAPI document that people read. */
 interface Description {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { directorySchema } from "../../../src/operate/http/schemas.js";
-import { queryDirectory } from "../../../src/peer/net/diagnostics/directory-query.js";
-import { plain } from "../../support/api/loopback.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { json, peerScene } from "./endpoints.js";
+import { createPeer } from "../../../src/index.ts";
+import { directorySchema } from "../../../src/operate/http/schemas.ts";
+import { queryDirectory } from "../../../src/peer/net/diagnostics/directory-query.ts";
+import { plain } from "../../support/api/loopback.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { json, peerScene } from "./endpoints.ts";
 
 test("the log, the endpoint and a member list query say which process runs a task", async () => {
   const { first, get } = await peerScene({}, { insecure: true });

@@ -1,18 +1,18 @@
 /** Endpoints of real peers, seeds and networks, for tests. They end with the test. */
 
 import { createParser } from "eventsource-parser";
-import { peerSubject } from "../../../src/operate/http/peer-subject.js";
-import { SeedSubject } from "../../../src/operate/http/seed-subject.js";
-import { type Endpoint, type EndpointOptions, startEndpoint } from "../../../src/operate/http/server.js";
-import type { Subject } from "../../../src/operate/http/subject.js";
-import { LocalNetwork, type NetworkDialect } from "../../../src/operate/local-network/local-network.js";
-import { NetworkSubject } from "../../../src/operate/local-network/subject.js";
-import type { SecurityOptions } from "../../../src/peer/net/security/security-options.js";
-import type { PeerTuning } from "../../../src/protocol/core/config.js";
-import { createSeed } from "../../../src/runtime/create-seed.js";
-import { type StartedPeer, startPeer } from "../../../src/runtime/start/start-peer.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { patienceMs, until } from "../../support/patience.js";
+import { peerSubject } from "../../../src/operate/http/peer-subject.ts";
+import { SeedSubject } from "../../../src/operate/http/seed-subject.ts";
+import { type Endpoint, type EndpointOptions, startEndpoint } from "../../../src/operate/http/server.ts";
+import type { Subject } from "../../../src/operate/http/subject.ts";
+import { LocalNetwork, type NetworkDialect } from "../../../src/operate/local-network/local-network.ts";
+import { NetworkSubject } from "../../../src/operate/local-network/subject.ts";
+import type { SecurityOptions } from "../../../src/peer/net/security/security-options.ts";
+import type { PeerTuning } from "../../../src/protocol/core/config.ts";
+import { createSeed } from "../../../src/runtime/create-seed.ts";
+import { type StartedPeer, startPeer } from "../../../src/runtime/start/start-peer.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 
 type Options = Partial<EndpointOptions>;
 

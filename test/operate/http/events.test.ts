@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { EventRing } from "../../../src/operate/http/event-ring.js";
-import { type StreamEvent, streamEventSchema, streamEventTypes } from "../../../src/operate/http/schemas.js";
-import { eventsUntil, json, networkScene, peerScene } from "./endpoints.js";
+import { EventRing } from "../../../src/operate/http/event-ring.ts";
+import { type StreamEvent, streamEventSchema, streamEventTypes } from "../../../src/operate/http/schemas.ts";
+import { eventsUntil, json, networkScene, peerScene } from "./endpoints.ts";
 
 const has =
   (...types: string[]) =>

@@ -1,17 +1,17 @@
 /** The troubles in the first answer of an endpoint that nobody has been asking. */
 import { expect, test } from "vitest";
-import { listQueues, openQueue } from "../../../src/durable/queue/index.js";
+import { listQueues, openQueue } from "../../../src/durable/queue/index.ts";
 import {
   confirmationMs,
   knownDurationMs,
   surveyedTroubles,
   surveyQueue,
-} from "../../../src/durable/queue-admin/survey.js";
-import { createTestNetwork } from "../../../src/index.js";
-import { queuesSchema } from "../../../src/operate/http/schemas.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { patienceMs } from "../../support/patience.js";
-import { json, peerScene } from "./endpoints.js";
+} from "../../../src/durable/queue-admin/survey.ts";
+import { createTestNetwork } from "../../../src/index.ts";
+import { queuesSchema } from "../../../src/operate/http/schemas.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { json, peerScene } from "./endpoints.ts";
 
 /** The endpoint's peer opens no queue. */
 async function scene() {

@@ -2,8 +2,8 @@ import { request } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { beforeAll, describe, expect, test } from "vitest";
-import { startEndpoint } from "../../../src/operate/http/server.js";
-import { json, type PeerScene, peerScene } from "./endpoints.js";
+import { startEndpoint } from "../../../src/operate/http/server.ts";
+import { json, type PeerScene, peerScene } from "./endpoints.ts";
 
 const token = "correct-horse-battery-staple";
 let open: PeerScene;

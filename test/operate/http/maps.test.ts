@@ -1,7 +1,7 @@
 /** Shared maps over HTTP. */
 import { beforeAll, expect, test } from "vitest";
-import { until } from "../cli/running.js";
-import { json, type NetworkScene, networkScene, type PeerScene, peerScene } from "./endpoints.js";
+import { until } from "../cli/running.ts";
+import { json, type NetworkScene, networkScene, type PeerScene, peerScene } from "./endpoints.ts";
 
 let scene: PeerScene;
 let network: NetworkScene;

@@ -1,8 +1,8 @@
 /** Messages have a preview in the event stream, and can be read whole. */
 import { expect, test } from "vitest";
-import { previewOf } from "../../../src/operate/http/message-preview.js";
-import { RecentMessages } from "../../../src/operate/http/recent-messages.js";
-import { eventsUntil, json, networkScene, peerScene } from "./endpoints.js";
+import { previewOf } from "../../../src/operate/http/message-preview.ts";
+import { RecentMessages } from "../../../src/operate/http/recent-messages.ts";
+import { eventsUntil, json, networkScene, peerScene } from "./endpoints.ts";
 
 test.each(["a", "€", "😀"])("a preview of %s ends with an ellipsis only if the message is longer", (character) => {
   const previews = [100, 101, 5_000].map((count) => previewOf(Buffer.from(character.repeat(count))));

@@ -1,11 +1,11 @@
 /** The whole network, as one peer has asked it together. */
 import { expect, test } from "vitest";
-import { type OverviewAnswer, overviewSchema } from "../../../src/operate/http/schemas.js";
-import { journalOf } from "../../../src/peer/observe/peer-journal.js";
-import { startPeer } from "../../../src/runtime/start/start-peer.js";
-import { atEnd } from "../../support/cleanup.js";
-import { freePort } from "../../support/ports.js";
-import { json, networkScene, peerScene } from "./endpoints.js";
+import { type OverviewAnswer, overviewSchema } from "../../../src/operate/http/schemas.ts";
+import { journalOf } from "../../../src/peer/observe/peer-journal.ts";
+import { startPeer } from "../../../src/runtime/start/start-peer.ts";
+import { atEnd } from "../../support/cleanup.ts";
+import { freePort } from "../../support/ports.ts";
+import { json, networkScene, peerScene } from "./endpoints.ts";
 
 test("any peer reports the views of all peers, and a kill appears as one change seen by all", async () => {
   const { first, second, get } = await peerScene();

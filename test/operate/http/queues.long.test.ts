@@ -7,22 +7,22 @@ import {
   localQueues,
   openQueue,
   type QueueOptions,
-} from "../../../src/durable/queue/index.js";
-import type { Peer } from "../../../src/index.js";
-import { registerMetrics } from "../../../src/operate/admin/index.js";
-import { QueueHistory } from "../../../src/operate/http/queue-history.js";
-import { jobAnswerOf } from "../../../src/operate/http/queue-jobs.js";
-import { queueRoutes } from "../../../src/operate/http/queue-routes.js";
-import { statusAnswerOf } from "../../../src/operate/http/queues.js";
+} from "../../../src/durable/queue/index.ts";
+import type { Peer } from "../../../src/index.ts";
+import { registerMetrics } from "../../../src/operate/admin/index.ts";
+import { QueueHistory } from "../../../src/operate/http/queue-history.ts";
+import { jobAnswerOf } from "../../../src/operate/http/queue-jobs.ts";
+import { queueRoutes } from "../../../src/operate/http/queue-routes.ts";
+import { statusAnswerOf } from "../../../src/operate/http/queues.ts";
 import {
   failedJobsSchema,
   jobDetailsSchema,
   queueHistorySchema,
   queuesSchema,
-} from "../../../src/operate/http/schemas.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { addCompletedJob, addFailedJobs } from "../../support/api/queues.js";
-import { json, peerScene } from "./endpoints.js";
+} from "../../../src/operate/http/schemas.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { addCompletedJob, addFailedJobs } from "../../support/api/queues.ts";
+import { json, peerScene } from "./endpoints.ts";
 
 const name = '../mail?x="1"&\\\n';
 

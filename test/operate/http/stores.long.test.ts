@@ -2,14 +2,14 @@
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { type KeysOptions, listStores, openKeys } from "../../../src/durable/keys/index.js";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createPeer } from "../../../src/index.js";
-import { serveAdmin } from "../../../src/operate/admin/index.js";
-import { storeKeysSchema, storesSchema } from "../../../src/operate/http/schemas.js";
-import { storeRoutes } from "../../../src/operate/http/store-routes.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { json } from "./endpoints.js";
+import { type KeysOptions, listStores, openKeys } from "../../../src/durable/keys/index.ts";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { serveAdmin } from "../../../src/operate/admin/index.ts";
+import { storeKeysSchema, storesSchema } from "../../../src/operate/http/schemas.ts";
+import { storeRoutes } from "../../../src/operate/http/store-routes.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { json } from "./endpoints.ts";
 
 const name = "../app?x=1&";
 const [token, metricsToken] = ["correct-horse-battery-staple", "only-for-the-metrics"];

@@ -2,11 +2,11 @@ import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
-import { EventStream, type StreamLimits, streamLimits } from "../../../src/operate/http/event-stream.js";
-import type { StreamEvent } from "../../../src/operate/http/schemas.js";
-import { atEnd, closedAtEnd } from "../../support/cleanup.js";
-import { serve } from "../../support/ports.js";
-import { eventsUntil, peerScene } from "./endpoints.js";
+import { EventStream, type StreamLimits, streamLimits } from "../../../src/operate/http/event-stream.ts";
+import type { StreamEvent } from "../../../src/operate/http/schemas.ts";
+import { atEnd, closedAtEnd } from "../../support/cleanup.ts";
+import { serve } from "../../support/ports.ts";
+import { eventsUntil, peerScene } from "./endpoints.ts";
 
 /** A stream that tells what the test wants, over a real server. */
 async function streaming(limits: Partial<StreamLimits>) {

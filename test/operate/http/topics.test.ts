@@ -1,15 +1,15 @@
 import { once } from "node:events";
 import { Registry } from "prom-client";
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { registerMetrics, serveAdmin } from "../../../src/operate/admin/index.js";
-import { mergeTopics, type TopicReporter } from "../../../src/operate/http/merge-topics.js";
-import { topicsSchema } from "../../../src/operate/http/schemas.js";
-import { TopicMetrics } from "../../../src/operate/http/topic-metrics.js";
-import { noCounts, type TopicState } from "../../../src/peer/api/topics/topic-counts.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { until } from "../../support/patience.js";
-import { eventsUntil } from "./endpoints.js";
+import type { Peer } from "../../../src/index.ts";
+import { registerMetrics, serveAdmin } from "../../../src/operate/admin/index.ts";
+import { mergeTopics, type TopicReporter } from "../../../src/operate/http/merge-topics.ts";
+import { topicsSchema } from "../../../src/operate/http/schemas.ts";
+import { TopicMetrics } from "../../../src/operate/http/topic-metrics.ts";
+import { noCounts, type TopicState } from "../../../src/peer/api/topics/topic-counts.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { until } from "../../support/patience.ts";
+import { eventsUntil } from "./endpoints.ts";
 
 const state = (topic: string, counts: Partial<TopicState> = {}): TopicState => ({ ...noCounts(topic), ...counts });
 

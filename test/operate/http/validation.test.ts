@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import * as schemas from "../../../src/operate/http/schemas.js";
-import { validated } from "../../../src/operate/http/validation.js";
+import * as schemas from "../../../src/operate/http/schemas.ts";
+import { validated } from "../../../src/operate/http/validation.ts";
 
 const job = { queue: "mail", text: "" };
 

@@ -2,8 +2,8 @@ import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { tempFolder } from "../../support/cleanup.js";
-import { type PeerScene, peerScene } from "./endpoints.js";
+import { tempFolder } from "../../support/cleanup.ts";
+import { type PeerScene, peerScene } from "./endpoints.ts";
 
 let folder: string;
 let scene: PeerScene;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { directorySchema, overviewSchema } from "../../../src/operate/http/schemas.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { json, peerScene } from "./endpoints.js";
+import { createPeer } from "../../../src/index.ts";
+import { directorySchema, overviewSchema } from "../../../src/operate/http/schemas.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { json, peerScene } from "./endpoints.ts";
 
 test("the member list and the overview show zones, and a metric counts the bytes for other zones", async () => {
   const { first, get } = await peerScene({}, { zone: "near" });

@@ -3,13 +3,13 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { overlayWriter } from "../../../src/operate/cli/commands/up/overlay-file.js";
-import { seedPortsOf } from "../../../src/operate/cli/commands/up/seed-ports.js";
-import type { NetworkEvent } from "../../../src/operate/local-network/events.js";
-import { LocalNetwork, type LocalNetworkOptions } from "../../../src/operate/local-network/local-network.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { freePorts, serve } from "../../support/ports.js";
+import { overlayWriter } from "../../../src/operate/cli/commands/up/overlay-file.ts";
+import { seedPortsOf } from "../../../src/operate/cli/commands/up/seed-ports.ts";
+import type { NetworkEvent } from "../../../src/operate/local-network/events.ts";
+import { LocalNetwork, type LocalNetworkOptions } from "../../../src/operate/local-network/local-network.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { freePorts, serve } from "../../support/ports.ts";
 
 async function started(options: Partial<LocalNetworkOptions> = {}) {
   const events: NetworkEvent[] = [];

@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
-import { LocalNetwork } from "../../../src/operate/local-network/local-network.js";
+import { LocalNetwork } from "../../../src/operate/local-network/local-network.ts";
 
 const reporters = vi.hoisted(() => []);
-vi.mock("../../../src/operate/local-network/local-peer.js", () => ({
+vi.mock("../../../src/operate/local-network/local-peer.ts", () => ({
   startNativeLocalPeer: ({ onEvent }) => ({
     address: `127.0.0.1:${reporters.push(onEvent)}`,
     native: {},

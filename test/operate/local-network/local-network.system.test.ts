@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { eventLine, type NetworkEvent } from "../../../src/operate/local-network/events.js";
-import { LocalNetwork } from "../../../src/operate/local-network/local-network.js";
-import { StatusViews } from "../../../src/operate/local-network/status-views.js";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { until } from "../cli/running.js";
+import { eventLine, type NetworkEvent } from "../../../src/operate/local-network/events.ts";
+import { LocalNetwork } from "../../../src/operate/local-network/local-network.ts";
+import { StatusViews } from "../../../src/operate/local-network/status-views.ts";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { until } from "../cli/running.ts";
 
 let network: LocalNetwork | undefined;
 afterEach(async () => {

@@ -1,11 +1,11 @@
 /** What a local network shows of peers that it has not started, and of those that were killed. */
 import { expect, test } from "vitest";
-import { networkSchema } from "../../../src/operate/http/schemas/network.js";
-import { LocalNetwork } from "../../../src/operate/local-network/local-network.js";
-import { networkAnswer } from "../../../src/operate/local-network/network-answer.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { startClassicPeer } from "../../support/sockets.js";
+import { networkSchema } from "../../../src/operate/http/schemas/network.ts";
+import { LocalNetwork } from "../../../src/operate/local-network/local-network.ts";
+import { networkAnswer } from "../../../src/operate/local-network/network-answer.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { startClassicPeer } from "../../support/sockets.ts";
 
 async function withOutsiders(count: number, peers = 2) {
   const network = closedAtEnd(await LocalNetwork.start({ seeds: 1, peers, dialect: "classic", livenessMs: 300 }));

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { defaultMessages, publishInterval } from "../../../src/operate/cli/commands/up/pace.js";
-import { Publisher } from "../../../src/operate/local-network/publisher.js";
+import { defaultMessages, publishInterval } from "../../../src/operate/cli/commands/up/pace.ts";
+import { Publisher } from "../../../src/operate/local-network/publisher.ts";
 
-vi.mock("../../../src/peer/net/platform/clock.js", () => ({ now: () => Date.now() }));
+vi.mock("../../../src/peer/net/platform/clock.ts", () => ({ now: () => Date.now() }));
 
 test.each([
   { peers: 8, messages: 10, forMs: 2_000, published: 80 },

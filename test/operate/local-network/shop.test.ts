@@ -1,7 +1,7 @@
 /** The demo may run for days, so its queue must stay small whatever the user does. */
 import { expect, test } from "vitest";
-import { openQueue, type Queue } from "../../../src/durable/queue/index.js";
-import { createPeer, type Peer } from "../../../src/index.js";
+import { openQueue, type Queue } from "../../../src/durable/queue/index.ts";
+import { createPeer, type Peer } from "../../../src/index.ts";
 import {
   failedJobsMax,
   mailQueue,
@@ -9,9 +9,9 @@ import {
   serveShop,
   setUpShop,
   waitingJobsMax,
-} from "../../../src/operate/local-network/demo/shop.js";
-import { addFailedJobs } from "../../support/api/queues.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+} from "../../../src/operate/local-network/demo/shop.ts";
+import { addFailedJobs } from "../../support/api/queues.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 /** Its job is neither delayed nor failing. */
 const plainOrder = 2;

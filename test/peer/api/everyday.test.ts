@@ -1,6 +1,6 @@
 /** One use of each call of a peer whose other tests are all in the slower tiers, so that `npm test` notices if it breaks. */
 import { expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
 
 test("caughtUp resolves once a late peer has the retained messages", async () => {
   await using network = await createTestNetwork({ peers: 2 });

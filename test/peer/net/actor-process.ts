@@ -1,5 +1,5 @@
 /** Runs an actor in its own process, which its parent controls over IPC. */
-import { Actor, type ActorCommand } from "./actor.js";
+import { Actor, type ActorCommand } from "./actor.ts";
 
 interface Call {
   readonly call: number;

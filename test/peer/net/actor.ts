@@ -5,13 +5,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { HearsayError } from "../../../src/peer/api/errors.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { SubscribeOptions, Subscription } from "../../../src/peer/api/subscribe/subscription.js";
-import type { PeerState } from "../../../src/protocol/core/model/record.js";
-import type { Gap, NeighborState } from "../../../src/protocol/core/peer-events.js";
-import type { PeerOptions } from "../../../src/runtime/peer-options.js";
-import { type StartedPeer, startPeer } from "../../../src/runtime/start/start-peer.js";
+import { HearsayError } from "../../../src/peer/api/errors.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { SubscribeOptions, Subscription } from "../../../src/peer/api/subscribe/subscription.ts";
+import type { PeerState } from "../../../src/protocol/core/model/record.ts";
+import type { Gap, NeighborState } from "../../../src/protocol/core/peer-events.ts";
+import type { PeerOptions } from "../../../src/runtime/peer-options.ts";
+import { type StartedPeer, startPeer } from "../../../src/runtime/start/start-peer.ts";
 
 /** The options of an actor's peer and subscription. */
 export interface ActorStart {

@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { atEnd, atFileEnd, expectNoCrash } from "../../support/cleanup.js";
-import { freePort } from "../../support/ports.js";
+import { atEnd, atFileEnd, expectNoCrash } from "../../support/cleanup.ts";
+import { freePort } from "../../support/ports.ts";
 import {
   Actor,
   type ActorCommand,
@@ -19,8 +19,8 @@ import {
   type Sayings,
   type Stream,
   type Streamed,
-} from "./actor.js";
-import { Crossing, type Crossings } from "./crossings.js";
+} from "./actor.ts";
+import { Crossing, type Crossings } from "./crossings.ts";
 
 /** Where the peers run. */
 export type Kind = "in one process" | "as processes";

@@ -1,9 +1,9 @@
 /** What a seed and a classic peer tell a person who writes to them, or reads their logs. */
 import { expect, test } from "vitest";
-import { parseAddress } from "../../../src/protocol/core/model/address.js";
-import { until } from "../../support/patience.js";
-import { freePorts } from "../../support/ports.js";
-import { askOnce, listenAsPeer, listenAsSeed, openWire, startClassicPeer, startSeed } from "../../support/sockets.js";
+import { parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { until } from "../../support/patience.ts";
+import { freePorts } from "../../support/ports.ts";
+import { askOnce, listenAsPeer, listenAsSeed, openWire, startClassicPeer, startSeed } from "../../support/sockets.ts";
 
 const ts = "1731234567.5";
 const time = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/;

@@ -1,8 +1,8 @@
 /** Classic peers in a process that is behind with its own sockets. */
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../../support/patience.js";
-import { startClassicPeer, startSeed } from "../../support/sockets.js";
+import { until } from "../../support/patience.ts";
+import { startClassicPeer, startSeed } from "../../support/sockets.ts";
 
 function block(forMs: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, forMs);

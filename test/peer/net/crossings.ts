@@ -4,8 +4,8 @@
  * cut link stays open but carries nothing, as with packet loss, and delivers the pending data once it is restored.
  */
 import { connect, createServer, type Socket } from "node:net";
-import { NativeReader } from "../../../src/protocol/wire/native.js";
-import { serve } from "../../support/ports.js";
+import { NativeReader } from "../../../src/protocol/wire/native.ts";
+import { serve } from "../../support/ports.ts";
 
 interface Way {
   readonly from: string;

@@ -1,19 +1,19 @@
 /** A hostile client of the native protocol. It can send any frames in any order, as a stranger or as a neighbor. */
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.js";
-import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.js";
+import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.ts";
 import {
   type Hello,
   heartbeatCapability,
   type Message,
   sessionCapability,
   topicsCapability,
-} from "../../../src/protocol/core/model/message.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
-import { environment } from "../../../src/runtime/environment.js";
-import { until } from "../../support/patience.js";
-import { serve } from "../../support/ports.js";
+} from "../../../src/protocol/core/model/message.ts";
+import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.ts";
+import { environment } from "../../../src/runtime/environment.ts";
+import { until } from "../../support/patience.ts";
+import { serve } from "../../support/ports.ts";
 
 /** A random ID that no peer has. */
 export function strangeId(): PeerId {

@@ -2,7 +2,7 @@ import { networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { until } from "../../support/patience.js";
+import { until } from "../../support/patience.ts";
 import {
   askOnce,
   type Listener,
@@ -13,7 +13,7 @@ import {
   type SeedOnStage,
   startClassicPeer,
   startSeed,
-} from "../../support/sockets.js";
+} from "../../support/sockets.ts";
 
 const ts = "1731234567.1234567890123456789";
 const hasIPv6 = Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === "::1"));

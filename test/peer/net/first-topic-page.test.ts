@@ -1,8 +1,8 @@
 /** Others trust a process's first page of topics, so it must have what the application sets up at once. */
 import { randomUUID } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TopicTable } from "../../../src/protocol/core/topics/topic-table.js";
-import { createPeer } from "../../../src/runtime/create-peer.js";
+import { TopicTable } from "../../../src/protocol/core/topics/topic-table.ts";
+import { createPeer } from "../../../src/runtime/create-peer.ts";
 
 const preempt = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
 

@@ -3,12 +3,12 @@
  * `bench fleet` and test/tools/lab/fleet-guarantees.sim.test.ts check those with the default timeouts.
  */
 import { expect } from "vitest";
-import { defaultRates } from "../../../bench/fleet/load.js";
-import { hearsaySetup } from "../../../bench/fleet/systems.js";
-import { runTurn } from "../../../bench/fleet/turn.js";
-import { ownBuild } from "../../../bench/systems/setup.js";
-import { patienceMs } from "../../support/patience.js";
-import { mayStall } from "./played.js";
+import { defaultRates } from "../../../bench/fleet/load.ts";
+import { hearsaySetup } from "../../../bench/fleet/systems.ts";
+import { runTurn } from "../../../bench/fleet/turn.ts";
+import { ownBuild } from "../../../bench/systems/setup.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { mayStall } from "./played.ts";
 
 /** Checks that the processes lose nothing. Needs a build, and Linux for /proc. */
 export async function checkFleet(peers: number, signal: AbortSignal): Promise<void> {

@@ -1,12 +1,12 @@
 /** Floods of hostile input, each of which checks that its victim keeps working. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { Announcement, Message } from "../../../src/protocol/core/model/message.js";
-import { encodeNative } from "../../../src/protocol/wire/native.js";
-import { until } from "../../support/patience.js";
-import { Enemy, strangeId } from "./enemy.js";
-import { PeerVictim, SeedVictim } from "./victims.js";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { Announcement, Message } from "../../../src/protocol/core/model/message.ts";
+import { encodeNative } from "../../../src/protocol/wire/native.ts";
+import { until } from "../../support/patience.ts";
+import { Enemy, strangeId } from "./enemy.ts";
+import { PeerVictim, SeedVictim } from "./victims.ts";
 
 const most = Number.MAX_SAFE_INTEGER;
 const origin = strangeId();

@@ -1,12 +1,12 @@
 /** Counts what the peers and seeds of this process hold. Unlike the size of the heap, that is the same on every host. */
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Connection } from "../../../src/peer/net/connections/connection.js";
-import { ConnectionTable } from "../../../src/peer/net/driver/connection-table.js";
-import { NativeReader } from "../../../src/protocol/wire/native.js";
-import { atEnd } from "../../support/cleanup.js";
-import { collectGarbage } from "../../support/memory.js";
-import { until } from "../../support/patience.js";
+import type { Connection } from "../../../src/peer/net/connections/connection.ts";
+import { ConnectionTable } from "../../../src/peer/net/driver/connection-table.ts";
+import { NativeReader } from "../../../src/protocol/wire/native.ts";
+import { atEnd } from "../../support/cleanup.ts";
+import { collectGarbage } from "../../support/memory.ts";
+import { until } from "../../support/patience.ts";
 
 /** Watches from its creation until the test ends. It uses no spies, because they keep their arguments in memory. */
 export class Holdings {

@@ -1,14 +1,14 @@
 /** What hostile input costs a peer, in counts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { History } from "../../../src/protocol/core/history/history.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { until } from "../../support/patience.js";
-import { freePorts } from "../../support/ports.js";
-import { Enemy, strangeId } from "./enemy.js";
+import { History } from "../../../src/protocol/core/history/history.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { until } from "../../support/patience.ts";
+import { freePorts } from "../../support/ports.ts";
+import { Enemy, strangeId } from "./enemy.ts";
 import {
   amplification,
   crowd,
@@ -20,9 +20,9 @@ import {
   inventedInventories,
   silentCrowd,
   unreadRepairs,
-} from "./floods.js";
-import { Holdings } from "./holdings.js";
-import { PeerVictim } from "./victims.js";
+} from "./floods.ts";
+import { Holdings } from "./holdings.ts";
+import { PeerVictim } from "./victims.ts";
 
 let victim: PeerVictim;
 beforeEach(async () => {

@@ -1,21 +1,21 @@
 import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
 import {
   heartbeatCapability,
   type Message,
   sessionCapability,
   topicsCapability,
-} from "../../../src/protocol/core/model/message.js";
-import { encodeNative, nativePreamble } from "../../../src/protocol/wire/native.js";
-import { environment } from "../../../src/runtime/environment.js";
-import { aimed, attack, deadAddress, type Names } from "../../protocol/wire/aimed-messages.js";
-import { message as anyMessage, cut, cuts } from "../../protocol/wire/native-messages.js";
-import { until } from "../../support/patience.js";
-import { propertyRuns } from "../../support/seeded.js";
-import { Enemy, Trap } from "./enemy.js";
-import { PeerVictim, SeedVictim } from "./victims.js";
+} from "../../../src/protocol/core/model/message.ts";
+import { encodeNative, nativePreamble } from "../../../src/protocol/wire/native.ts";
+import { environment } from "../../../src/runtime/environment.ts";
+import { aimed, attack, deadAddress, type Names } from "../../protocol/wire/aimed-messages.ts";
+import { message as anyMessage, cut, cuts } from "../../protocol/wire/native-messages.ts";
+import { until } from "../../support/patience.ts";
+import { propertyRuns } from "../../support/seeded.ts";
+import { Enemy, Trap } from "./enemy.ts";
+import { PeerVictim, SeedVictim } from "./victims.ts";
 
 const runs = propertyRuns(15);
 

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { DriverOptions } from "../../../src/peer/net/driver/driver-options.js";
-import { patienceMs, until } from "../../support/patience.js";
-import { propertyRuns } from "../../support/seeded.js";
+import type { DriverOptions } from "../../../src/peer/net/driver/driver-options.ts";
+import { patienceMs, until } from "../../support/patience.ts";
+import { propertyRuns } from "../../support/seeded.ts";
 import {
   askOnce,
   listenAsSeed,
@@ -12,8 +12,8 @@ import {
   startListener,
   startSeed,
   type Wire,
-} from "../../support/sockets.js";
-import { Holdings } from "./holdings.js";
+} from "../../support/sockets.ts";
+import { Holdings } from "./holdings.ts";
 
 /** Short, so that what ends by lapse of time does so within a test. */
 const connectionLifeMs = 1_000;

@@ -1,17 +1,17 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { splitAddress } from "../../../src/protocol/core/model/address.js";
-import type { PeerStatus } from "../../../src/protocol/core/model/record.js";
-import type { PeerOptions } from "../../../src/runtime/peer-options.js";
-import { type StartedPeer, startPeer } from "../../../src/runtime/start/start-peer.js";
-import { atEnd, tempFolder } from "../../support/cleanup.js";
-import { patienceMs, until } from "../../support/patience.js";
-import { freePort } from "../../support/ports.js";
-import { listenAsSeed, startSeed } from "../../support/sockets.js";
-import { Actors, type Kind, type Played } from "./actors.js";
-import { mayStall, started, untilAllSay } from "./played.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { splitAddress } from "../../../src/protocol/core/model/address.ts";
+import type { PeerStatus } from "../../../src/protocol/core/model/record.ts";
+import type { PeerOptions } from "../../../src/runtime/peer-options.ts";
+import { type StartedPeer, startPeer } from "../../../src/runtime/start/start-peer.ts";
+import { atEnd, tempFolder } from "../../support/cleanup.ts";
+import { patienceMs, until } from "../../support/patience.ts";
+import { freePort } from "../../support/ports.ts";
+import { listenAsSeed, startSeed } from "../../support/sockets.ts";
+import { Actors, type Kind, type Played } from "./actors.ts";
+import { mayStall, started, untilAllSay } from "./played.ts";
 
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   const actors = new Actors(kind);

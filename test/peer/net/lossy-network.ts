@@ -4,11 +4,11 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { atEnd } from "../../support/cleanup.js";
-import type { Sayings } from "./actor.js";
-import { Actors, type Played } from "./actors.js";
-import { Land, type Weather } from "./namespaces/land.js";
-import { lackingOf, untilAll, untilAllSay } from "./played.js";
+import { atEnd } from "../../support/cleanup.ts";
+import type { Sayings } from "./actor.ts";
+import { Actors, type Played } from "./actors.ts";
+import { Land, type Weather } from "./namespaces/land.ts";
+import { lackingOf, untilAll, untilAllSay } from "./played.ts";
 
 /** This timeout only ends hangs. It checks no guarantee, because a busy machine may give the test little CPU time. */
 const limitMs = 180_000;

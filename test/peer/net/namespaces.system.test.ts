@@ -1,3 +1,3 @@
-import { describeLossyNetwork } from "./lossy-network.js";
+import { describeLossyNetwork } from "./lossy-network.ts";
 
 describeLossyNetwork(6);

@@ -7,8 +7,8 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
-import { until } from "../../support/patience.js";
-import { Machine, switchIp } from "./namespaces/machines.js";
+import { until } from "../../support/patience.ts";
+import { Machine, switchIp } from "./namespaces/machines.ts";
 
 /** The length of the conversation, and the peers' timeouts. */
 export interface NatScene {

@@ -2,19 +2,19 @@
  * Fixtures for tests of native links: a scripted core that records its inputs, and a remote end that sends raw bytes.
  */
 
-import type { Refusal } from "../../../src/peer/net/connections/refusals.js";
-import type { DialectOptions } from "../../../src/peer/net/driver/dialect-options.js";
-import { Driver } from "../../../src/peer/net/driver/driver.js";
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import type { Core, Dialect, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message, NativeGossip } from "../../../src/protocol/core/model/message.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
-import { atEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import type { Wire } from "../../support/sockets.js";
+import type { Refusal } from "../../../src/peer/net/connections/refusals.ts";
+import type { DialectOptions } from "../../../src/peer/net/driver/dialect-options.ts";
+import { Driver } from "../../../src/peer/net/driver/driver.ts";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import type { Core, Dialect, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message, NativeGossip } from "../../../src/protocol/core/model/message.ts";
+import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.ts";
+import { atEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import type { Wire } from "../../support/sockets.ts";
 
 type AnyMessage = Message | ClassicMessage;
 

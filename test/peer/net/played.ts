@@ -1,9 +1,9 @@
 /** What scenarios with many peers have in common. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { patienceMs } from "../../support/patience.js";
-import type { ActorStart, Report, Sayings } from "./actor.js";
-import type { Actors, Played } from "./actors.js";
-import type { Crossings } from "./crossings.js";
+import { patienceMs } from "../../support/patience.ts";
+import type { ActorStart, Report, Sayings } from "./actor.ts";
+import type { Actors, Played } from "./actors.ts";
+import type { Crossings } from "./crossings.ts";
 
 /**
  * Options for peers that must not be declared dead. A busy host can stall a process for longer than the defaults allow.

@@ -1,11 +1,11 @@
 /** A peer behind a proxy that accepts connections, and closes them if it can't pass them on. */
 import { connect, createServer, type Socket } from "node:net";
 import { expect, test } from "vitest";
-import { startPeer } from "../../../src/runtime/start/start-peer.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { atEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { freePort, serve } from "../../support/ports.js";
+import { startPeer } from "../../../src/runtime/start/start-peer.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { atEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { freePort, serve } from "../../support/ports.ts";
 
 const secret = "a secret for this test only";
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Pace, type Program, Programs } from "../../interop/programs.js";
-import { until } from "../../support/patience.js";
-import { freePorts } from "../../support/ports.js";
-import { askOnce, startClassicPeer } from "../../support/sockets.js";
+import { type Pace, type Program, Programs } from "../../interop/programs.ts";
+import { until } from "../../support/patience.ts";
+import { freePorts } from "../../support/ports.ts";
+import { askOnce, startClassicPeer } from "../../support/sockets.ts";
 
 /** Slow enough that every healthy peer answers one of three consecutive probes, even on a busy machine. */
 const pace: Pace = { messages: 10_000, everyMs: 500, livenessMs: 2_500 };

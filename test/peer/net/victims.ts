@@ -1,11 +1,11 @@
 import { expect } from "vitest";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { PeerTuning } from "../../../src/protocol/core/config.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { createPeer } from "../../../src/runtime/create-peer.js";
-import { createSeed, type Seed } from "../../../src/runtime/create-seed.js";
-import { plain } from "../../support/api/loopback.js";
-import { patienceMs, until } from "../../support/patience.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { PeerTuning } from "../../../src/protocol/core/config.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { createPeer } from "../../../src/runtime/create-peer.ts";
+import { createSeed, type Seed } from "../../../src/runtime/create-seed.ts";
+import { plain } from "../../support/api/loopback.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 
 /** The topic on which only honest peers publish. */
 const topic = "honest";

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { Wires } from "../../../src/peer/net/faults/wires.js";
+import { Wires } from "../../../src/peer/net/faults/wires.ts";
 
 test("two connections from the same port, to different programs, keep their own dialers", () => {
   const wires = new Wires();

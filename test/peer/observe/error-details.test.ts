@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { redactedMessage } from "../../../src/peer/observe/error-details.js";
+import { redactedMessage } from "../../../src/peer/observe/error-details.ts";
 
 test("a message that is cut inside a URL's password shows none of it", () => {
   const head = `${"x".repeat(980)} redis://ann:`;

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { LogFile } from "../../../src/peer/observe/log-file.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { askOnce, listenAsPeer, listenAsSeed, startClassicPeer, startSeed } from "../../support/sockets.js";
+import { LogFile } from "../../../src/peer/observe/log-file.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { askOnce, listenAsPeer, listenAsSeed, startClassicPeer, startSeed } from "../../support/sockets.ts";
 
 const folder = tempFolder();
 

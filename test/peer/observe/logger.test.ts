@@ -1,13 +1,13 @@
 import { pino } from "pino";
 import { expect, test, vi } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { AnswerError, createPeer, type Logger } from "../../../src/index.js";
-import { PeerServices } from "../../../src/peer/api/peer-services.js";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { startPeer } from "../../../src/runtime/start/start-peer.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { closedAtEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { AnswerError, createPeer, type Logger } from "../../../src/index.ts";
+import { PeerServices } from "../../../src/peer/api/peer-services.ts";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { startPeer } from "../../../src/runtime/start/start-peer.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
 
 const listen = { host: "127.0.0.1" };
 

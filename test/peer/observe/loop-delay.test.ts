@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { LoopDelay } from "../../../src/peer/observe/loop-delay.js";
+import { LoopDelay } from "../../../src/peer/observe/loop-delay.ts";
 
 /** The clock runs on during a stall, and timers do not. */
 let stalledMs: number;

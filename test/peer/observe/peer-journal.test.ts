@@ -1,12 +1,12 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { Peer } from "../../../src/peer/api/peer.js";
-import { PeerServices } from "../../../src/peer/api/peer-services.js";
-import { journalOf } from "../../../src/peer/observe/peer-journal.js";
-import { joinAddress } from "../../../src/protocol/core/model/address.js";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import type { PeerState } from "../../../src/protocol/core/model/record.js";
-import type { PeerEvent } from "../../../src/protocol/core/peer-events.js";
+import { Peer } from "../../../src/peer/api/peer.ts";
+import { PeerServices } from "../../../src/peer/api/peer-services.ts";
+import { journalOf } from "../../../src/peer/observe/peer-journal.ts";
+import { joinAddress } from "../../../src/protocol/core/model/address.ts";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { PeerState } from "../../../src/protocol/core/model/record.ts";
+import type { PeerEvent } from "../../../src/protocol/core/peer-events.ts";
 
 const id = parsePeerId("0123456789abcdef0123456789abcdef")!;
 const address = joinAddress("10.0.0.1", 6001)!;

@@ -2,11 +2,11 @@
 import { existsSync, mkdirSync, readdirSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { DiskDirectory } from "../../../src/peer/storage/data-directory/directory.js";
-import type { ProcessEntry } from "../../../src/peer/storage/data-directory/entries.js";
-import { ProcessList } from "../../../src/peer/storage/data-directory/processes.js";
-import { connectTo, ProcessSocket } from "../../../src/peer/storage/data-directory/sockets.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { DiskDirectory } from "../../../src/peer/storage/data-directory/directory.ts";
+import type { ProcessEntry } from "../../../src/peer/storage/data-directory/entries.ts";
+import { ProcessList } from "../../../src/peer/storage/data-directory/processes.ts";
+import { connectTo, ProcessSocket } from "../../../src/peer/storage/data-directory/sockets.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 /** `links`: the symbolic links that shorten the paths of sockets, as on a system without /proc. */
 const system = vi.hoisted(() => ({ links: [] as string[], keepsLinks: false, deniesConnect: false }));

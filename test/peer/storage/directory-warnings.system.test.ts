@@ -2,11 +2,11 @@
 import { mkdirSync } from "node:fs";
 import { link, utimes } from "node:fs/promises";
 import { afterEach, expect, test, vi } from "vitest";
-import { createPeer } from "../../../src/index.js";
-import { heartbeatIntervalMs } from "../../../src/peer/storage/data-directory/heartbeat.js";
-import { Listing } from "../../../src/peer/storage/data-directory/listing.js";
-import { ProcessList } from "../../../src/peer/storage/data-directory/processes.js";
-import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { createPeer } from "../../../src/index.ts";
+import { heartbeatIntervalMs } from "../../../src/peer/storage/data-directory/heartbeat.ts";
+import { Listing } from "../../../src/peer/storage/data-directory/listing.ts";
+import { ProcessList } from "../../../src/peer/storage/data-directory/processes.ts";
+import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 vi.mock("node:fs/promises", async (original) => {
   const fs = await original<typeof import("node:fs/promises")>();

@@ -2,9 +2,9 @@ import { createHash, createPublicKey, sign, verify } from "node:crypto";
 import { chmod, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { createIdentity } from "../../../src/peer/net/security/keys.js";
-import { loadIdentity } from "../../../src/peer/storage/identity-file.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { createIdentity } from "../../../src/peer/net/security/keys.ts";
+import { loadIdentity } from "../../../src/peer/storage/identity-file.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 let folder: string;
 beforeEach(async () => {

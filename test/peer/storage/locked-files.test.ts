@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { writeWhole } from "../../../src/peer/storage/whole-file.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { writeWhole } from "../../../src/peer/storage/whole-file.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 vi.mock("node:timers/promises", () => ({ setTimeout: async () => {} }));
 afterEach(() => void vi.restoreAllMocks());

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { frameOf, headOf, newBody, readSnapshot, writerBytes } from "../../../src/peer/storage/snapshot-format.js";
-import { nativePreamble } from "../../../src/protocol/wire/native.js";
-import { mutatedBytes } from "../../support/mutations.js";
-import { idOf } from "../../support/numbered.js";
+import { frameOf, headOf, newBody, readSnapshot, writerBytes } from "../../../src/peer/storage/snapshot-format.ts";
+import { nativePreamble } from "../../../src/protocol/wire/native.ts";
+import { mutatedBytes } from "../../support/mutations.ts";
+import { idOf } from "../../support/numbered.ts";
 
 const entry = fc.record({
   key: fc.string({ unit: "binary", minLength: 1, maxLength: 60 }),

@@ -3,10 +3,10 @@ import * as fs from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { StorageEvent } from "../../../src/peer/api/maps/shared-maps.js";
-import { readSnapshot } from "../../../src/peer/storage/snapshot-format.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { tempFolder } from "../../support/cleanup.js";
+import type { StorageEvent } from "../../../src/peer/api/maps/shared-maps.ts";
+import { readSnapshot } from "../../../src/peer/storage/snapshot-format.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 let folder: string;
 let file: string;

@@ -3,12 +3,12 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { DiskFile } from "../../../src/durable/queue/file/disk-file.js";
-import { type ProcessEntry, writeEntry } from "../../../src/peer/storage/data-directory/entries.js";
-import { startHeartbeat } from "../../../src/peer/storage/data-directory/heartbeat.js";
-import { createOnce } from "../../../src/peer/storage/data-directory/layout.js";
-import { ProcessList } from "../../../src/peer/storage/data-directory/processes.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { DiskFile } from "../../../src/durable/queue/file/disk-file.ts";
+import { type ProcessEntry, writeEntry } from "../../../src/peer/storage/data-directory/entries.ts";
+import { startHeartbeat } from "../../../src/peer/storage/data-directory/heartbeat.ts";
+import { createOnce } from "../../../src/peer/storage/data-directory/layout.ts";
+import { ProcessList } from "../../../src/peer/storage/data-directory/processes.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 /** The error of each connection. Without one, it never completes. */
 const system = vi.hoisted(() => ({ code: undefined as string | undefined }));

@@ -4,11 +4,11 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { SeedsFileError } from "../../../src/peer/net/errors.js";
-import { parseSeeds, readSeedsFile } from "../../../src/peer/storage/seeds-file.js";
-import { environment } from "../../../src/runtime/environment.js";
-import { atEnd, tempFolder } from "../../support/cleanup.js";
-import { propertyRuns } from "../../support/seeded.js";
+import { SeedsFileError } from "../../../src/peer/net/errors.ts";
+import { parseSeeds, readSeedsFile } from "../../../src/peer/storage/seeds-file.ts";
+import { environment } from "../../../src/runtime/environment.ts";
+import { atEnd, tempFolder } from "../../support/cleanup.ts";
+import { propertyRuns } from "../../support/seeded.ts";
 
 const folder = tempFolder();
 

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createPeer } from "../../../src/runtime/create-peer.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
+import { createPeer } from "../../../src/runtime/create-peer.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
 
 const folder = tempFolder();
 

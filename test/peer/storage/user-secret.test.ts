@@ -2,9 +2,9 @@
 import { chmodSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { userSecret } from "../../../src/peer/storage/user-secret.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { userSecret } from "../../../src/peer/storage/user-secret.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 function place() {
   const folder = join(tempFolder(), "user");

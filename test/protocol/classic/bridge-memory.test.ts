@@ -1,13 +1,13 @@
 /** Which classic peers a bridge remembers, and which native messages are recent enough for them. */
 import { expect, test } from "vitest";
-import { bridgeWith } from "../../../src/protocol/classic/bridge.js";
-import type { ClassicSide } from "../../../src/protocol/core/classic.js";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { PeerEvent } from "../../../src/protocol/core/peer-events.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { idOf } from "../../support/numbered.js";
-import { ScriptedDriver } from "./scripted-driver.js";
-import { others, own, seeds } from "./scripted-peer.js";
+import { bridgeWith } from "../../../src/protocol/classic/bridge.ts";
+import type { ClassicSide } from "../../../src/protocol/core/classic.ts";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { PeerEvent } from "../../../src/protocol/core/peer-events.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { idOf } from "../../support/numbered.ts";
+import { ScriptedDriver } from "./scripted-driver.ts";
+import { others, own, seeds } from "./scripted-peer.ts";
 
 const classic = others[0]!;
 

@@ -2,20 +2,20 @@
  * A mixed network in virtual time: classic peers, and Hearsay peers with a real classic side and a stub native side.
  */
 
-import type { ClassicMessage, ClassicSide } from "../../../src/protocol/core/classic.js";
-import type { Dialect, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
-import { type Address, splitAddress } from "../../../src/protocol/core/model/address.js";
-import { type Batch, NewBatch } from "../../../src/protocol/core/model/batch.js";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import type { NativeGossip } from "../../../src/protocol/core/model/message.js";
-import type { PeerEvent } from "../../../src/protocol/core/peer-events.js";
-import { type Random, sample } from "../../../src/protocol/core/random.js";
-import { virtualClassicSide } from "../../../src/sim/classic-side.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { OriginalSeedCore, type SpeakingCore, ToyCore } from "../../support/core/toy-cores.js";
-import { type Member, seedAddress } from "../../support/core/world.js";
-import type { Graph } from "../../support/graph.js";
-import { ClassicWorld } from "./classic-peers.js";
+import type { ClassicMessage, ClassicSide } from "../../../src/protocol/core/classic.ts";
+import type { Dialect, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.ts";
+import { type Address, splitAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Batch, NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { NativeGossip } from "../../../src/protocol/core/model/message.ts";
+import type { PeerEvent } from "../../../src/protocol/core/peer-events.ts";
+import { type Random, sample } from "../../../src/protocol/core/random.ts";
+import { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { OriginalSeedCore, type SpeakingCore, ToyCore } from "../../support/core/toy-cores.ts";
+import { type Member, seedAddress } from "../../support/core/world.ts";
+import type { Graph } from "../../support/graph.ts";
+import { ClassicWorld } from "./classic-peers.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

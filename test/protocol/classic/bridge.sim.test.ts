@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { bridgeWith, calledFor } from "../../../src/protocol/classic/bridge.js";
-import { classicForm } from "../../../src/protocol/classic/texts.js";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
-import { type Batch, NewBatch } from "../../../src/protocol/core/model/batch.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { OriginalSeedCore } from "../../support/core/toy-cores.js";
-import { seededRuns } from "../../support/seeded.js";
-import { linesOf, MixedWorld } from "./bridge-peers.js";
-import { deliveredTo } from "./classic-peers.js";
+import { bridgeWith, calledFor } from "../../../src/protocol/classic/bridge.ts";
+import { classicForm } from "../../../src/protocol/classic/texts.ts";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Batch, NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { OriginalSeedCore } from "../../support/core/toy-cores.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { linesOf, MixedWorld } from "./bridge-peers.ts";
+import { deliveredTo } from "./classic-peers.ts";
 
 const secondMs = 1_000;
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { calledFor } from "../../../src/protocol/classic/bridge.js";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
-import { sample, seededRandom } from "../../../src/protocol/core/random.js";
+import { calledFor } from "../../../src/protocol/classic/bridge.ts";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { sample, seededRandom } from "../../../src/protocol/core/random.ts";
 
 const peers = addresses("10.0.0.", 200);
 const targets = addresses("10.9.0.", 100);

@@ -1,9 +1,9 @@
 /** Classic peers on the virtual network, and what a test wants to know about them. */
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.js";
-import { type ClassicPeerConfig, classicPeerDefaults } from "../../../src/protocol/core/classic.js";
-import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.js";
-import { type Member, World, type WorldOptions } from "../../support/core/world.js";
-import { componentsOf, type Graph, oneWayLinks } from "../../support/graph.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.ts";
+import { type ClassicPeerConfig, classicPeerDefaults } from "../../../src/protocol/core/classic.ts";
+import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Member, World, type WorldOptions } from "../../support/core/world.ts";
+import { componentsOf, type Graph, oneWayLinks } from "../../support/graph.ts";
 
 export type SimPeer = Member<ClassicPeerCore, ClassicPeerEvent>;
 

@@ -1,8 +1,8 @@
 /** Whom a classic peer accepts as a neighbor, and what it counts as a missed liveness test. Tests are 13 s apart. */
 import { describe, expect, test } from "vitest";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { usualReply } from "./scripted-driver.js";
-import { listing, others, own, ScriptedPeer } from "./scripted-peer.js";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { usualReply } from "./scripted-driver.ts";
+import { listing, others, own, ScriptedPeer } from "./scripted-peer.ts";
 
 const neighbor = others[0]!;
 const linked = () => new ScriptedPeer().join(listing(neighbor));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { classicPeerHost, classicSeedHost } from "../../../src/protocol/classic/listen-host.js";
+import { classicPeerHost, classicSeedHost } from "../../../src/protocol/classic/listen-host.ts";
 
 test.each([
   [["127.0.0.1:5001", "127.0.0.1:5002"], "127.0.0.1", "127.0.0.1"],

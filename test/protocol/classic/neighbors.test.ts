@@ -1,10 +1,10 @@
 /** Connect requests that cross, with exchanges that the test answers by hand. */
 import { expect, test } from "vitest";
-import type { Exchanges } from "../../../src/protocol/classic/exchange.js";
-import { Neighbors } from "../../../src/protocol/classic/neighbors.js";
-import { classicPeerDefaults } from "../../../src/protocol/core/classic.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { addressOf } from "../../support/numbered.js";
+import type { Exchanges } from "../../../src/protocol/classic/exchange.ts";
+import { Neighbors } from "../../../src/protocol/classic/neighbors.ts";
+import { classicPeerDefaults } from "../../../src/protocol/core/classic.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { addressOf } from "../../support/numbered.ts";
 
 const [own, other] = [addressOf(1), addressOf(2)];
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { PeerWorld } from "../../support/core/peer-world.js";
-import { addressOf } from "../../support/numbered.js";
+import { PeerWorld } from "../../support/core/peer-world.ts";
+import { addressOf } from "../../support/numbered.ts";
 
 test("peers that know only an original seed meet over the classic protocol, and then switch to one native link per pair", () => {
   const world = new PeerWorld(3);

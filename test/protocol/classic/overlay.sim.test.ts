@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { oneWayLinks } from "../../support/graph.js";
-import { seededRuns } from "../../support/seeded.js";
-import { ClassicWorld, deliveredTo, type SimPeer } from "./classic-peers.js";
+import { oneWayLinks } from "../../support/graph.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { ClassicWorld, deliveredTo, type SimPeer } from "./classic-peers.ts";
 
 describe("the overlay of classic peers", () => {
   for (const peers of [2, 3, 5, 6, 10, 20, 50]) {

@@ -1,11 +1,11 @@
 /** A classic peer whose own process is stalled or backlogged. `test/peer/net/classic-overload.long.test.ts` has real sockets. */
 import { expect, test } from "vitest";
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.js";
-import { classicPeerDefaults } from "../../../src/protocol/core/classic.js";
-import type { Effects } from "../../../src/protocol/core/effects.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { ScriptedDriver } from "./scripted-driver.js";
-import { listing, others, seeds } from "./scripted-peer.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.ts";
+import { classicPeerDefaults } from "../../../src/protocol/core/classic.ts";
+import type { Effects } from "../../../src/protocol/core/effects.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { ScriptedDriver } from "./scripted-driver.ts";
+import { listing, others, seeds } from "./scripted-peer.ts";
 
 const neighbor = others[0]!;
 

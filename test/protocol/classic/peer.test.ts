@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { PeerError } from "../../../src/protocol/classic/classic-peer-core.js";
-import { parseAddress } from "../../../src/protocol/core/model/address.js";
-import { seedAddress } from "../../support/core/world.js";
-import { seededRuns } from "../../support/seeded.js";
-import { ClassicWorld, deliveredTo } from "./classic-peers.js";
+import { PeerError } from "../../../src/protocol/classic/classic-peer-core.ts";
+import { parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { seedAddress } from "../../support/core/world.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { ClassicWorld, deliveredTo } from "./classic-peers.ts";
 
 const secondMs = 1_000;
 

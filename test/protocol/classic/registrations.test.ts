@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { Registrations } from "../../../src/protocol/classic/registrations.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { addressOf } from "../../support/numbered.js";
+import { Registrations } from "../../../src/protocol/classic/registrations.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { addressOf } from "../../support/numbered.ts";
 
 test.each([
   ["never hangs up is an original, and is asked once", [false, true], 1],

@@ -1,8 +1,8 @@
 /** What a classic peer sends to its neighbors, also if they are new or unreachable. */
 import { describe, expect, test } from "vitest";
-import { composeGossip } from "../../../src/protocol/classic/texts.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { gossipOf, listing, others, ScriptedPeer } from "./scripted-peer.js";
+import { composeGossip } from "../../../src/protocol/classic/texts.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { gossipOf, listing, others, ScriptedPeer } from "./scripted-peer.ts";
 
 const [neighbor, stranger] = others as [Address, Address];
 const linked = (config = {}) => new ScriptedPeer(config).join(listing(neighbor));

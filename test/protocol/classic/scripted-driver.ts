@@ -2,11 +2,11 @@
  * Drives one core in virtual time, among programs whose conduct the test dictates. Nothing takes any time, so a test can
  * state the exact moment of each connection. Unlike the virtual network, it can also fail a connection for any reason.
  */
-import { isLoopbackAddress } from "../../../src/protocol/classic/loopback.js";
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import type { Core, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
-import { type Address, splitAddress } from "../../../src/protocol/core/model/address.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
+import { isLoopbackAddress } from "../../../src/protocol/classic/loopback.ts";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import type { Core, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.ts";
+import { type Address, splitAddress } from "../../../src/protocol/core/model/address.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
 
 /**
  * What becomes of a connection: the program `answers` as a living peer does, is `frozen`, or answers with the result of

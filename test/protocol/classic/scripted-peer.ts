@@ -1,10 +1,10 @@
 /** One classic peer among scripted seeds and peers. */
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.js";
-import { composeGossip } from "../../../src/protocol/classic/texts.js";
-import { type ClassicPeerConfig, classicPeerDefaults, type Gossip } from "../../../src/protocol/core/classic.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { type Conduct, ScriptedDriver } from "./scripted-driver.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.ts";
+import { composeGossip } from "../../../src/protocol/classic/texts.ts";
+import { type ClassicPeerConfig, classicPeerDefaults, type Gossip } from "../../../src/protocol/core/classic.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { type Conduct, ScriptedDriver } from "./scripted-driver.ts";
 
 /** The address of the peer under test. It is higher than those of {@link others}. */
 export const own = "10.2.0.99:6000" as Address;

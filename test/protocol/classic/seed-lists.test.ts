@@ -1,7 +1,7 @@
 /** Which seeds a classic peer asks, when, and what it keeps of their lists. */
 import { expect, test } from "vitest";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { listing, others, own, ScriptedPeer, seeds } from "./scripted-peer.js";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { listing, others, own, ScriptedPeer, seeds } from "./scripted-peer.ts";
 
 const [first, second] = others as [Address, Address];
 const seed = seeds[0]!;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
-import { seededRuns } from "../../support/seeded.js";
-import { ClassicWorld } from "./classic-peers.js";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { ClassicWorld } from "./classic-peers.ts";
 
 const secondMs = 1_000;
 

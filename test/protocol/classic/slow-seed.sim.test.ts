@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { at, latency, runScenario, scenario } from "../../../src/sim/index.js";
-import { seededRuns } from "../../support/seeded.js";
+import { at, latency, runScenario, scenario } from "../../../src/sim/index.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 seededRuns("peers that mistook a slow seed for a classic one stop speaking that dialect", 3, (randomSeed) => {
   const lastAt = new Map<string, number>();

@@ -10,15 +10,15 @@ import {
   nativeIdOf,
   parseGossip,
   toClassic,
-} from "../../../src/protocol/classic/texts.js";
-import type { Gossip } from "../../../src/protocol/core/classic.js";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
-import { type Envelope, NewBatch } from "../../../src/protocol/core/model/batch.js";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import { ClassicReader, encodeClassic } from "../../../src/protocol/wire/classic.js";
-import { encodeBatch } from "../../../src/protocol/wire/native/batch.js";
-import { seededRuns } from "../../support/seeded.js";
+} from "../../../src/protocol/classic/texts.ts";
+import type { Gossip } from "../../../src/protocol/core/classic.ts";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Envelope, NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import { ClassicReader, encodeClassic } from "../../../src/protocol/wire/classic.ts";
+import { encodeBatch } from "../../../src/protocol/wire/native/batch.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");
 const encoder = new TextEncoder();

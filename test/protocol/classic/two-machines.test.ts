@@ -1,13 +1,13 @@
 /** Loopback addresses between machines. `test/interop/two-laptops.system.test.ts` has the same with real networks. */
 import { describe, expect, test } from "vitest";
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.js";
-import { listFromOutside } from "../../../src/protocol/classic/loopback.js";
-import { type ClassicMessage, classicPeerDefaults } from "../../../src/protocol/core/classic.js";
-import type { Core, Effects } from "../../../src/protocol/core/effects.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.js";
-import { idOf } from "../../support/numbered.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.ts";
+import { listFromOutside } from "../../../src/protocol/classic/loopback.ts";
+import { type ClassicMessage, classicPeerDefaults } from "../../../src/protocol/core/classic.ts";
+import type { Core, Effects } from "../../../src/protocol/core/effects.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.ts";
+import { idOf } from "../../support/numbered.ts";
 
 const at = (text: string) => text as Address;
 

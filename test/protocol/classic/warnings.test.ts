@@ -1,10 +1,10 @@
 /** What a classic peer says about the cause of its trouble, and with how many seeds it registers after waiting. */
 import { describe, expect, test } from "vitest";
-import { PeerWarnings } from "../../../src/peer/observe/classic-warnings.js";
-import type { ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { Conduct } from "./scripted-driver.js";
-import { listing, others, ScriptedPeer, seeds } from "./scripted-peer.js";
+import { PeerWarnings } from "../../../src/peer/observe/classic-warnings.ts";
+import type { ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { Conduct } from "./scripted-driver.ts";
+import { listing, others, ScriptedPeer, seeds } from "./scripted-peer.ts";
 
 const neighbor = others[0]!;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PeerWorld } from "../../support/core/peer-world.js";
+import { PeerWorld } from "../../support/core/peer-world.ts";
 
 test("a peer that joins counts its dials, and the repairs that bring it the history", () => {
   const world = new PeerWorld(1).grow(4);

@@ -1,10 +1,10 @@
 /** Authentic frames with which a member could turn honest peers against each other, or silence one of them. */
 import { expect, test } from "vitest";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { Message, News } from "../../../src/protocol/core/model/message.js";
-import type { PeerRecord } from "../../../src/protocol/core/model/record.js";
-import type { Foe } from "../../support/core/peer-world.js";
-import { PeerWorld, type TestPeer } from "../../support/core/peer-world.js";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { Message, News } from "../../../src/protocol/core/model/message.ts";
+import type { PeerRecord } from "../../../src/protocol/core/model/record.ts";
+import type { Foe } from "../../support/core/peer-world.ts";
+import { PeerWorld, type TestPeer } from "../../support/core/peer-world.ts";
 
 function worldWithFoe(randomSeed: number): { world: PeerWorld; foe: Foe } {
   const world = new PeerWorld(randomSeed).grow(5);

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { lastOfBatch } from "../../../src/protocol/core/model/batch.js";
-import { skippedMax } from "../../../src/protocol/core/publish/own-epoch.js";
-import { PeerWorld, type TestPeer } from "../../support/core/peer-world.js";
-import { propertyRuns } from "../../support/seeded.js";
-import { aimed, attack, type Names } from "../wire/aimed-messages.js";
+import { lastOfBatch } from "../../../src/protocol/core/model/batch.ts";
+import { skippedMax } from "../../../src/protocol/core/publish/own-epoch.ts";
+import { PeerWorld, type TestPeer } from "../../support/core/peer-world.ts";
+import { propertyRuns } from "../../support/seeded.ts";
+import { aimed, attack, type Names } from "../wire/aimed-messages.ts";
 
 /**
  * Whether a batch was forged in this peer's name, too far ahead for it to skip. Others may report the numbers below lost.

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { PeerWorld, type TestPeer } from "../../support/core/peer-world.js";
-import { seededRuns } from "../../support/seeded.js";
+import { PeerWorld, type TestPeer } from "../../support/core/peer-world.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 const trees = { broadcast: { straightPeersMax: 0 } };
 

@@ -1,7 +1,7 @@
 /** When a seed tests a peer, and what it takes to remove one. Leases last 25 s, and a test times out after 2 s. */
 import { describe, expect, test } from "vitest";
-import { helloOf, peerAddress } from "./registering-peers.js";
-import { ScriptedSeed } from "./scripted-seed.js";
+import { helloOf, peerAddress } from "./registering-peers.ts";
+import { ScriptedSeed } from "./scripted-seed.ts";
 
 const peer = peerAddress(1);
 

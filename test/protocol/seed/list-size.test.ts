@@ -1,9 +1,9 @@
 /** A seed sends its whole list, in order of arrival, exactly as long as that fits. */
 import { expect, test } from "vitest";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { Registry } from "../../../src/protocol/seed/registry.js";
-import { idOf } from "../../support/numbered.js";
-import { peerAddress } from "./registering-peers.js";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { Registry } from "../../../src/protocol/seed/registry.ts";
+import { idOf } from "../../support/numbered.ts";
+import { peerAddress } from "./registering-peers.ts";
 
 const peers = Array.from({ length: 20 }, (_none, index) => peerAddress(index));
 const visitor = { id: idOf(100), address: peerAddress(100) };

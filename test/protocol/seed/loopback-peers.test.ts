@@ -1,8 +1,8 @@
 /** Peers that have registered over loopback with a seed at 10.1.0.1, as other machines see and report them. */
 import { expect, test } from "vitest";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { helloOf, peerAddress } from "./registering-peers.js";
-import { ScriptedSeed } from "./scripted-seed.js";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { helloOf, peerAddress } from "./registering-peers.ts";
+import { ScriptedSeed } from "./scripted-seed.ts";
 
 const local = "127.0.0.1:6001" as Address;
 const outer = "10.1.0.1:6001" as Address;

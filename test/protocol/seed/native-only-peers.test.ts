@@ -1,11 +1,11 @@
 /** A peer that refuses the classic dialect would look dead to classic peers, and to the seed's tests. */
 import { expect, test } from "vitest";
-import { nativeOnlyBit, sessionCapability } from "../../../src/protocol/core/model/message.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { Registry } from "../../../src/protocol/seed/registry.js";
-import { idOf } from "../../support/numbered.js";
-import { helloOf, peerAddress } from "./registering-peers.js";
-import { ScriptedSeed } from "./scripted-seed.js";
+import { nativeOnlyBit, sessionCapability } from "../../../src/protocol/core/model/message.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { Registry } from "../../../src/protocol/seed/registry.ts";
+import { idOf } from "../../support/numbered.ts";
+import { helloOf, peerAddress } from "./registering-peers.ts";
+import { ScriptedSeed } from "./scripted-seed.ts";
 
 const peer = peerAddress(1);
 

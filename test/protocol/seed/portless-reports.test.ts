@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { DeathReport } from "../../../src/protocol/core/classic.js";
-import { parseAddress } from "../../../src/protocol/core/model/address.js";
-import { Registry } from "../../../src/protocol/seed/registry.js";
-import { idOf } from "../../support/numbered.js";
-import { ClassicWorld } from "../classic/classic-peers.js";
+import type { DeathReport } from "../../../src/protocol/core/classic.ts";
+import { parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { Registry } from "../../../src/protocol/seed/registry.ts";
+import { idOf } from "../../support/numbered.ts";
+import { ClassicWorld } from "../classic/classic-peers.ts";
 
 function network(addresses: readonly string[]) {
   const world = new ClassicWorld(1, { seeds: 1 });

@@ -1,15 +1,15 @@
 /** Peers that do nothing but register with seeds and answer their liveness tests. */
 
-import type { DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
-import type { HelloSelf } from "../../../src/protocol/core/links/hello.js";
-import { Registration, type RegistrationEvent } from "../../../src/protocol/core/membership/registration.js";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
-import { heartbeatCapability, type Message, sessionCapability } from "../../../src/protocol/core/model/message.js";
-import type { Random } from "../../../src/protocol/core/random.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { ToyCore } from "../../support/core/toy-cores.js";
-import { type Member, World } from "../../support/core/world.js";
-import { idOf } from "../../support/numbered.js";
+import type { DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.ts";
+import type { HelloSelf } from "../../../src/protocol/core/links/hello.ts";
+import { Registration, type RegistrationEvent } from "../../../src/protocol/core/membership/registration.ts";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { heartbeatCapability, type Message, sessionCapability } from "../../../src/protocol/core/model/message.ts";
+import type { Random } from "../../../src/protocol/core/random.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { ToyCore } from "../../support/core/toy-cores.ts";
+import { type Member, World } from "../../support/core/world.ts";
+import { idOf } from "../../support/numbered.ts";
 
 export function peerAddress(index: number): Address {
   return parseAddress(`10.2.${Math.floor(index / 200)}.${1 + (index % 200)}:6000`)!;

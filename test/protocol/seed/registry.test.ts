@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
-import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import { type Outcome, Registry } from "../../../src/protocol/seed/registry.js";
-import { propertyRuns, seededRuns } from "../../support/seeded.js";
-import { countWork, type Meter } from "../../support/work.js";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import { type Outcome, Registry } from "../../../src/protocol/seed/registry.ts";
+import { propertyRuns, seededRuns } from "../../support/seeded.ts";
+import { countWork, type Meter } from "../../support/work.ts";
 
 const leaseMs = 1_000;
 

@@ -1,11 +1,11 @@
 /** One seed among scripted peers. */
-import { type Address, splitAddress } from "../../../src/protocol/core/model/address.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.js";
-import { seedAddress } from "../../support/core/world.js";
-import { idOf } from "../../support/numbered.js";
-import { type Conduct, ScriptedDriver } from "../classic/scripted-driver.js";
-import { peerAddress } from "./registering-peers.js";
+import { type Address, splitAddress } from "../../../src/protocol/core/model/address.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.ts";
+import { seedAddress } from "../../support/core/world.ts";
+import { idOf } from "../../support/numbered.ts";
+import { type Conduct, ScriptedDriver } from "../classic/scripted-driver.ts";
+import { peerAddress } from "./registering-peers.ts";
 
 const reporter = peerAddress(9_999);
 

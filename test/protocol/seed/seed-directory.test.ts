@@ -1,15 +1,15 @@
 import { describe, expect, test } from "vitest";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
 import {
   type DirectoryEntry,
   type DirectoryPage,
   entryKey,
   type Message,
   type Registered,
-} from "../../../src/protocol/core/model/message.js";
-import { seedAddress } from "../../support/core/world.js";
-import { idOf } from "../../support/numbered.js";
-import { helloOf, peerAddress, SeedWorld } from "./registering-peers.js";
+} from "../../../src/protocol/core/model/message.ts";
+import { seedAddress } from "../../support/core/world.ts";
+import { idOf } from "../../support/numbered.ts";
+import { helloOf, peerAddress, SeedWorld } from "./registering-peers.ts";
 
 const secondMs = 1_000;
 const seed = seedAddress(0);

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { nativeVersion } from "../../../src/protocol/core/links/hello.js";
-import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.js";
-import type { Message, Registered } from "../../../src/protocol/core/model/message.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { seedAddress } from "../../support/core/world.js";
-import { idOf } from "../../support/numbered.js";
-import { seededRuns } from "../../support/seeded.js";
-import { helloOf, peerAddress, SeedWorld } from "./registering-peers.js";
+import { nativeVersion } from "../../../src/protocol/core/links/hello.ts";
+import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.ts";
+import type { Message, Registered } from "../../../src/protocol/core/model/message.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { seedAddress } from "../../support/core/world.ts";
+import { idOf } from "../../support/numbered.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { helloOf, peerAddress, SeedWorld } from "./registering-peers.ts";
 
 const secondMs = 1_000;
 const seed = seedAddress(0);

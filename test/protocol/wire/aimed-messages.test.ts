@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { idOf } from "../../support/numbered.js";
-import { aimed } from "./aimed-messages.js";
-import { messageOfEachType, plain } from "./native-messages.js";
+import { idOf } from "../../support/numbered.ts";
+import { aimed } from "./aimed-messages.ts";
+import { messageOfEachType, plain } from "./native-messages.ts";
 
 test("the messages that tests send to real peers name no other machine", async () => {
   const names = { victim: { id: idOf(1), epoch: 1 }, friend: idOf(2) };

@@ -1,10 +1,10 @@
 /** Generates the messages that a malicious or broken neighbor might send. */
 import * as fc from "fast-check";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { Contact, PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { message as anyMessage } from "./native-messages.js";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { Contact, PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { message as anyMessage } from "./native-messages.ts";
 
 /** A local address on which nothing listens, so that no traffic leaves this machine. */
 export function deadAddress(seed: number): Address {

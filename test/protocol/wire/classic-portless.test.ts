@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseGossip } from "../../../src/protocol/classic/texts.js";
-import { ClassicReader, encodeClassic } from "../../../src/protocol/wire/classic.js";
+import { parseGossip } from "../../../src/protocol/classic/texts.ts";
+import { ClassicReader, encodeClassic } from "../../../src/protocol/wire/classic.ts";
 
 const ts = "1731234567.123456";
 const bytes = (text: string) => new TextEncoder().encode(text);

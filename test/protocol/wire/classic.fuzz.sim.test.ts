@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { ClassicMessage, Gossip } from "../../../src/protocol/core/classic.js";
-import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
+import type { ClassicMessage, Gossip } from "../../../src/protocol/core/classic.ts";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.ts";
 import {
   type ClassicExpectation,
   ClassicReader,
   type ClassicReading,
   encodeClassic,
-} from "../../../src/protocol/wire/classic.js";
-import { propertyRuns } from "../../support/seeded.js";
-import { countWork, type Meter } from "../../support/work.js";
+} from "../../../src/protocol/wire/classic.ts";
+import { propertyRuns } from "../../support/seeded.ts";
+import { countWork, type Meter } from "../../support/work.ts";
 
 const numRuns = propertyRuns(400);
 const remoteIp = "127.0.0.1";

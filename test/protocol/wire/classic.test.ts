@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { ClassicMessage, DeathReport, LivenessRequest } from "../../../src/protocol/core/classic.js";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
+import type { ClassicMessage, DeathReport, LivenessRequest } from "../../../src/protocol/core/classic.ts";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
 import {
   answerTo,
   type ClassicExpectation,
@@ -8,7 +8,7 @@ import {
   type ClassicReading,
   encodeClassic,
   maxClassicMessageBytes,
-} from "../../../src/protocol/wire/classic.js";
+} from "../../../src/protocol/wire/classic.ts";
 
 const ts = "1731234567.123456";
 const g1 = `${ts}:127.0.0.1:5001:GOSSIP1`;

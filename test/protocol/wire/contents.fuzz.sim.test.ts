@@ -1,12 +1,12 @@
 /** The parsers of what other peers put into their messages. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { readJson, writeJson } from "../../../src/integrations/adapters/bytes-in-json.js";
-import { readNote, writeNote } from "../../../src/peer/api/messages/message-note.js";
-import { globLiterals, globMatcher } from "../../../src/peer/api/subscribe/glob.js";
-import { composeGossip, parseGossip } from "../../../src/protocol/classic/texts.js";
-import { blankLoss, decodeLosses, encodeLosses } from "../../../src/protocol/core/session/loss-report.js";
-import { mutatedBytes, mutatedJson, mutatedText } from "../../support/mutations.js";
+import { readJson, writeJson } from "../../../src/integrations/adapters/bytes-in-json.ts";
+import { readNote, writeNote } from "../../../src/peer/api/messages/message-note.ts";
+import { globLiterals, globMatcher } from "../../../src/peer/api/subscribe/glob.ts";
+import { composeGossip, parseGossip } from "../../../src/protocol/classic/texts.ts";
+import { blankLoss, decodeLosses, encodeLosses } from "../../../src/protocol/core/session/loss-report.ts";
+import { mutatedBytes, mutatedJson, mutatedText } from "../../support/mutations.ts";
 
 test("any note has only fields of the right types", async () => {
   const numbers = { expiresAt: 1, part: 1, partCount: 2, call: 3, attempt: 4, position: 5, timeoutMs: 6 };

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { dialectBytes, dialectOf } from "../../../src/protocol/wire/dialect.js";
-import { NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
+import { dialectBytes, dialectOf } from "../../../src/protocol/wire/dialect.ts";
+import { NativeReader, nativePreamble } from "../../../src/protocol/wire/native.ts";
 
 interface PreambleVector {
   readonly name: string;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import { bytesOfId } from "../../../src/protocol/wire/native/id-bytes.js";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import { bytesOfId } from "../../../src/protocol/wire/native/id-bytes.ts";
 
 const bytesOf = (hex: string): Uint8Array => bytesOfId(parsePeerId(hex.repeat(16))!);
 

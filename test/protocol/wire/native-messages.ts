@@ -1,8 +1,8 @@
 /** Arbitrary messages of the native protocol, and helpers that compare them and split their bytes. */
 import * as fc from "fast-check";
-import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
-import { type Batch, type BatchHead, type Content, NewBatch } from "../../../src/protocol/core/model/batch.js";
-import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.js";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Batch, type BatchHead, type Content, NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.ts";
 import {
   type Announcement,
   dialOutcomes,
@@ -12,17 +12,17 @@ import {
   pollKinds,
   setNames,
   topicRoles,
-} from "../../../src/protocol/core/model/message.js";
-import { tagsFault } from "../../../src/protocol/core/model/record.js";
-import { sealedBatch } from "../../../src/protocol/wire/native/batch.js";
-import { growingMax } from "../../../src/protocol/wire/native/fields.js";
-import { signedPartOf } from "../../../src/protocol/wire/native/signed.js";
+} from "../../../src/protocol/core/model/message.ts";
+import { tagsFault } from "../../../src/protocol/core/model/record.ts";
+import { sealedBatch } from "../../../src/protocol/wire/native/batch.ts";
+import { growingMax } from "../../../src/protocol/wire/native/fields.ts";
+import { signedPartOf } from "../../../src/protocol/wire/native/signed.ts";
 import {
   NativeReader,
   type NativeReaderOptions,
   type NativeRefusal,
   nativePreamble,
-} from "../../../src/protocol/wire/native.js";
+} from "../../../src/protocol/wire/native.ts";
 
 const ip = fc.oneof(
   fc.constantFrom("127.0.0.1", "0.0.0.0", "::", "::1", "1::", "2001:db8::8:0:0:1", "localhost", "seed-1.example", "_a"),

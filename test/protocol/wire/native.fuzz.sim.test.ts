@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { batchFrameMaxBytes } from "../../../src/protocol/wire/native/batch.js";
-import { ByteReader } from "../../../src/protocol/wire/native/byte-reader.js";
-import { ByteWriter } from "../../../src/protocol/wire/native/byte-writer.js";
-import { encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
-import { propertyRuns } from "../../support/seeded.js";
-import { cut, cuts, message, plain, read } from "./native-messages.js";
+import { batchFrameMaxBytes } from "../../../src/protocol/wire/native/batch.ts";
+import { ByteReader } from "../../../src/protocol/wire/native/byte-reader.ts";
+import { ByteWriter } from "../../../src/protocol/wire/native/byte-writer.ts";
+import { encodeNative, FrameWriter, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.ts";
+import { propertyRuns } from "../../support/seeded.ts";
+import { cut, cuts, message, plain, read } from "./native-messages.ts";
 
 const numRuns = propertyRuns(200);
 const maxPayloadBytes = 8192;

@@ -1,25 +1,25 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { type BatchHead, type Content, NewBatch } from "../../../src/protocol/core/model/batch.js";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
+import { type BatchHead, type Content, NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
 import type {
   EpochInventory,
   InventoryList,
   Message,
   NativeGossip,
   News,
-} from "../../../src/protocol/core/model/message.js";
-import { sealedBatch } from "../../../src/protocol/wire/native/batch.js";
-import { codecs } from "../../../src/protocol/wire/native/messages.js";
+} from "../../../src/protocol/core/model/message.ts";
+import { sealedBatch } from "../../../src/protocol/wire/native/batch.ts";
+import { codecs } from "../../../src/protocol/wire/native/messages.ts";
 import {
   encodeBatch,
   encodeNative,
   FrameWriter,
   NativeReader,
   nativePreamble,
-} from "../../../src/protocol/wire/native.js";
-import { countWork, type Meter } from "../../support/work.js";
-import { plain, read } from "./native-messages.js";
+} from "../../../src/protocol/wire/native.ts";
+import { countWork, type Meter } from "../../support/work.ts";
+import { plain, read } from "./native-messages.ts";
 
 const typedArray = Object.getPrototypeOf(Uint8Array.prototype);
 

@@ -1,11 +1,11 @@
 /** The two forms of notes on the wire, and heads that repeat. */
 import { describe, expect, test } from "vitest";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import { proofBytes } from "../../../src/protocol/core/model/record.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { encodeNative, FrameWriter } from "../../../src/protocol/wire/native.js";
-import { read } from "./native-messages.js";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import { proofBytes } from "../../../src/protocol/core/model/record.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { encodeNative, FrameWriter } from "../../../src/protocol/wire/native.ts";
+import { read } from "./native-messages.ts";
 
 const one = parsePeerId("000102030405060708090a0b0c0d0e0f")!;
 const two = parsePeerId("101112131415161718191a1b1c1d1e1f")!;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { RecentTexts } from "../../../src/protocol/wire/native/texts.js";
-import { survivorsOf } from "../../support/memory.js";
+import { RecentTexts } from "../../../src/protocol/wire/native/texts.ts";
+import { survivorsOf } from "../../support/memory.ts";
 
 test("a cached string does not keep the Buffer that it was read from", async () => {
   const texts = new RecentTexts((bytes) => String.fromCharCode(...bytes));

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { demersRun, demersTable } from "../../../tools/lab/experiments/demers.js";
-import type { ExperimentOptions } from "../../../tools/lab/experiments/experiment.js";
-import { lifeguardTarget } from "../../../tools/lab/experiments/lifeguard.js";
-import { experimentNamed, experiments } from "../../../tools/lab/experiments/registry.js";
-import type { ExperimentRow } from "../../../tools/lab/experiments/rows.js";
-import { addressOf } from "../../../tools/lab/experiments/world.js";
-import { seededRuns, statistically } from "../../support/seeded.js";
+import { demersRun, demersTable } from "../../../tools/lab/experiments/demers.ts";
+import type { ExperimentOptions } from "../../../tools/lab/experiments/experiment.ts";
+import { lifeguardTarget } from "../../../tools/lab/experiments/lifeguard.ts";
+import { experimentNamed, experiments } from "../../../tools/lab/experiments/registry.ts";
+import type { ExperimentRow } from "../../../tools/lab/experiments/rows.ts";
+import { addressOf } from "../../../tools/lab/experiments/world.ts";
+import { seededRuns, statistically } from "../../support/seeded.ts";
 
 /** The figures of a small network, by name. */
 function measure(name: string, options: Partial<ExperimentOptions>): Map<string, ExperimentRow> {

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { bundle } from "../../../tools/checker/bundle.js";
-import type { FleetReport } from "../../../tools/lab/fleet/fleet.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { bundle } from "../../../tools/checker/bundle.ts";
+import type { FleetReport } from "../../../tools/lab/fleet/fleet.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 /** As in the command of docs/internals/experiments.md. */
 const flags = ["--max-old-space-size=14000", "--max-semi-space-size=64"];

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { expect } from "vitest";
-import { bundle } from "../../../tools/checker/bundle.js";
-import { runFleet } from "../../../tools/lab/fleet/fleet.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { seededRuns } from "../../support/seeded.js";
-import { twoSlowCores } from "../../tools/lab/slow-cores.js";
+import { bundle } from "../../../tools/checker/bundle.ts";
+import { runFleet } from "../../../tools/lab/fleet/fleet.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { twoSlowCores } from "../../tools/lab/slow-cores.ts";
 
 // In a saturated fleet, the delays of two random seeds differ by more than this rule saves. No fixed bound can tell
 // whether it works, so each run is compared with the same run without the rule.

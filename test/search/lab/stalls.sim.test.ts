@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { gridOf, oursUnder, type Stall, swimUnder } from "../../../tools/lab/experiments/stalls.js";
+import { gridOf, oursUnder, type Stall, swimUnder } from "../../../tools/lab/experiments/stalls.ts";
 
 const peers = 32;
 const stall: Stall = { kind: "blocked", concurrent: 6, durationMs: 16_384, intervalMs: 64 };

@@ -1,9 +1,9 @@
 import { describe, test } from "vitest";
-import { Actors, type Kind } from "../../peer/net/actors.js";
-import { checkMassKill, checkPartition, checkStoppedPeer } from "../../peer/net/guarantees/checks.js";
-import { playLateJoiner } from "../../peer/net/guarantees/late-joiner.js";
-import { longPartitions } from "../../peer/net/guarantees/partition.js";
-import { shortStop } from "../../peer/net/guarantees/stopped-peer.js";
+import { Actors, type Kind } from "../../peer/net/actors.ts";
+import { checkMassKill, checkPartition, checkStoppedPeer } from "../../peer/net/guarantees/checks.ts";
+import { playLateJoiner } from "../../peer/net/guarantees/late-joiner.ts";
+import { longPartitions } from "../../peer/net/guarantees/partition.ts";
+import { shortStop } from "../../peer/net/guarantees/stopped-peer.ts";
 
 describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   test("half of 20 peers are killed during a stream, and the others miss nothing", () => checkMassKill(kind, 20, 500));

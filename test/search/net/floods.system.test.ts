@@ -1,7 +1,7 @@
 import { test } from "vitest";
-import { crowdAtSeed, greetingCrowd, inventedInventories, silentCrowd } from "../../peer/net/floods.js";
-import { PeerVictim } from "../../peer/net/victims.js";
-import { closedAtEnd } from "../../support/cleanup.js";
+import { crowdAtSeed, greetingCrowd, inventedInventories, silentCrowd } from "../../peer/net/floods.ts";
+import { PeerVictim } from "../../peer/net/victims.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 
 test.each([
   [3_000, "silent connections", silentCrowd],

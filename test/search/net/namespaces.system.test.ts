@@ -1,3 +1,3 @@
-import { describeLossyNetwork } from "../../peer/net/lossy-network.js";
+import { describeLossyNetwork } from "../../peer/net/lossy-network.ts";
 
 describeLossyNetwork(10);

@@ -1,6 +1,6 @@
 import { test } from "vitest";
-import { Actors } from "../../peer/net/actors.js";
-import { playFirstSecret, playRotation } from "../../peer/net/security/rollout.js";
+import { Actors } from "../../peer/net/actors.ts";
+import { playFirstSecret, playRotation } from "../../peer/net/security/rollout.ts";
 
 const actors = new Actors("as processes");
 

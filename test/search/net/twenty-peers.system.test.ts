@@ -4,10 +4,10 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
-import { type Program, Programs } from "../../interop/programs.js";
-import { patienceMs, until } from "../../support/patience.js";
-import { freePorts } from "../../support/ports.js";
-import { type PeerOnStage, startClassicPeer, startSeed } from "../../support/sockets.js";
+import { type Program, Programs } from "../../interop/programs.ts";
+import { patienceMs, until } from "../../support/patience.ts";
+import { freePorts } from "../../support/ports.ts";
+import { type PeerOnStage, startClassicPeer, startSeed } from "../../support/sockets.ts";
 
 describe("3 seeds and 20 peers that start 0.2 s apart", () => {
   test("in one process, over real sockets: every message reaches all that had joined by then, each once", async () => {

@@ -1,14 +1,14 @@
 /** A checker that could not fail would prove nothing. */
 import { join } from "node:path";
 import { assert, expect, test, vi } from "vitest";
-import { bundle } from "../../../tools/checker/bundle.js";
-import type { Plan } from "../../../tools/checker/common/plan.js";
-import { type PlantedBug, plantedBugs } from "../../../tools/checker/planted-bugs.js";
-import { Simulator } from "../../../tools/checker/simulator.js";
-import { SimulatorPool } from "../../../tools/checker/simulator-pool.js";
-import { workloads } from "../../../tools/checker/workloads.js";
-import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { eventsOfChecker } from "../../tools/checker/run-checker.js";
+import { bundle } from "../../../tools/checker/bundle.ts";
+import type { Plan } from "../../../tools/checker/common/plan.ts";
+import { type PlantedBug, plantedBugs } from "../../../tools/checker/planted-bugs.ts";
+import { Simulator } from "../../../tools/checker/simulator.ts";
+import { SimulatorPool } from "../../../tools/checker/simulator-pool.ts";
+import { workloads } from "../../../tools/checker/workloads.ts";
+import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { eventsOfChecker } from "../../tools/checker/run-checker.ts";
 
 // More at once would starve the other tests.
 vi.setConfig({ maxConcurrency: 2 });

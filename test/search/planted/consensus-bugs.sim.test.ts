@@ -2,10 +2,10 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { bundle } from "../../../tools/checker/bundle.js";
-import { walk } from "../../../tools/checker/consensus/walk.js";
-import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { bundle } from "../../../tools/checker/bundle.ts";
+import { walk } from "../../../tools/checker/consensus/walk.ts";
+import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 test.each(Object.entries(consensusBugs))("the walk finds the planted bug %s", async (_name, { foundBy, edits }) => {
   const script = join(tempFolder(), "walk.mjs");

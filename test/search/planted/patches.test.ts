@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
-import { applyEdits } from "../../../tools/checker/edits.js";
-import { plantedBugs } from "../../../tools/checker/planted-bugs.js";
-import { swarmBugs } from "../../../tools/checker/swarm-bugs.js";
-import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.js";
-import { silentChanges } from "../../tools/silent-changes.js";
+import { applyEdits } from "../../../tools/checker/edits.ts";
+import { plantedBugs } from "../../../tools/checker/planted-bugs.ts";
+import { swarmBugs } from "../../../tools/checker/swarm-bugs.ts";
+import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.ts";
+import { silentChanges } from "../../tools/silent-changes.ts";
 
 test.each([
   ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),

@@ -1,12 +1,12 @@
 /** The swarm must find planted bugs: a check that could not fail would prove nothing. */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { swarmScenario } from "../../../src/sim/index.js";
-import { bundle } from "../../../tools/checker/bundle.js";
-import type { Edit } from "../../../tools/checker/edits.js";
-import { Simulator } from "../../../tools/checker/simulator.js";
-import { swarmBugs } from "../../../tools/checker/swarm-bugs.js";
-import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { swarmScenario } from "../../../src/sim/index.ts";
+import { bundle } from "../../../tools/checker/bundle.ts";
+import type { Edit } from "../../../tools/checker/edits.ts";
+import { Simulator } from "../../../tools/checker/simulator.ts";
+import { swarmBugs } from "../../../tools/checker/swarm-bugs.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 const timeout = 900_000;
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { encodeNative } from "../../../src/protocol/wire/native.js";
-import { messageBytes } from "../../../src/sim/message-bytes.js";
-import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.js";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { encodeNative } from "../../../src/protocol/wire/native.ts";
+import { messageBytes } from "../../../src/sim/message-bytes.ts";
+import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.ts";
 import {
   at,
   bandwidth,
@@ -17,12 +17,12 @@ import {
   slow,
   suspend,
   these,
-} from "../../../src/sim/scenario/scenario.js";
-import { swarmNames, swarmScenario } from "../../../src/sim/scenario/swarm.js";
-import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { regression } from "../../support/regressions.js";
-import { seededRuns } from "../../support/seeded.js";
+} from "../../../src/sim/scenario/scenario.ts";
+import { swarmNames, swarmScenario } from "../../../src/sim/scenario/swarm.ts";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { regression } from "../../support/regressions.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 const quiet: ScenarioParts = {
   peers: 6,

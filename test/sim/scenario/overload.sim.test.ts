@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.js";
+import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.ts";
 import {
   at,
   corrupt,
@@ -13,12 +13,12 @@ import {
   scenario,
   share,
   these,
-} from "../../../src/sim/scenario/scenario.js";
-import { shrinkScenario } from "../../../src/sim/scenario/shrink.js";
-import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
-import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
-import { regression } from "../../support/regressions.js";
-import { seededRuns } from "../../support/seeded.js";
+} from "../../../src/sim/scenario/scenario.ts";
+import { shrinkScenario } from "../../../src/sim/scenario/shrink.ts";
+import { swarmScenario } from "../../../src/sim/scenario/swarm.ts";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
+import { regression } from "../../support/regressions.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 const small: ScenarioParts = { peers: 4, seeds: 1, forMs: 15_000, processors: { cores: "each" } };
 

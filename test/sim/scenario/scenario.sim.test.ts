@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { worldRegions } from "../../../src/sim/scenario/latency.js";
-import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.js";
+import { worldRegions } from "../../../src/sim/scenario/latency.ts";
+import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.ts";
 import {
   at,
   count,
@@ -15,12 +15,12 @@ import {
   scenario,
   share,
   these,
-} from "../../../src/sim/scenario/scenario.js";
-import { shrinkScenario } from "../../../src/sim/scenario/shrink.js";
-import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
-import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
-import { throughTheWire } from "../../support/core/world.js";
-import { seededRuns } from "../../support/seeded.js";
+} from "../../../src/sim/scenario/scenario.ts";
+import { shrinkScenario } from "../../../src/sim/scenario/shrink.ts";
+import { swarmScenario } from "../../../src/sim/scenario/swarm.ts";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
+import { throughTheWire } from "../../support/core/world.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 /** A partition, crashes, a freeze, restarts, a join and a leave, in forty seconds. */
 const eventful = scenario({

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import type { MapWorkload } from "../../../src/sim/scenario/map-workload.js";
-import { ScenarioRun } from "../../../src/sim/scenario/run.js";
-import { scenario } from "../../../src/sim/scenario/scenario.js";
-import type { SimulatedPeer } from "../../../src/sim/scenario/simulated-peer.js";
-import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
+import type { MapWorkload } from "../../../src/sim/scenario/map-workload.ts";
+import { ScenarioRun } from "../../../src/sim/scenario/run.ts";
+import { scenario } from "../../../src/sim/scenario/scenario.ts";
+import type { SimulatedPeer } from "../../../src/sim/scenario/simulated-peer.ts";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
 
 const shared = scenario({ peers: 5, forMs: 15_000, workload: { everyMs: 0, shareEveryMs: 50 } });
 

@@ -1,9 +1,9 @@
 /** Scenarios that the swarm has found, and a few random ones. `npm run check -- --workload swarm` draws many more. */
 import { describe, expect, test } from "vitest";
-import { runScenario } from "../../../src/sim/scenario/run.js";
-import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
-import { regression } from "../../support/regressions.js";
-import { seededRuns } from "../../support/seeded.js";
+import { runScenario } from "../../../src/sim/scenario/run.ts";
+import { swarmScenario } from "../../../src/sim/scenario/swarm.ts";
+import { regression } from "../../support/regressions.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
 describe("in a scenario that the swarm has found,", () => {
   test.each([1, 2])("a publisher's last message is not lost without a gap when histories are full (%i)", (number) => {

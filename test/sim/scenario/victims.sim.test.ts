@@ -1,8 +1,8 @@
 /** Which peers a fault affects, for how long, and how the trace shows it. */
 import { describe, expect, test } from "vitest";
-import { joinAddress } from "../../../src/protocol/core/model/address.js";
-import { Overrides } from "../../../src/sim/scenario/overrides.js";
-import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.js";
+import { joinAddress } from "../../../src/protocol/core/model/address.ts";
+import { Overrides } from "../../../src/sim/scenario/overrides.ts";
+import { runScenario, ScenarioRun } from "../../../src/sim/scenario/run.ts";
 import {
   at,
   bandwidth,
@@ -27,8 +27,8 @@ import {
   slow,
   suspend,
   these,
-} from "../../../src/sim/scenario/scenario.js";
-import { fieldsOf, type TraceLine } from "../../../src/sim/trace/trace-lines.js";
+} from "../../../src/sim/scenario/scenario.ts";
+import { fieldsOf, type TraceLine } from "../../../src/sim/trace/trace-lines.ts";
 
 const plain: ScenarioParts = {
   peers: 8,

@@ -4,18 +4,18 @@
  */
 
 import { setImmediate as turn } from "node:timers/promises";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
-import { withZoneTag } from "../../../src/protocol/core/model/reserved-tags.js";
-import { noSignatures, type Signatures } from "../../../src/protocol/core/model/signatures.js";
-import { virtualClassicSide } from "../../../src/sim/classic-side.js";
-import { messageBytes } from "../../../src/sim/message-bytes.js";
-import { type Travel, VirtualNetwork } from "../../../src/sim/network.js";
-import type { LatencyRange } from "../../../src/sim/paths.js";
-import { simulatedSignatures } from "../../../src/sim/scenario/forgeries.js";
-import type { Bandwidth } from "../../../src/sim/uplink.js";
-import { type AnyMessage, VirtualPeer } from "../../../src/sim/virtual-peer.js";
-import { addressOf, idOf } from "../numbered.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.ts";
+import { withZoneTag } from "../../../src/protocol/core/model/reserved-tags.ts";
+import { noSignatures, type Signatures } from "../../../src/protocol/core/model/signatures.ts";
+import { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import { messageBytes } from "../../../src/sim/message-bytes.ts";
+import { type Travel, VirtualNetwork } from "../../../src/sim/network.ts";
+import type { LatencyRange } from "../../../src/sim/paths.ts";
+import { simulatedSignatures } from "../../../src/sim/scenario/forgeries.ts";
+import type { Bandwidth } from "../../../src/sim/uplink.ts";
+import { type AnyMessage, VirtualPeer } from "../../../src/sim/virtual-peer.ts";
+import { addressOf, idOf } from "../numbered.ts";
 
 /** The applications run at least this often while they have something to do. */
 const stepMs = 50;

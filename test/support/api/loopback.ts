@@ -1,6 +1,6 @@
 /** Peers of one network, on real sockets in the test's own process. They are closed when the test ends. */
-import { createPeer, type Peer, type PeerOptions } from "../../../src/index.js";
-import { closedAtEnd } from "../cleanup.js";
+import { createPeer, type Peer, type PeerOptions } from "../../../src/index.ts";
+import { closedAtEnd } from "../cleanup.ts";
 
 /** The options of a peer without a secret, for tests that speak to it in raw frames, or read its traffic. */
 export const plain = { insecure: true, listen: { host: "127.0.0.1" } } as const;

@@ -1,6 +1,6 @@
 /** Queues with known contents, for the tests of the tools that operate them. */
 import { expect } from "vitest";
-import type { Queue } from "../../../src/durable/queue/index.js";
+import type { Queue } from "../../../src/durable/queue/index.ts";
 
 /** Adds jobs that fail in this order, and leaves the queue without a worker. Resolves with their ids. */
 export async function addFailedJobs(queue: Queue, payloads: readonly (string | Uint8Array)[], error: string) {

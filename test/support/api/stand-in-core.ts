@@ -1,15 +1,15 @@
 /** A peer with a stub core. Tests emit the core's events, and inspect the requests that it receives. */
 
-import { Peer } from "../../../src/peer/api/peer.js";
-import { PeerServices } from "../../../src/peer/api/peer-services.js";
-import type { PeerRequests } from "../../../src/peer/api/runner.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { type Batch, type Envelope, NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { PeerState, Tags } from "../../../src/protocol/core/model/record.js";
-import type { NeighborState, PeerEvent } from "../../../src/protocol/core/peer-events.js";
-import type { PublishRequest } from "../../../src/protocol/core/publish/publisher.js";
-import type { DirectRequest } from "../../../src/protocol/core/session/sessions.js";
+import { Peer } from "../../../src/peer/api/peer.ts";
+import { PeerServices } from "../../../src/peer/api/peer-services.ts";
+import type { PeerRequests } from "../../../src/peer/api/runner.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { type Batch, type Envelope, NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { PeerState, Tags } from "../../../src/protocol/core/model/record.ts";
+import type { NeighborState, PeerEvent } from "../../../src/protocol/core/peer-events.ts";
+import type { PublishRequest } from "../../../src/protocol/core/publish/publisher.ts";
+import type { DirectRequest } from "../../../src/protocol/core/session/sessions.ts";
 
 export const address = "10.0.0.1:5000" as Address;
 export const id = "0123456789abcdef0123456789abcdef" as PeerId;

@@ -1,12 +1,12 @@
 /** The base of component-level tests: a context without a network, which records what one component does. */
 
-import type { ComponentContext } from "../../../src/protocol/core/component.js";
-import type { LinkId } from "../../../src/protocol/core/effects.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { Neighbor } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { createTiming } from "../../../src/protocol/core/timing/timing.js";
+import type { ComponentContext } from "../../../src/protocol/core/component.ts";
+import type { LinkId } from "../../../src/protocol/core/effects.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { Neighbor } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { createTiming } from "../../../src/protocol/core/timing/timing.ts";
 
 /** @param emit - receives the component's events */
 export function partIo<Event>(emit: (now: number, event: Event) => void = () => {}) {

@@ -1,6 +1,6 @@
 /** Keeps components under a given load while their timers stay punctual, so that the load is the only difference. */
-import type { LocalLoad } from "../../../src/protocol/core/timing/local-load.js";
-import type { Timers } from "../../../src/protocol/core/timing/timers.js";
+import type { LocalLoad } from "../../../src/protocol/core/timing/local-load.ts";
+import type { Timers } from "../../../src/protocol/core/timing/timers.ts";
 
 export type Load = "calm" | "busy" | "overloaded";
 

@@ -1,19 +1,19 @@
 /** Peers that run only the broadcast. Their links are fixed, and last until they break. */
 
-import { peerDefaults } from "../../../src/protocol/core/config.js";
-import type { Effects, LinkId } from "../../../src/protocol/core/effects.js";
-import { History } from "../../../src/protocol/core/history/history.js";
-import { RepairFetcher } from "../../../src/protocol/core/history/repair-fetcher.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { NewBatch } from "../../../src/protocol/core/model/batch.js";
-import type { Neighbor, PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { Plumtree, type PlumtreeEvent } from "../../../src/protocol/core/plumtree/plumtree.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { addressOf, neighborOf, spreadIdOf } from "../numbered.js";
-import { ToyCore } from "./toy-cores.js";
-import { type Member, World } from "./world.js";
+import { peerDefaults } from "../../../src/protocol/core/config.ts";
+import type { Effects, LinkId } from "../../../src/protocol/core/effects.ts";
+import { History } from "../../../src/protocol/core/history/history.ts";
+import { RepairFetcher } from "../../../src/protocol/core/history/repair-fetcher.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import type { Neighbor, PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { Plumtree, type PlumtreeEvent } from "../../../src/protocol/core/plumtree/plumtree.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { addressOf, neighborOf, spreadIdOf } from "../numbered.ts";
+import { ToyCore } from "./toy-cores.ts";
+import { type Member, World } from "./world.ts";
 
 class TreeCore extends ToyCore {
   readonly broadcast: Plumtree;

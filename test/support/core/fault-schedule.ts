@@ -1,5 +1,5 @@
 /** Random faults for peers whose member lists are judged. */
-import { newsOf, PeerWorld, type StartOptions, type TestPeer } from "./peer-world.js";
+import { newsOf, PeerWorld, type StartOptions, type TestPeer } from "./peer-world.ts";
 
 /** A false death that lasts this long counts as uncorrected. */
 const longMs = 10_000;

@@ -1,19 +1,19 @@
 /** A network of peers that have an overlay and nothing else, and what a test wants to know about its shape. */
 
-import { type OverlayConfig, peerDefaults } from "../../../src/protocol/core/config.js";
-import type { DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
-import type { HelloSelf } from "../../../src/protocol/core/links/hello.js";
-import { Overlay } from "../../../src/protocol/core/membership/overlay.js";
-import type { OverlayEvent } from "../../../src/protocol/core/membership/overlay-context.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { Contact, PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { type Random, sample } from "../../../src/protocol/core/random.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { componentsOf, type Graph, oneWayLinks } from "../graph.js";
-import { contactOf } from "../numbered.js";
-import { ToyCore } from "./toy-cores.js";
-import { type Member, World, type WorldOptions } from "./world.js";
+import { type OverlayConfig, peerDefaults } from "../../../src/protocol/core/config.ts";
+import type { DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.ts";
+import type { HelloSelf } from "../../../src/protocol/core/links/hello.ts";
+import { Overlay } from "../../../src/protocol/core/membership/overlay.ts";
+import type { OverlayEvent } from "../../../src/protocol/core/membership/overlay-context.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { Contact, PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { type Random, sample } from "../../../src/protocol/core/random.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { componentsOf, type Graph, oneWayLinks } from "../graph.ts";
+import { contactOf } from "../numbered.ts";
+import { ToyCore } from "./toy-cores.ts";
+import { type Member, World, type WorldOptions } from "./world.ts";
 
 /** A core that runs only the overlay. It drops a neighbor that sends any other message. */
 class OverlayCore extends ToyCore<OverlayEvent> {

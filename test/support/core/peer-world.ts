@@ -1,19 +1,19 @@
 /** Core-level tests of complete peers, without the API. They can restart with another id, address or clock skew. */
 
-import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
-import type { LinkId } from "../../../src/protocol/core/effects.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { MessageId } from "../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { PeerCore } from "../../../src/protocol/core/peer-core.js";
-import type { PeerEvent } from "../../../src/protocol/core/peer-events.js";
-import { sample } from "../../../src/protocol/core/random.js";
-import type { PeerEffects } from "../../../src/protocol/core/wiring/components.js";
-import { virtualClassicSide } from "../../../src/sim/classic-side.js";
-import { SkewedCore } from "../../../src/sim/scenario/skewed-core.js";
-import { addressOf, randomId } from "../numbered.js";
-import { type Member, World, type WorldOptions } from "./world.js";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.ts";
+import type { LinkId } from "../../../src/protocol/core/effects.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { MessageId } from "../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { PeerCore } from "../../../src/protocol/core/peer-core.ts";
+import type { PeerEvent } from "../../../src/protocol/core/peer-events.ts";
+import { sample } from "../../../src/protocol/core/random.ts";
+import type { PeerEffects } from "../../../src/protocol/core/wiring/components.ts";
+import { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import { SkewedCore } from "../../../src/sim/scenario/skewed-core.ts";
+import { addressOf, randomId } from "../numbered.ts";
+import { type Member, World, type WorldOptions } from "./world.ts";
 
 export interface TestPeer extends Member<PeerCore, PeerEvent> {
   readonly id: PeerId;

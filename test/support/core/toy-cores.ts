@@ -1,12 +1,12 @@
 /** Small cores that a test runs alongside real ones, or wraps around one component of a peer. */
 
-import type { ComponentContext } from "../../../src/protocol/core/component.js";
-import type { Core, Dialect, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.js";
-import { type Address, splitAddress, withIp } from "../../../src/protocol/core/model/address.js";
-import type { Random } from "../../../src/protocol/core/random.js";
-import { Timers } from "../../../src/protocol/core/timing/timers.js";
-import { createTiming } from "../../../src/protocol/core/timing/timing.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
+import type { ComponentContext } from "../../../src/protocol/core/component.ts";
+import type { Core, Dialect, DownReason, Effects, LinkId } from "../../../src/protocol/core/effects.ts";
+import { type Address, splitAddress, withIp } from "../../../src/protocol/core/model/address.ts";
+import type { Random } from "../../../src/protocol/core/random.ts";
+import { Timers } from "../../../src/protocol/core/timing/timers.ts";
+import { createTiming } from "../../../src/protocol/core/timing/timing.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
 
 /** Runs its timers, hangs up when the other side does, and ignores all else. */
 export class ToyCore<Event = never> implements Core<AnyMessage> {

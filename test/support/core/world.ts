@@ -3,20 +3,20 @@
  * and every event is recorded. A subclass adds its kind of peer: `peer-world.ts` has complete ones.
  */
 
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import type { Core, Effects } from "../../../src/protocol/core/effects.js";
-import { type Address, parseAddress } from "../../../src/protocol/core/model/address.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import { type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.js";
-import { ClassicReader, encodeClassic } from "../../../src/protocol/wire/classic.js";
-import { codecs } from "../../../src/protocol/wire/native/messages.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
-import { VirtualNetwork, type VirtualNetworkOptions } from "../../../src/sim/network.js";
-import type { VirtualProcess } from "../../../src/sim/process.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { idOf } from "../numbered.js";
-import { OriginalSeedCore, SpeakingCore } from "./toy-cores.js";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import type { Core, Effects } from "../../../src/protocol/core/effects.ts";
+import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import { type SeedConfig, SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.ts";
+import { ClassicReader, encodeClassic } from "../../../src/protocol/wire/classic.ts";
+import { codecs } from "../../../src/protocol/wire/native/messages.ts";
+import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.ts";
+import { VirtualNetwork, type VirtualNetworkOptions } from "../../../src/sim/network.ts";
+import type { VirtualProcess } from "../../../src/sim/process.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { idOf } from "../numbered.ts";
+import { OriginalSeedCore, SpeakingCore } from "./toy-cores.ts";
 
 interface AnyEvent {
   readonly type: string;

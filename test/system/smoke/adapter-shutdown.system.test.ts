@@ -4,18 +4,18 @@ import { Redis } from "ioredis";
 import { type Context, ServiceBroker } from "moleculer";
 import { Server } from "socket.io";
 import { beforeAll, describe, expect, test } from "vitest";
-import type { Peer } from "../../../src/index.js";
-import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.js";
-import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.js";
-import { mqemitter } from "../../../src/integrations/adapters/mqemitter.js";
-import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.js";
-import { createAdapter } from "../../../src/integrations/adapters/socket.io.js";
-import { type Carrier, type Library, libraries, type Member } from "../../integrations/adapters/libraries.js";
-import { burst, compute } from "../../integrations/adapters/slow-handlers.js";
-import { hasRedisServer, startRedisServer } from "../../integrations/redis/redis-server.js";
-import { request, served, subscriber } from "../../integrations/redis/wire-client.js";
-import { linkedPeers } from "../../support/api/loopback.js";
-import { until } from "../../support/patience.js";
+import type { Peer } from "../../../src/index.ts";
+import { HearsayPubSub } from "../../../src/integrations/adapters/graphql.ts";
+import { HearsayTransporter } from "../../../src/integrations/adapters/moleculer.ts";
+import { mqemitter } from "../../../src/integrations/adapters/mqemitter.ts";
+import { HearsayMessageProvider } from "../../../src/integrations/adapters/qified.ts";
+import { createAdapter } from "../../../src/integrations/adapters/socket.io.ts";
+import { type Carrier, type Library, libraries, type Member } from "../../integrations/adapters/libraries.ts";
+import { burst, compute } from "../../integrations/adapters/slow-handlers.ts";
+import { hasRedisServer, startRedisServer } from "../../integrations/redis/redis-server.ts";
+import { request, served, subscriber } from "../../integrations/redis/wire-client.ts";
+import { linkedPeers } from "../../support/api/loopback.ts";
+import { until } from "../../support/patience.ts";
 
 /** `io.close()` disconnects the clients before it tells the adapter, so only events for the server can be finished. */
 const serverSide: Library = async (carrier, hear) => {

@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { bullPeers } from "../../integrations/bullmq/world.js";
-import { killedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { bullPeers } from "../../integrations/bullmq/world.ts";
+import { killedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 const program = fileURLToPath(new URL("../../integrations/bullmq/service.mjs", import.meta.url));
 

@@ -4,13 +4,13 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import { createPeer } from "../../../src/index.js";
-import { createSecret } from "../../../src/peer/net/security/secret.js";
-import { Application, memberProgram } from "../../data-directory/application.js";
-import { atEnd, closedAtEnd, killedAtEnd } from "../../support/cleanup.js";
-import { until } from "../../support/patience.js";
-import { freePorts } from "../../support/ports.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { createSecret } from "../../../src/peer/net/security/secret.ts";
+import { Application, memberProgram } from "../../data-directory/application.ts";
+import { atEnd, closedAtEnd, killedAtEnd } from "../../support/cleanup.ts";
+import { until } from "../../support/patience.ts";
+import { freePorts } from "../../support/ports.ts";
 
 test("the files move from a worker to the API, and both are deployed without a repeated job", async () => {
   const app = new Application();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { minVersion, satisfies } from "semver";
 import { describe, expect, test } from "vitest";
 import lock from "../../../package-lock.json" with { type: "json" };
-import { installedProject } from "../../environments/installed.js";
+import { installedProject } from "../../environments/installed.ts";
 
 const { folder, packed, run, expectServed } = await installedProject();
 const paths = packed.files.map(({ path }) => path);

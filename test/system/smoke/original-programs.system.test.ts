@@ -1,9 +1,9 @@
 /** Hearsay shares a network with stand-ins for the original programs. test/interop/ has the other mixes. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { complaintsOf, everyMessageReachesAll, leavesEveryList, pace, shuffled } from "../../interop/checks.js";
-import { type Program, Programs } from "../../interop/programs.js";
-import { until } from "../../support/patience.js";
-import { freePorts } from "../../support/ports.js";
+import { complaintsOf, everyMessageReachesAll, leavesEveryList, pace, shuffled } from "../../interop/checks.ts";
+import { type Program, Programs } from "../../interop/programs.ts";
+import { until } from "../../support/patience.ts";
+import { freePorts } from "../../support/ports.ts";
 
 let programs: Programs;
 beforeEach(() => {

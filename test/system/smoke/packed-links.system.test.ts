@@ -1,7 +1,7 @@
 import { join } from "node:path/posix";
 import { expect, test } from "vitest";
-import { deadLinks } from "../../docs/links.js";
-import { pack } from "../../support/pack.js";
+import { deadLinks } from "../../docs/links.ts";
+import { pack } from "../../support/pack.ts";
 
 // The package has no sources, tests or internal pages.
 test("links in the package lead to files of the package", async () => {

@@ -1,12 +1,12 @@
 /** The Queues tab, on a peer that has opened no queue itself. */
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Queue } from "../../../src/durable/queue/index.js";
-import type { Peer } from "../../../src/index.js";
-import { addCompletedJob, addFailedJobs } from "../../support/api/queues.js";
-import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { expectAccessible } from "../../web/accessibility.js";
-import { hasBrowser, launchBrowser, watchedPage } from "../../web/browser.js";
+import type { Queue } from "../../../src/durable/queue/index.ts";
+import type { Peer } from "../../../src/index.ts";
+import { addCompletedJob, addFailedJobs } from "../../support/api/queues.ts";
+import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { expectAccessible } from "../../web/accessibility.ts";
+import { hasBrowser, launchBrowser, watchedPage } from "../../web/browser.ts";
 
 const token = "correct-horse-battery-staple";
 const markup = "<img src=x>\u202e";
@@ -26,8 +26,8 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
   let store: Peer;
   let mail: Queue;
   let createPeer: typeof import("../../src/index.js").createPeer;
-  let openQueue: typeof import("../../../src/durable/queue/index.js").openQueue;
-  let serveAdmin: typeof import("../../../src/operate/admin/index.js").serveAdmin;
+  let openQueue: typeof import("../../../src/durable/queue/index.ts").openQueue;
+  let serveAdmin: typeof import("../../../src/operate/admin/index.ts").serveAdmin;
   const network = `queues-page-${process.pid}`;
   const textOf = async (selector = ".queues") => (await page.locator(selector).innerText()).replace(/\s+/g, " ");
   const shows = (wanted: RegExp | string) => expect.poll(() => textOf()).toMatch(wanted);

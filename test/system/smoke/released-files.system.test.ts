@@ -3,14 +3,14 @@ import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { openQueue } from "../../../src/durable/queue/index.js";
-import type { Latest, PeerOptions } from "../../../src/index.js";
-import { readScenario } from "../../../src/operate/cli/commands/sim/scenario-file.js";
-import { releases } from "../../../tools/build/release.js";
-import { failedOf } from "../../durable/queue/support/world.js";
-import { everyByte, secret, values, writtenAt } from "../../released/contents.js";
-import { startTestPeer } from "../../support/api/loopback.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import type { Latest, PeerOptions } from "../../../src/index.ts";
+import { readScenario } from "../../../src/operate/cli/commands/sim/scenario-file.ts";
+import { releases } from "../../../tools/build/release.ts";
+import { failedOf } from "../../durable/queue/support/world.ts";
+import { everyByte, secret, values, writtenAt } from "../../released/contents.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 describe.each(Object.keys(releases))("files of release %s", (version) => {
   const stored = `test/released/${version}`;

@@ -1,7 +1,7 @@
 /** The build step that keeps bundles in ASCII. */
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { toAscii } from "../../../tools/build/ascii-only.js";
+import { toAscii } from "../../../tools/build/ascii-only.ts";
 
 test("strings, templates and patterns keep their values, and comments stay readable", () => {
   const code = '["……😀 /* ± */", /* ±1 */"±", `≤`, /^[“„]😀$/u.test("„😀")].join()';

@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, symlinkSync } from
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
-import { tempFolder } from "../../support/cleanup.js";
+import { tempFolder } from "../../support/cleanup.ts";
 
 function prepare(...words: string[]) {
   const cwd = tempFolder();

@@ -1,9 +1,9 @@
 /** The real BullMQ on `hearsay/bullmq`, under faults in virtual time. */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { drawBullPlan } from "../../../tools/checker/bullmq/draw-plan.js";
-import { operationsOf } from "../../../tools/checker/bullmq/operations.js";
-import { simulateBullmq } from "../../../tools/checker/bullmq/simulate.js";
+import { drawBullPlan } from "../../../tools/checker/bullmq/draw-plan.ts";
+import { operationsOf } from "../../../tools/checker/bullmq/operations.ts";
+import { simulateBullmq } from "../../../tools/checker/bullmq/simulate.ts";
 
 test("random plans keep all guarantees, and reach leases, fenced tokens and schedulers", async () => {
   const reached = new Set<string>();

@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { simulatedWorkloads } from "../../../tools/checker/workloads.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { runToEnd } from "../../support/exit-codes.js";
-import { eventsOfChecker, runChecker } from "./run-checker.js";
+import { simulatedWorkloads } from "../../../tools/checker/workloads.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { runToEnd } from "../../support/exit-codes.ts";
+import { eventsOfChecker, runChecker } from "./run-checker.ts";
 
 test("every simulated workload runs, and without a failure nothing is saved", { timeout: 600_000 }, async () => {
   const out = tempFolder();

@@ -1,8 +1,8 @@
 /** The plans of the workload `machines` that delete a queue. Each seed with returning disks has found a fault. */
 import { expect, test } from "vitest";
-import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.js";
-import { ownMachineLibrary } from "../../../tools/checker/machines/library.js";
-import { simulateMachines } from "../../../tools/checker/machines/simulate.js";
+import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.ts";
+import { ownMachineLibrary } from "../../../tools/checker/machines/library.ts";
+import { simulateMachines } from "../../../tools/checker/machines/simulate.ts";
 
 test.each([800_003, 800_004, 800_007, 800_009, 800_026, 802_120, 803_039])(
   "disks that return after a deletion keep all guarantees, with the seed %i",

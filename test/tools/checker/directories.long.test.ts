@@ -1,7 +1,7 @@
 /** The checker's workload for shared data directories. */
 import { expect, test } from "vitest";
-import { drawDirectoryPlan } from "../../../tools/checker/directories/draw-plan.js";
-import { simulateDirectories } from "../../../tools/checker/directories/simulate.js";
+import { drawDirectoryPlan } from "../../../tools/checker/directories/draw-plan.ts";
+import { simulateDirectories } from "../../../tools/checker/directories/simulate.ts";
 
 test("the plans of CI have every layout and every kind of step", () => {
   const plans = Array.from({ length: 30 }, (_none, index) => drawDirectoryPlan(index + 1));

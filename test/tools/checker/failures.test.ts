@@ -2,12 +2,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { readScenario } from "../../../src/operate/cli/commands/sim/scenario-file.js";
-import { swarmScenario } from "../../../src/sim/index.js";
-import { reportFailure } from "../../../tools/checker/failures.js";
-import { savedFailures } from "../../../tools/checker/search/commands.js";
-import { workloads } from "../../../tools/checker/workloads.js";
-import { tempFolder } from "../../support/cleanup.js";
+import { readScenario } from "../../../src/operate/cli/commands/sim/scenario-file.ts";
+import { swarmScenario } from "../../../src/sim/index.ts";
+import { reportFailure } from "../../../tools/checker/failures.ts";
+import { savedFailures } from "../../../tools/checker/search/commands.ts";
+import { workloads } from "../../../tools/checker/workloads.ts";
+import { tempFolder } from "../../support/cleanup.ts";
 
 const known = { promise: "no idle worker", message: "old", lines: [], knownCause: "a frozen worker" };
 const news = { promise: "no idle worker", message: "new", lines: [] };

@@ -1,13 +1,13 @@
 /** The checker's workloads for stores. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { History } from "../../../tools/checker/common/history.js";
-import type { Entry, Result } from "../../../tools/checker/common/lines.js";
-import { isSetAside, violationsOf } from "../../../tools/checker/keys/checks.js";
-import { drawStorePlan } from "../../../tools/checker/keys/draw-plan.js";
-import type { KeyCall } from "../../../tools/checker/keys/plan.js";
-import { simulateStore } from "../../../tools/checker/keys/simulate.js";
-import { isMachinePlan } from "../../../tools/checker/machines/plan.js";
+import { History } from "../../../tools/checker/common/history.ts";
+import type { Entry, Result } from "../../../tools/checker/common/lines.ts";
+import { isSetAside, violationsOf } from "../../../tools/checker/keys/checks.ts";
+import { drawStorePlan } from "../../../tools/checker/keys/draw-plan.ts";
+import type { KeyCall } from "../../../tools/checker/keys/plan.ts";
+import { simulateStore } from "../../../tools/checker/keys/simulate.ts";
+import { isMachinePlan } from "../../../tools/checker/machines/plan.ts";
 
 test("the plans have every layout, and the faults that a store must survive", () => {
   const plans = Array.from({ length: 200 }, (_none, index) => drawStorePlan("keys", index + 1));

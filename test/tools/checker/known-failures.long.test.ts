@@ -3,14 +3,14 @@
  * the failure. If it fails because the product has improved, make it a regression test, and shorten that list.
  */
 import { expect, test } from "vitest";
-import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../src/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { simulatePeers } from "../../../tools/checker/common/virtual-cluster.js";
-import { simulateStore } from "../../../tools/checker/keys/simulate.js";
-import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
-import { play } from "../../../tools/checker/stories/play.js";
-import { virtualWorld } from "../../integrations/bullmq/virtual-world.js";
+import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { simulatePeers } from "../../../tools/checker/common/virtual-cluster.ts";
+import { simulateStore } from "../../../tools/checker/keys/simulate.ts";
+import { simulateQueue } from "../../../tools/checker/queues/simulate.ts";
+import { play } from "../../../tools/checker/stories/play.ts";
+import { virtualWorld } from "../../integrations/bullmq/virtual-world.ts";
 
 /** The only replica restarts while one of two workers is frozen within its `maxPauseMs`, and then gets two jobs. */
 const restartBesideFrozenWorker = {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.js";
-import { ownMachineLibrary } from "../../../tools/checker/machines/library.js";
-import { simulateMachines } from "../../../tools/checker/machines/simulate.js";
+import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.ts";
+import { ownMachineLibrary } from "../../../tools/checker/machines/library.ts";
+import { simulateMachines } from "../../../tools/checker/machines/simulate.ts";
 
 const plan = { ...drawMachinePlan(0), operations: [{ do: "restart", role: "leader", gapMs: 1_000 }] } as const;
 

@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { hasRelease, lastRelease } from "../../../tools/build/release.js";
-import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { eventsOfChecker } from "./run-checker.js";
+import { hasRelease, lastRelease } from "../../../tools/build/release.ts";
+import { drawMachinePlan } from "../../../tools/checker/machines/draw-plan.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { eventsOfChecker } from "./run-checker.ts";
 
 test.runIf(process.env.CI || hasRelease(lastRelease))(
   "an upgrade from the last release, and a rollback from a list of two voters, keep all guarantees",

@@ -1,9 +1,9 @@
 /** What the sequential models of a queue accept and reject, shown with short histories. */
 import { describe, expect, test } from "vitest";
-import { noMixedCalls, sidesRemember } from "../../../tools/checker/queues/model/merges.js";
-import { singleServerPeriods } from "../../../tools/checker/queues/model/periods.js";
-import { coverageOf, likeASingleServer } from "../../../tools/checker/queues/model/single-server.js";
-import { Story } from "./peers/histories.js";
+import { noMixedCalls, sidesRemember } from "../../../tools/checker/queues/model/merges.ts";
+import { singleServerPeriods } from "../../../tools/checker/queues/model/periods.ts";
+import { coverageOf, likeASingleServer } from "../../../tools/checker/queues/model/single-server.ts";
+import { Story } from "./peers/histories.ts";
 
 const [memory, directory] = [{ store: "memory" }, { store: "directory" }];
 const hourMs = 3_600_000;

@@ -1,7 +1,7 @@
 /** Shrunk plans with a queue that have violated a guarantee. Each file is named after what must hold. */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
+import { simulateQueue } from "../../../tools/checker/queues/simulate.ts";
 
 const folder = new URL("queue-regressions/", import.meta.url);
 

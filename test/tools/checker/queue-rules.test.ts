@@ -1,13 +1,13 @@
 /** What the checker's rules for queues accept and reject, shown with short histories. */
 import { describe, expect, test } from "vitest";
-import { earlinessMs } from "../../../tools/checker/queues/clocks.js";
-import { unexplainedCopy } from "../../../tools/checker/queues/copies.js";
-import { drainReportsLosses, noJobLost } from "../../../tools/checker/queues/durability.js";
-import { finishedStaysFinished } from "../../../tools/checker/queues/files.js";
-import { gracefulStopRepeatsNothing, interruptionIsFree } from "../../../tools/checker/queues/graceful-stops.js";
-import { eachJobIsSentOnce, reportNamesOnlyLosses } from "../../../tools/checker/queues/handover.js";
-import { dueJobsStart } from "../../../tools/checker/queues/stalls.js";
-import { Story } from "./peers/histories.js";
+import { earlinessMs } from "../../../tools/checker/queues/clocks.ts";
+import { unexplainedCopy } from "../../../tools/checker/queues/copies.ts";
+import { drainReportsLosses, noJobLost } from "../../../tools/checker/queues/durability.ts";
+import { finishedStaysFinished } from "../../../tools/checker/queues/files.ts";
+import { gracefulStopRepeatsNothing, interruptionIsFree } from "../../../tools/checker/queues/graceful-stops.ts";
+import { eachJobIsSentOnce, reportNamesOnlyLosses } from "../../../tools/checker/queues/handover.ts";
+import { dueJobsStart } from "../../../tools/checker/queues/stalls.ts";
+import { Story } from "./peers/histories.ts";
 
 const [memory, directory] = [{ store: "memory" }, { store: "directory" }];
 const hourMs = 3_600_000;

@@ -1,17 +1,17 @@
 /** The checker's plans with a durable queue, and which losses it excuses. */
 import { afterEach, expect, test, vi } from "vitest";
-import { QueueHandle } from "../../../src/durable/queue/entry/handle.js";
-import { Admission } from "../../../src/durable/queue/leader/admission.js";
-import { areOnlyCrashedLeft } from "../../../src/durable/queue/leader/last-copy.js";
-import type { Plan } from "../../../tools/checker/common/plan.js";
-import { withContacts } from "../../../tools/checker/queues/draw-contacts.js";
-import { drawFoundingPlan } from "../../../tools/checker/queues/draw-foundings.js";
-import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";
-import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
-import { recoveryOf } from "../../../tools/checker/queues/volumes.js";
-import { seededRuns } from "../../support/seeded.js";
+import { QueueHandle } from "../../../src/durable/queue/entry/handle.ts";
+import { Admission } from "../../../src/durable/queue/leader/admission.ts";
+import { areOnlyCrashedLeft } from "../../../src/durable/queue/leader/last-copy.ts";
+import type { Plan } from "../../../tools/checker/common/plan.ts";
+import { withContacts } from "../../../tools/checker/queues/draw-contacts.ts";
+import { drawFoundingPlan } from "../../../tools/checker/queues/draw-foundings.ts";
+import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.ts";
+import { simulateQueue } from "../../../tools/checker/queues/simulate.ts";
+import { recoveryOf } from "../../../tools/checker/queues/volumes.ts";
+import { seededRuns } from "../../support/seeded.ts";
 
-vi.mock("../../../src/durable/queue/leader/last-copy.js", { spy: true });
+vi.mock("../../../src/durable/queue/leader/last-copy.ts", { spy: true });
 
 afterEach(() => {
   vi.restoreAllMocks();

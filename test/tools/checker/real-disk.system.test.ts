@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
-import { DiskFile } from "../../../src/durable/queue/file/disk-file.js";
-import { RealDisk, watchSyncs } from "../../../tools/checker/real/real-disk.js";
+import { DiskFile } from "../../../src/durable/queue/file/disk-file.ts";
+import { RealDisk, watchSyncs } from "../../../tools/checker/real/real-disk.ts";
 
 test("a commit counts as synced and fails on a full disk, and a plain write is not synced", async () => {
   const folder = await mkdtemp(join(tmpdir(), "hearsay-disk-"));

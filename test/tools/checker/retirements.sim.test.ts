@@ -1,6 +1,6 @@
 /** The stories that replace machines with an API and a worker each. */
 import { expect, test } from "vitest";
-import { eventsOfChecker } from "./run-checker.js";
+import { eventsOfChecker } from "./run-checker.ts";
 
 test("blue-green with a retirement strands no queue", async () => {
   const words = ["--workload", "stories", "--random-seed", "820000", "--runs", "4", "--threads", "1"];

@@ -1,5 +1,5 @@
 /** Runs `npm run check` as a user would. */
-import { type Ended, runToEnd, zeroUnlessRead } from "../../support/exit-codes.js";
+import { type Ended, runToEnd, zeroUnlessRead } from "../../support/exit-codes.ts";
 
 /** @returns the exit code and the output */
 export function runChecker(...words: string[]): Promise<Ended> {

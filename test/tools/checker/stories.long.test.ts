@@ -1,14 +1,14 @@
 /** How stories are drawn, played and judged. `stories.sim.test.ts` has the command. */
 import { describe, expect, test } from "vitest";
-import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.js";
-import { createTestNetwork, type Peer } from "../../../src/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import type { StoryLibrary } from "../../../tools/checker/stories/app.js";
-import { judge } from "../../../tools/checker/stories/comparison.js";
-import { drawStory } from "../../../tools/checker/stories/draw-story.js";
-import { hasLostMajority } from "../../../tools/checker/stories/lost-majority.js";
-import { play } from "../../../tools/checker/stories/play.js";
-import type { Action, Fault, Service, Story } from "../../../tools/checker/stories/story.js";
+import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import type { StoryLibrary } from "../../../tools/checker/stories/app.ts";
+import { judge } from "../../../tools/checker/stories/comparison.ts";
+import { drawStory } from "../../../tools/checker/stories/draw-story.ts";
+import { hasLostMajority } from "../../../tools/checker/stories/lost-majority.ts";
+import { play } from "../../../tools/checker/stories/play.ts";
+import type { Action, Fault, Service, Story } from "../../../tools/checker/stories/story.ts";
 
 const shop: Service = {
   name: "shop",

@@ -1,9 +1,9 @@
 /** `npm run check -- --workload stories`, with the last release and a planted bug. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { lastRelease, releases } from "../../../tools/build/release.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { eventsOfChecker, runChecker } from "./run-checker.js";
+import { lastRelease, releases } from "../../../tools/build/release.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { eventsOfChecker, runChecker } from "./run-checker.ts";
 
 const oneStory = (randomSeed: number) => ["--workload", "stories", "--runs", "1", "--random-seed", `${randomSeed}`];
 

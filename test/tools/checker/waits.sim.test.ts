@@ -1,11 +1,11 @@
 /** The checker's calls of `waitFor`. */
 import { afterEach, expect, test, vi } from "vitest";
-import { JobWaits } from "../../../src/durable/queue/client/job-waits.js";
-import { drawDirectoryPlan } from "../../../tools/checker/directories/draw-plan.js";
-import { simulateDirectories } from "../../../tools/checker/directories/simulate.js";
-import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.js";
-import { simulateQueue } from "../../../tools/checker/queues/simulate.js";
-import { workloads } from "../../../tools/checker/workloads.js";
+import { JobWaits } from "../../../src/durable/queue/client/job-waits.ts";
+import { drawDirectoryPlan } from "../../../tools/checker/directories/draw-plan.ts";
+import { simulateDirectories } from "../../../tools/checker/directories/simulate.ts";
+import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.ts";
+import { simulateQueue } from "../../../tools/checker/queues/simulate.ts";
+import { workloads } from "../../../tools/checker/workloads.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -2,11 +2,11 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { accepted } from "../../../tools/differential/accepted.js";
-import { drawPlan } from "../../../tools/differential/plan.js";
-import { hasRedisServer } from "../../integrations/redis/redis-server.js";
-import { tempFolder } from "../../support/cleanup.js";
-import { runToEnd } from "../../support/exit-codes.js";
+import { accepted } from "../../../tools/differential/accepted.ts";
+import { drawPlan } from "../../../tools/differential/plan.ts";
+import { hasRedisServer } from "../../integrations/redis/redis-server.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { runToEnd } from "../../support/exit-codes.ts";
 
 const program = ["--import", "tsx", "tools/differential/main.ts"];
 

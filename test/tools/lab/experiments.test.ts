@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { joinAddress } from "../../../src/protocol/core/model/address.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { steadyLatency } from "../../../tools/lab/experiments/gossipsub.js";
-import { GossipsubCore, type GossipsubMessage } from "../../../tools/lab/experiments/gossipsub-core.js";
+import { joinAddress } from "../../../src/protocol/core/model/address.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { steadyLatency } from "../../../tools/lab/experiments/gossipsub.ts";
+import { GossipsubCore, type GossipsubMessage } from "../../../tools/lab/experiments/gossipsub-core.ts";
 import {
   clusteringOf,
   floodFrom,
@@ -10,11 +10,11 @@ import {
   pathsOf,
   reachedWithout,
   shuffledGraph,
-} from "../../../tools/lab/experiments/overlay-graph.js";
-import { experimentNamed, experiments } from "../../../tools/lab/experiments/registry.js";
-import { experimentRow, row } from "../../../tools/lab/experiments/rows.js";
-import { ExperimentWorld } from "../../../tools/lab/experiments/world.js";
-import { lackOf } from "../../../tools/lab/table.js";
+} from "../../../tools/lab/experiments/overlay-graph.ts";
+import { experimentNamed, experiments } from "../../../tools/lab/experiments/registry.ts";
+import { experimentRow, row } from "../../../tools/lab/experiments/rows.ts";
+import { ExperimentWorld } from "../../../tools/lab/experiments/world.ts";
+import { lackOf } from "../../../tools/lab/table.ts";
 
 describe("measures of a graph", () => {
   const ring: Graph = Array.from({ length: 10 }, (_, peer) => [(peer + 9) % 10, (peer + 1) % 10]);

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import { type FleetReport, runFleet } from "../../../tools/lab/fleet/fleet.js";
-import { seededRuns } from "../../support/seeded.js";
-import { twoSlowCores } from "./slow-cores.js";
+import { type FleetReport, runFleet } from "../../../tools/lab/fleet/fleet.ts";
+import { seededRuns } from "../../support/seeded.ts";
+import { twoSlowCores } from "./slow-cores.ts";
 
 const twoCores = { cores: 2 };
 const coreEach = { cores: "each" } as const;

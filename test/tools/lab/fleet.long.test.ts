@@ -1,6 +1,6 @@
 /** The simulated fleet counts truly. `fleet-guarantees.sim.test.ts` judges the protocol with it. */
 import { expect, test } from "vitest";
-import { runFleet } from "../../../tools/lab/fleet/fleet.js";
+import { runFleet } from "../../../tools/lab/fleet/fleet.ts";
 
 const small = { peers: 6, processors: { cores: 2 }, forMs: 3_000 };
 

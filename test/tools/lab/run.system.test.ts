@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { until, Workshop } from "../../operate/cli/running.js";
+import { until, Workshop } from "../../operate/cli/running.ts";
 
 const workshop = new Workshop(undefined, fileURLToPath(new URL("../../../dist/lab/main.js", import.meta.url)));
 

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { SaxesParser } from "saxes";
 import { describe, expect, test } from "vitest";
-import { escaped } from "../../../src/sim/trace/spacetime-svg.js";
-import { experiments } from "../../../tools/lab/experiments/registry.js";
-import { figureText, fitted } from "../../../tools/lab/picture/elements.js";
-import type { Panel, Picture } from "../../../tools/lab/picture/picture.js";
-import { svgOf } from "../../../tools/lab/picture/svg.js";
+import { escaped } from "../../../src/sim/trace/spacetime-svg.ts";
+import { experiments } from "../../../tools/lab/experiments/registry.ts";
+import { figureText, fitted } from "../../../tools/lab/picture/elements.ts";
+import type { Panel, Picture } from "../../../tools/lab/picture/picture.ts";
+import { svgOf } from "../../../tools/lab/picture/svg.ts";
 
 /** The texts of a file that is well-formed; throws for any other. */
 function textsOf(svg: string): string[] {

@@ -5,9 +5,9 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runChild } from "../../../tools/checker/search/child.js";
-import { Commands } from "../../../tools/checker/search/commands.js";
-import { atEnd, tempFolder } from "../../support/cleanup.js";
+import { runChild } from "../../../tools/checker/search/child.ts";
+import { Commands } from "../../../tools/checker/search/commands.ts";
+import { atEnd, tempFolder } from "../../support/cleanup.ts";
 
 test.each([false, true])(
   "cutting off a job kills its children, and removes its files (detached: %s)",

@@ -1,8 +1,8 @@
 /** Which tests the search finds, and how it reads their failures. */
 import { expect, test } from "vitest";
-import { differences, failuresOfTests, worseStories } from "../../../tools/checker/search/commands.js";
-import { randomizedFiles, testFiles } from "../../../tools/checker/search/test-files.js";
-import { repeatCommand, runSeeds } from "../../support/seeded.js";
+import { differences, failuresOfTests, worseStories } from "../../../tools/checker/search/commands.ts";
+import { randomizedFiles, testFiles } from "../../../tools/checker/search/test-files.ts";
+import { repeatCommand, runSeeds } from "../../support/seeded.ts";
 
 test("seeded tests and property tests are found, also if a helper defines them", () => {
   const files = new Map(randomizedFiles(testFiles("test")).map((file) => [file.path, file]));

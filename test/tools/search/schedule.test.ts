@@ -1,8 +1,8 @@
 /** The search in virtual time, with commands that only wait. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { runSchedule } from "../../../tools/checker/search/schedule.js";
-import { aging, freshRanges, seededFile, seededWorkload, wholeFiles } from "../../../tools/checker/search/sources.js";
-import { Summary } from "../../../tools/checker/search/summary.js";
+import { runSchedule } from "../../../tools/checker/search/schedule.ts";
+import { aging, freshRanges, seededFile, seededWorkload, wholeFiles } from "../../../tools/checker/search/sources.ts";
+import { Summary } from "../../../tools/checker/search/summary.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

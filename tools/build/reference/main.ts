@@ -1,11 +1,11 @@
 /** `tsx tools/build/reference/main.ts FOLDER` writes the site's pages of commands, routes and metrics, from the code. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { makeProgram } from "../../../src/operate/cli/program.js";
-import { helpOf, withSubcommands } from "../help.js";
-import { table } from "./markdown.js";
-import { metricsPage } from "./metrics.js";
-import { routesPage } from "./routes.js";
+import { makeProgram } from "../../../src/operate/cli/program.ts";
+import { helpOf, withSubcommands } from "../help.ts";
+import { table } from "./markdown.ts";
+import { metricsPage } from "./metrics.ts";
+import { routesPage } from "./routes.ts";
 
 const [folder = "."] = process.argv.slice(2);
 

@@ -1,5 +1,5 @@
 /** The page of metrics, made from their help. */
-import { allMetrics } from "../metrics.js";
+import { allMetrics } from "../metrics.ts";
 
 /** All metrics of all kinds of endpoints. */
 export function metricsPage(): string {

@@ -1,9 +1,9 @@
 /** The page of HTTP routes, made from the OpenAPI document that the endpoints serve. */
-import { describeRoutes } from "../../../src/operate/http/openapi.js";
-import { routesFor } from "../../../src/operate/http/routes.js";
-import { version } from "../../../src/peer/observe/version.js";
-import { anchorOf } from "../anchors.js";
-import { prose, table } from "./markdown.js";
+import { describeRoutes } from "../../../src/operate/http/openapi.ts";
+import { routesFor } from "../../../src/operate/http/routes.ts";
+import { version } from "../../../src/peer/observe/version.ts";
+import { anchorOf } from "../anchors.ts";
+import { prose, table } from "./markdown.ts";
 
 /** The parts of JSON Schema that the document uses. */
 interface Schema {

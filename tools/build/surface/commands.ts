@@ -1,6 +1,6 @@
 /** The commands and flags of the command line. */
 import type { Command } from "commander";
-import { literal, type Surface } from "./report.js";
+import { literal, type Surface } from "./report.ts";
 
 /** A command's subcommands, arguments and flags, hidden ones too, with their choices and environment variables. */
 export function commandsOf(command: Command): Surface {

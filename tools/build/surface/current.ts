@@ -1,11 +1,11 @@
 /** The public surface of this checkout. */
 import { fileURLToPath } from "node:url";
-import { makeProgram } from "../../../src/operate/cli/program.js";
-import { routesFor } from "../../../src/operate/http/routes.js";
-import { commandsOf } from "./commands.js";
-import type { Surface } from "./report.js";
-import { routesOf } from "./routes.js";
-import { typesOf } from "./types.js";
+import { makeProgram } from "../../../src/operate/cli/program.ts";
+import { routesFor } from "../../../src/operate/http/routes.ts";
+import { commandsOf } from "./commands.ts";
+import type { Surface } from "./report.ts";
+import { routesOf } from "./routes.ts";
+import { typesOf } from "./types.ts";
 
 /** The checked-in report. */
 export const reportFile = new URL("../../../test/released/surface.txt", import.meta.url);

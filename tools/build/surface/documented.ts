@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { missingFrom, type Surface } from "./report.js";
+import { missingFrom, type Surface } from "./report.ts";
 
 const words = /-{0,2}[a-z]\w*(?:-\w+)*/gi;
 

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { API, type Checker, type Symbol as Declared, ModifierFlags } from "typescript/sync";
-import { withLayer } from "../layers.js";
+import { withLayer } from "../layers.ts";
 
 /** Runs `read` with the modules of the package in a folder, by the name under which programs import them. */
 export function withEntries<Result>(

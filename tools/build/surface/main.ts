@@ -1,8 +1,8 @@
 /** `npm run surface`: renews the report of the types, flags and routes that the manual shows. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { currentSurface, reportFile } from "./current.js";
-import { documentedNames, unannouncedLosses, wordOf } from "./documented.js";
-import { reportOf } from "./report.js";
+import { currentSurface, reportFile } from "./current.ts";
+import { documentedNames, unannouncedLosses, wordOf } from "./documented.ts";
+import { reportOf } from "./report.ts";
 
 const surface = currentSurface();
 const lost = unannouncedLosses(surface, readFileSync(reportFile, "utf8"), readFileSync("CHANGELOG.md", "utf8"));

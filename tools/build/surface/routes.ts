@@ -1,7 +1,7 @@
 /** The routes of the admin endpoint, with the fields of their requests and answers. */
 import { z } from "zod";
-import type { Route } from "../../../src/operate/http/route.js";
-import { literal, type Surface } from "./report.js";
+import type { Route } from "../../../src/operate/http/route.ts";
+import { literal, type Surface } from "./report.ts";
 
 /** Each route as `GET/healthz`, with the kinds of programs that serve it. */
 export function routesOf(routes: readonly Route[]): Surface {

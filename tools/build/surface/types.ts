@@ -1,7 +1,7 @@
 /** The exports of the package's entry points with their members, as the compiler sees them. */
 import { type Checker, type Symbol as Declared, SignatureKind, SymbolFlags, type Type } from "typescript/sync";
-import { isOurs, isPublic, withEntries } from "./entries.js";
-import { literal, type Surface } from "./report.js";
+import { isOurs, isPublic, withEntries } from "./entries.ts";
+import { literal, type Surface } from "./report.ts";
 
 /** Members that tell the cases of a union apart. */
 const discriminants = ["type", "do", "kind"];

@@ -10,7 +10,7 @@ import {
   SymbolFlags,
   type Type,
 } from "typescript/sync";
-import { isOurs, isPublic, withEntries } from "./entries.js";
+import { isOurs, isPublic, withEntries } from "./entries.ts";
 
 /** A few hooks for this project's own tests take the frames and batches of the protocol, which are no public API. */
 const protocolFiles =

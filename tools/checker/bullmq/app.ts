@@ -1,15 +1,15 @@
 /** The application of the workload `bullmq`: a `Queue` and a `Worker` of BullMQ, on the real `hearsay/bullmq`. */
 import type { BackendFactory, Job, Queue } from "bullmq";
-import { localQueues } from "../../../src/durable/queue/index.js";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
-import type { Stages } from "../common/plan.js";
-import { storageOptionsOf } from "../queues/app.js";
-import type { BullCall, BullPlan, BullSlot } from "./plan.js";
-import { Recorder } from "./recorder.js";
-import { loadBullmq, type VirtualBullmq } from "./virtual-bullmq.js";
+import { localQueues } from "../../../src/durable/queue/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
+import type { Stages } from "../common/plan.ts";
+import { storageOptionsOf } from "../queues/app.ts";
+import type { BullCall, BullPlan, BullSlot } from "./plan.ts";
+import { Recorder } from "./recorder.ts";
+import { loadBullmq, type VirtualBullmq } from "./virtual-bullmq.ts";
 
 const queueName = "jobs";
 

@@ -2,11 +2,11 @@
  * When the guarantees of this workload apply. A run in which both sides of an outage may continue is checked only for
  * lost jobs, stopped schedulers, errors and the end of its work.
  */
-import { hadOutage, listedSince } from "../common/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { replicasOf } from "../queues/conditions.js";
-import { needsMajority } from "../queues/volumes.js";
-import { type Confirmed, isConfirmed, type Operation } from "./operations.js";
+import { hadOutage, listedSince } from "../common/checks/conditions.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { replicasOf } from "../queues/conditions.ts";
+import { needsMajority } from "../queues/volumes.ts";
+import { type Confirmed, isConfirmed, type Operation } from "./operations.ts";
 
 /** The number of replicas beyond `copies`. */
 function sparesOf({ plan }: History): number {

@@ -1,7 +1,7 @@
 /** Generates the faults of the workload `bullmq`. None of them may cost a job. */
-import type { Dice } from "../common/dice.js";
-import type { Slot, Step } from "../common/plan.js";
-import { repairMs } from "../queues/conditions.js";
+import type { Dice } from "../common/dice.ts";
+import type { Slot, Step } from "../common/plan.ts";
+import { repairMs } from "../queues/conditions.ts";
 
 /** Numbers of slots. A plan can't know the leader, so a pattern that aims at it takes any replica. */
 interface Targets {

@@ -3,10 +3,10 @@
  * removed around the faults. Processors throw, outlive their lock or abandon their job. There is no clock skew, and
  * there are no bulks, priorities, deduplication, limits or events.
  */
-import { Dice } from "../common/dice.js";
-import type { Step } from "../common/plan.js";
-import { drawFaults, endOf } from "./draw-faults.js";
-import { type BullCall, type BullPlan, type BullSlot, inTurn } from "./plan.js";
+import { Dice } from "../common/dice.ts";
+import type { Step } from "../common/plan.ts";
+import { drawFaults, endOf } from "./draw-faults.ts";
+import { type BullCall, type BullPlan, type BullSlot, inTurn } from "./plan.ts";
 
 const dayMs = 86_400_000;
 

@@ -1,12 +1,12 @@
 /** Checks of BullMQ's jobs. */
-import { hadEnding, hadOutage } from "../common/checks/conditions.js";
-import { type Guarantee, type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../common/history.js";
-import { asGuaranteed, isSingleServer } from "./conditions.js";
-import { JobModel, type Rule } from "./job-model.js";
-import { firstUnexplained } from "./linearize.js";
-import { byKey, isConfirmed, type Operation, operationsOf } from "./operations.js";
-import { wasRemovedBefore } from "./scheduler-checks.js";
+import { hadEnding, hadOutage } from "../common/checks/conditions.ts";
+import { type Guarantee, type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf } from "../common/history.ts";
+import { asGuaranteed, isSingleServer } from "./conditions.ts";
+import { JobModel, type Rule } from "./job-model.ts";
+import { firstUnexplained } from "./linearize.ts";
+import { byKey, isConfirmed, type Operation, operationsOf } from "./operations.ts";
+import { wasRemovedBefore } from "./scheduler-checks.ts";
 
 /** BullMQ's code for a scheduler's run whose ID another job has. */
 const takenIdCode = "-10";

@@ -2,12 +2,12 @@
  * What a single server does with one job ID. A history does not show when a job stalled, or when a claim has ended its
  * delay, so those steps may happen before any call, once their time can have come.
  */
-import { hadOutage } from "../common/checks/conditions.js";
-import type { History } from "../common/history.js";
-import type { Step } from "../common/plan.js";
-import type { Model } from "./linearize.js";
-import { type JobView, type Operation, operationsOf, type Run } from "./operations.js";
-import type { BullPlan } from "./plan.js";
+import { hadOutage } from "../common/checks/conditions.ts";
+import type { History } from "../common/history.ts";
+import type { Step } from "../common/plan.ts";
+import type { Model } from "./linearize.ts";
+import { type JobView, type Operation, operationsOf, type Run } from "./operations.ts";
+import type { BullPlan } from "./plan.ts";
 
 /** The replicas' clocks count whole milliseconds. */
 const roundingMs = 2;

@@ -1,5 +1,5 @@
 /** Searches for an order in which one server could have run concurrent calls (Wing and Gong, 1993). */
-import { type Confirmed, isConfirmed, type Operation } from "./operations.js";
+import { type Confirmed, isConfirmed, type Operation } from "./operations.ts";
 
 /** A sequential specification. Its states are plain JSON. */
 export interface Model<State> {

@@ -1,6 +1,6 @@
 /** The calls that BullMQ has made to its backend, as a history records them. The checks of this workload read these. */
-import type { History, LineOf, ProcessRecord } from "../common/history.js";
-import type { BullCall } from "./plan.js";
+import type { History, LineOf, ProcessRecord } from "../common/history.ts";
+import type { BullCall } from "./plan.ts";
 
 /** The calls that a worker makes by itself. `reclaim` is the stalled check, and `advance` plans a scheduler's next run. */
 export const workerKinds = ["claim", "finish", "renew", "reclaim", "advance"] as const;

@@ -1,18 +1,18 @@
 /** What the checker does with BullMQ's queue after the last fault. */
-import { callsSettle } from "../common/checks/calls.js";
-import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.js";
-import type { Cluster } from "../common/cluster.js";
-import type { History } from "../common/history.js";
-import type { WorkloadChecks } from "../common/run.js";
-import { errorsHaveCauses, jobsFollowTheModel, noJobLost } from "./job-checks.js";
-import { byKey, workerKinds } from "./operations.js";
-import { type BullCall, inTurn } from "./plan.js";
+import { callsSettle } from "../common/checks/calls.ts";
+import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.ts";
+import type { Cluster } from "../common/cluster.ts";
+import type { History } from "../common/history.ts";
+import type { WorkloadChecks } from "../common/run.ts";
+import { errorsHaveCauses, jobsFollowTheModel, noJobLost } from "./job-checks.ts";
+import { byKey, workerKinds } from "./operations.ts";
+import { type BullCall, inTurn } from "./plan.ts";
 import {
   removedSchedulersStop,
   runsKeepTheirInterval,
   schedulersFollowTheModel,
   schedulersGoOn,
-} from "./scheduler-checks.js";
+} from "./scheduler-checks.ts";
 
 /** A worker almost always has a call in flight, so only calls older than this must have settled. */
 const workerCallMs = 2_000;

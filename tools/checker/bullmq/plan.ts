@@ -1,5 +1,5 @@
 /** The plans of the workload `bullmq`. They extend the checker's, so the supervisor and the shrinker handle them too. */
-import type { Call, Plan, Slot, Stages } from "../common/plan.js";
+import type { Call, Plan, Slot, Stages } from "../common/plan.ts";
 
 /**
  * One use of BullMQ's API. `key` is a job's custom ID, or the name of a scheduler. `schedule` and `unschedule` upsert and

@@ -3,9 +3,9 @@
  * BullMQ swallows the errors of its own calls.
  */
 import type { IQueueBackend, JobJson } from "bullmq";
-import { type Host, rejectionOf } from "../common/host.js";
-import type { Entry } from "../common/lines.js";
-import type { Answer, JobView, Request, Run } from "./operations.js";
+import { type Host, rejectionOf } from "../common/host.ts";
+import type { Entry } from "../common/lines.ts";
+import type { Answer, JobView, Request, Run } from "./operations.ts";
 
 /** The codes with which BullMQ says that a job is missing, unlocked, in another state, or locked by another token. */
 const refusalCodes: readonly unknown[] = [-1, -2, -3, -6];

@@ -1,9 +1,9 @@
 /** Checks of BullMQ's job schedulers. A plan never changes the interval of one. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../common/history.js";
-import { asGuaranteed, isSingleServer } from "./conditions.js";
-import { firstUnexplained, type Model } from "./linearize.js";
-import { byKey, type Confirmed, isConfirmed, type Operation, operationsOf } from "./operations.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf } from "../common/history.ts";
+import { asGuaranteed, isSingleServer } from "./conditions.ts";
+import { firstUnexplained, type Model } from "./linearize.ts";
+import { byKey, type Confirmed, isConfirmed, type Operation, operationsOf } from "./operations.ts";
 
 /** Whether the scheduler exists. An advance that names a run has found it. */
 const existence: Model<boolean> = {

@@ -1,10 +1,10 @@
 /** Runs the plans of the workload `bullmq`. */
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
-import { QueueCluster } from "../queues/cluster.js";
-import { BullApp } from "./app.js";
-import { bullChecks } from "./phases.js";
-import type { BullPlan } from "./plan.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import { runCluster, type SimulatedReport } from "../common/virtual-cluster.ts";
+import { QueueCluster } from "../queues/cluster.ts";
+import { BullApp } from "./app.ts";
+import { bullChecks } from "./phases.ts";
+import type { BullPlan } from "./plan.ts";
 
 /** Runs a plan in the simulator. */
 export function simulateBullmq(plan: BullPlan): Promise<SimulatedReport> {

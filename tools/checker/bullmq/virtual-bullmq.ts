@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { compileFunction } from "node:vm";
 import type { Job, Queue, WaitingError, Worker } from "bullmq";
-import type { Host } from "../common/host.js";
+import type { Host } from "../common/host.ts";
 
 /** The classes that the checker's application uses. */
 export interface VirtualBullmq {

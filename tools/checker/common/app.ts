@@ -1,16 +1,16 @@
 /** The application that each process of the checker runs, on both back ends. It uses only the public API. */
 
-import type { ReceivedMessage } from "../../../src/peer/api/messages/received-message.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { Subscription } from "../../../src/peer/api/subscribe/subscription.js";
-import { BoundedLoop } from "./bounded-loop.js";
-import { Client } from "./client.js";
-import { startHandoffs } from "./handoffs.js";
-import { type Command, type Host, labelOf, nameOf, rejectionOf } from "./host.js";
-import type { ProcessName, Reader, Snapshot } from "./lines.js";
-import { encode, type Label, type Labelled } from "./payloads.js";
-import type { Slot } from "./plan.js";
-import { watchAddresses } from "./shared-addresses.js";
+import type { ReceivedMessage } from "../../../src/peer/api/messages/received-message.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { Subscription } from "../../../src/peer/api/subscribe/subscription.ts";
+import { BoundedLoop } from "./bounded-loop.ts";
+import { Client } from "./client.ts";
+import { startHandoffs } from "./handoffs.ts";
+import { type Command, type Host, labelOf, nameOf, rejectionOf } from "./host.ts";
+import type { ProcessName, Reader, Snapshot } from "./lines.ts";
+import { encode, type Label, type Labelled } from "./payloads.ts";
+import type { Slot } from "./plan.ts";
+import { watchAddresses } from "./shared-addresses.ts";
 
 /** Receives messages, requests and jobs through every API, and follows the script that each payload carries. */
 export class App {

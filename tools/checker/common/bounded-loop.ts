@@ -1,9 +1,9 @@
 /** The reader of the checker's application that has a small buffer, and so triggers its overflow policy. */
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { Subscription } from "../../../src/peer/api/subscribe/subscription.js";
-import { type Host, labelOf, rejectionOf } from "./host.js";
-import type { Label } from "./payloads.js";
-import type { Loop } from "./plan.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { Subscription } from "../../../src/peer/api/subscribe/subscription.ts";
+import { type Host, labelOf, rejectionOf } from "./host.ts";
+import type { Label } from "./payloads.ts";
+import type { Loop } from "./plan.ts";
 
 /** Runs a `subscribe` loop, and records each loss with the state of the loop at that time. */
 export class BoundedLoop {

@@ -1,11 +1,11 @@
 /** The calling side of the checker's application. It records each call and its outcome. */
 
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { PeerState } from "../../../src/protocol/core/model/record.js";
-import { type Host, labelOf, nameOf, rejectionOf } from "./host.js";
-import type { Result } from "./lines.js";
-import { encode, type Labelled } from "./payloads.js";
-import { type Call, type Stages, topicOf } from "./plan.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { PeerState } from "../../../src/protocol/core/model/record.ts";
+import { type Host, labelOf, nameOf, rejectionOf } from "./host.ts";
+import type { Result } from "./lines.ts";
+import { encode, type Labelled } from "./payloads.ts";
+import { type Call, type Stages, topicOf } from "./plan.ts";
 
 /** A polling loop counts as endless if it keeps a due timer from firing for this many iterations of 1 ms. */
 const pollsMax = 2_000;

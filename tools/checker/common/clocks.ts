@@ -1,6 +1,6 @@
 /** The clocks of a plan's machines, which both back ends set alike. */
-import type { History } from "./history.js";
-import type { Outage } from "./plan.js";
+import type { History } from "./history.ts";
+import type { Outage } from "./plan.ts";
 
 /** How far the clock of a slot's machine is ahead of the run's while these outages are in effect. */
 export function clockAheadMsOf({ plan, outages }: History, slot: number, current: readonly Outage[]): number {

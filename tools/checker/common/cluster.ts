@@ -1,8 +1,8 @@
 /** The interface of a back end: the simulator, or real processes. */
-import type { History } from "./history.js";
-import type { Command } from "./host.js";
-import type { Entry } from "./lines.js";
-import type { DiskFault, Outage } from "./plan.js";
+import type { History } from "./history.ts";
+import type { Command } from "./host.ts";
+import type { Entry } from "./lines.ts";
+import type { DiskFault, Outage } from "./plan.ts";
 
 /** Carries out the steps of a plan that concern disks. */
 export interface DiskFaults {

@@ -1,4 +1,4 @@
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
 
 /** Draws the random choices of a plan from one random seed. */
 export class Dice {

@@ -2,8 +2,8 @@
  * The incident `exodus` of the workload `peers`: most replicas publish and then leave gracefully, at once, in waves or
  * one after the other. Nothing else goes wrong, so nothing excuses a loss.
  */
-import { Dice } from "./dice.js";
-import type { Call, Plan, Slot, Step } from "./plan.js";
+import { Dice } from "./dice.ts";
+import type { Call, Plan, Slot, Step } from "./plan.ts";
 
 /** The first seed of these plans, and the first after them. */
 const [firstSeed, endSeed] = [985_000, 990_000];

@@ -1,7 +1,7 @@
 /** Generates faults in the patterns of real deployments. Repetition exhausts rate limits, which a single fault never does. */
-import { detectionMs } from "./checks/conditions.js";
-import type { Dice } from "./dice.js";
-import type { Step } from "./plan.js";
+import { detectionMs } from "./checks/conditions.ts";
+import type { Dice } from "./dice.ts";
+import type { Step } from "./plan.ts";
 
 /** Returns steps whose times count from the start of the pattern. */
 export type Pattern = (dice: Dice, slots: readonly number[]) => Step[];

@@ -2,12 +2,12 @@
  * Large networks in the workload `peers`. Some rules of the core apply only above 32 peers, where a run takes long. So
  * most of these plans are ordinary ones that lower that limit, and the others have 40 to 300 replicas and lighter calls.
  */
-import type { PeerConfig } from "../../../src/protocol/core/config.js";
-import type { SizeOverride } from "../../../src/protocol/core/model/members.js";
-import { Dice } from "./dice.js";
-import { drawPlan } from "./draw-plan.js";
-import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
-import type { Call, Plan, Slot, Step } from "./plan.js";
+import type { PeerConfig } from "../../../src/protocol/core/config.ts";
+import type { SizeOverride } from "../../../src/protocol/core/model/members.ts";
+import { Dice } from "./dice.ts";
+import { drawPlan } from "./draw-plan.ts";
+import { anySlot, fastBytesPerS, startOf } from "./draw-stress.ts";
+import type { Call, Plan, Slot, Step } from "./plan.ts";
 
 /** The first seed with a lowered limit, the first with many replicas, and the first after those. */
 const [loweredSeed, fleetSeed, endSeed] = [950_000, 960_000, 970_000];

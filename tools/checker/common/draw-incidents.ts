@@ -2,8 +2,8 @@
  * Incidents in the workload `peers`: one large fault in an otherwise quiet network. Random faults seldom add up to
  * one, and the excuses for their overlaps would hide how long the unaffected processes have to wait.
  */
-import { Dice } from "./dice.js";
-import type { Call, Plan, Slot, Step } from "./plan.js";
+import { Dice } from "./dice.ts";
+import type { Call, Plan, Slot, Step } from "./plan.ts";
 
 /** Lower seeds keep their plans, because planted bugs and tests name them. */
 const seedMin = 100_000;

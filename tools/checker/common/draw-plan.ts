@@ -1,10 +1,10 @@
 /** Generates a plan from a random seed. Each plan leaves some features out: swarm testing (Groce et al., ISSTA 2012). */
-import { Dice } from "./dice.js";
-import { crashLoopBehindNat, drawFaults } from "./draw-faults.js";
-import { withPartialReaders } from "./draw-readers.js";
-import { withStress } from "./draw-stress.js";
-import { competingBacklogs, drawWorkload, parallelDownloads, poisonAfterLargeResults } from "./draw-workload.js";
-import type { Plan, Slot, Step } from "./plan.js";
+import { Dice } from "./dice.ts";
+import { crashLoopBehindNat, drawFaults } from "./draw-faults.ts";
+import { withPartialReaders } from "./draw-readers.ts";
+import { withStress } from "./draw-stress.ts";
+import { competingBacklogs, drawWorkload, parallelDownloads, poisonAfterLargeResults } from "./draw-workload.ts";
+import type { Plan, Slot, Step } from "./plan.ts";
 
 /**
  * Draws a plan of the workload `peers`.

@@ -1,7 +1,7 @@
 /** Adds subscribers that read only one of a publisher's topics. */
-import { Dice } from "./dice.js";
-import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
-import { type Call, isKind, messageKinds, type Plan, type Slot, type Step, topicOf } from "./plan.js";
+import { Dice } from "./dice.ts";
+import { anySlot, fastBytesPerS, startOf } from "./draw-stress.ts";
+import { type Call, isKind, messageKinds, type Plan, type Slot, type Step, topicOf } from "./plan.ts";
 
 /**
  * A publisher queues 32 MiB for each peer, and a message beyond that is lost only if it is no longer retained. So the

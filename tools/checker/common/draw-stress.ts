@@ -1,6 +1,6 @@
 /** Adds what strains a healthy deployment: long handlers, declared pauses, small buffers and steady traffic. */
-import type { Dice } from "./dice.js";
-import { type Call, type Loop, messageKinds, type Plan, type Slot, type Step } from "./plan.js";
+import type { Dice } from "./dice.ts";
+import { type Call, type Loop, messageKinds, type Plan, type Slot, type Step } from "./plan.ts";
 
 /** Returns a plan with more steps, or with other settings. */
 type Stress = (dice: Dice, plan: Plan) => Plan;

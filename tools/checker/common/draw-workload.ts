@@ -1,6 +1,6 @@
 /** Generates calls of all kinds, in bursts and sequences. */
-import { smallNetworkMax } from "../../../src/protocol/core/model/members.js";
-import type { Dice } from "./dice.js";
+import { smallNetworkMax } from "../../../src/protocol/core/model/members.ts";
+import type { Dice } from "./dice.ts";
 import {
   type Call,
   type CallKind,
@@ -10,7 +10,7 @@ import {
   type Script,
   type Step,
   writeKinds,
-} from "./plan.js";
+} from "./plan.ts";
 
 const payloadMaxBytes = 1_048_576;
 

@@ -3,11 +3,11 @@
  * packet loss, bursts and the faults of single peers and whole zones. From seed 910,000 on, some peers are also slow or
  * keep stalling, so that zone relays hand over and requests leave their zone while those faults strike.
  */
-import { Dice } from "./dice.js";
-import { drawPlan } from "./draw-plan.js";
-import { bulkExport } from "./draw-readers.js";
-import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
-import type { Call, Plan, Step } from "./plan.js";
+import { Dice } from "./dice.ts";
+import { drawPlan } from "./draw-plan.ts";
+import { bulkExport } from "./draw-readers.ts";
+import { anySlot, fastBytesPerS, startOf } from "./draw-stress.ts";
+import type { Call, Plan, Step } from "./plan.ts";
 
 const firstSlowSeed = 910_000;
 

@@ -3,12 +3,12 @@
  * The newcomer listens only some time after its start, or never. It may have had an earlier listener, and the handoffs
  * that arrive between the two are then late.
  */
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Violation, violation } from "./checks/violation.js";
-import { Dice } from "./dice.js";
-import type { History, LineOf } from "./history.js";
-import type { Host } from "./host.js";
-import type { Plan, Slot } from "./plan.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Violation, violation } from "./checks/violation.ts";
+import { Dice } from "./dice.ts";
+import type { History, LineOf } from "./history.ts";
+import type { Host } from "./host.ts";
+import type { Plan, Slot } from "./plan.ts";
 
 /** Handoffs add traffic, which would change the runs of the lower seeds that planted bugs and tests name. */
 const seedMin = 100_000;

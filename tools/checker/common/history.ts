@@ -1,6 +1,6 @@
 /** A recorded history, indexed by process and by call. The checks read nothing else. */
-import type { Entry, Line, ProcessName } from "./lines.js";
-import type { Call, Plan, Slot } from "./plan.js";
+import type { Entry, Line, ProcessName } from "./lines.ts";
+import type { Call, Plan, Slot } from "./plan.ts";
 
 /** A line of this kind. `index` is its position, which orders lines of the same millisecond. */
 export type LineOf<Event extends Entry["event"] = Entry["event"]> = Line & {

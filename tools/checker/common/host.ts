@@ -1,8 +1,8 @@
 /** What the checker's application needs from its process, which is virtual or real. */
-import type { AnswerError } from "../../../src/peer/api/errors.js";
-import type { Entry, ProcessName } from "./lines.js";
-import { decode, type Label, type Labelled } from "./payloads.js";
-import type { Stages } from "./plan.js";
+import type { AnswerError } from "../../../src/peer/api/errors.ts";
+import type { Entry, ProcessName } from "./lines.ts";
+import { decode, type Label, type Labelled } from "./payloads.ts";
+import type { Stages } from "./plan.ts";
 
 /** The process in which one application runs. */
 export interface Host {

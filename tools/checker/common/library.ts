@@ -1,12 +1,12 @@
 /** The code under test. Plans, the application, the network and the checks are the same for every version of it. */
-import { AnswerError } from "../../../src/peer/api/errors.js";
-import { ownTags } from "../../../src/peer/api/membership/peer-filter.js";
-import { peerConfig } from "../../../src/protocol/core/config.js";
-import { SeedCore, seedDefaults } from "../../../src/protocol/seed/seed-core.js";
-import { virtualClassicSide } from "../../../src/sim/classic-side.js";
-import { messageBytes } from "../../../src/sim/message-bytes.js";
-import { trustingSignatures } from "../../../src/sim/trusting-signatures.js";
-import { VirtualPeer } from "../../../src/sim/virtual-peer.js";
+import { AnswerError } from "../../../src/peer/api/errors.ts";
+import { ownTags } from "../../../src/peer/api/membership/peer-filter.ts";
+import { peerConfig } from "../../../src/protocol/core/config.ts";
+import { SeedCore, seedDefaults } from "../../../src/protocol/seed/seed-core.ts";
+import { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import { messageBytes } from "../../../src/sim/message-bytes.ts";
+import { trustingSignatures } from "../../../src/sim/trusting-signatures.ts";
+import { VirtualPeer } from "../../../src/sim/virtual-peer.ts";
 
 /** What a simulated run takes from the version that it checks. `--release` finds the same names in the last release. */
 export interface Library {

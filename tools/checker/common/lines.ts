@@ -1,7 +1,7 @@
 /** The lines of a history: what applications have called and seen, and what was done to them. */
-import type { JobListState, LocalQueue, QueueSettings } from "../../../src/durable/queue/types.js";
-import type { DiskEvent } from "../../../src/sim/data-directory/virtual-volume.js";
-import type { Call, DiskFault, Ending, Outage } from "./plan.js";
+import type { JobListState, LocalQueue, QueueSettings } from "../../../src/durable/queue/types.ts";
+import type { DiskEvent } from "../../../src/sim/data-directory/virtual-volume.ts";
+import type { Call, DiskFault, Ending, Outage } from "./plan.ts";
 
 /** A process as others see it: its id and its epoch. */
 export type ProcessName = string;

@@ -1,5 +1,5 @@
 /** Payloads that describe themselves, so that a receiver can verify them without knowing the plan. */
-import type { Script } from "./plan.js";
+import type { Script } from "./plan.ts";
 
 /** The id of a call or of a handler run, and instructions for the handler. */
 export interface Label extends Script {

@@ -1,8 +1,8 @@
 /** A plan describes one run of the checker: a deployment, its workload and its faults. It is plain JSON. */
 
-import type { JobListState, QueueSettings } from "../../../src/durable/queue/types.js";
-import type { Overflow } from "../../../src/peer/api/subscribe/message-buffer.js";
-import type { PeerTuning } from "../../../src/protocol/core/config.js";
+import type { JobListState, QueueSettings } from "../../../src/durable/queue/types.ts";
+import type { Overflow } from "../../../src/peer/api/subscribe/message-buffer.ts";
+import type { PeerTuning } from "../../../src/protocol/core/config.ts";
 
 /** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
 export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"] as const;

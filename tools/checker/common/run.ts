@@ -1,30 +1,30 @@
 /** Runs a plan on a back end, and checks its history. */
-import { atMostOnce, callsSettle, isExcused, resultOrStatedError } from "./checks/calls.js";
-import { catchUpMs } from "./checks/delays.js";
-import { failuresAreNoticed } from "./checks/detection.js";
-import { exitsLoseNothing } from "./checks/exits.js";
-import { noFalseGap } from "./checks/gaps.js";
-import { incidentsAreContained } from "./checks/incidents.js";
-import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.js";
-import { dropsAreReported, noIdleDrop } from "./checks/loops.js";
-import { flushesAreShared, latestConverges, presenceConverges } from "./checks/maps.js";
-import { aliveMeansAlive, membersConverge } from "./checks/members.js";
+import { atMostOnce, callsSettle, isExcused, resultOrStatedError } from "./checks/calls.ts";
+import { catchUpMs } from "./checks/delays.ts";
+import { failuresAreNoticed } from "./checks/detection.ts";
+import { exitsLoseNothing } from "./checks/exits.ts";
+import { noFalseGap } from "./checks/gaps.ts";
+import { incidentsAreContained } from "./checks/incidents.ts";
+import { allSlotsWork, boundedConcurrency, firstResultCounts, noIdleWorker, poisonFailsAlone } from "./checks/jobs.ts";
+import { dropsAreReported, noIdleDrop } from "./checks/loops.ts";
+import { flushesAreShared, latestConverges, presenceConverges } from "./checks/maps.ts";
+import { aliveMeansAlive, membersConverge } from "./checks/members.ts";
 import {
   acknowledgedMeansDelivered,
   arrivalOrder,
   noSilentLoss,
   noStarvation,
   onceInOrder,
-} from "./checks/messages.js";
-import { gracefulShutdown, nothingLeftOver, recordedFailures } from "./checks/processes.js";
-import { callsArrive, handlersKeepUp } from "./checks/progress.js";
-import type { Check, Eventually, Phase, Violation } from "./checks/violation.js";
-import type { Cluster } from "./cluster.js";
-import { handoffsArrive } from "./handoffs.js";
-import type { History } from "./history.js";
-import type { Call } from "./plan.js";
-import { noFalseAddressReport, sharedAddressesAreNamed } from "./shared-addresses.js";
-import { Supervisor } from "./supervisor.js";
+} from "./checks/messages.ts";
+import { gracefulShutdown, nothingLeftOver, recordedFailures } from "./checks/processes.ts";
+import { callsArrive, handlersKeepUp } from "./checks/progress.ts";
+import type { Check, Eventually, Phase, Violation } from "./checks/violation.ts";
+import type { Cluster } from "./cluster.ts";
+import { handoffsArrive } from "./handoffs.ts";
+import type { History } from "./history.ts";
+import type { Call } from "./plan.ts";
+import { noFalseAddressReport, sharedAddressesAreNamed } from "./shared-addresses.ts";
+import { Supervisor } from "./supervisor.ts";
 
 /** These must hold for every history. */
 const safety: readonly Check[] = [

@@ -2,13 +2,13 @@
  * Members that advertise one address, in the workload `peers`. They can't reach each other, which would violate most
  * guarantees. So these plans have no calls, and check only that the mistake is reported.
  */
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
-import { type Violation, violation } from "./checks/violation.js";
-import { Dice } from "./dice.js";
-import { type History, isBefore, type ProcessRecord } from "./history.js";
-import type { Host } from "./host.js";
-import type { Plan, Slot, Step } from "./plan.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Violation, violation } from "./checks/violation.ts";
+import { Dice } from "./dice.ts";
+import { type History, isBefore, type ProcessRecord } from "./history.ts";
+import type { Host } from "./host.ts";
+import type { Plan, Slot, Step } from "./plan.ts";
 
 /** The lower seeds keep their plans, because planted bugs and tests name them. */
 const seedMin = 100_000;

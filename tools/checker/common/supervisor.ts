@@ -1,7 +1,7 @@
 /** Carries out the steps of a plan, and restarts processes as systemd or Kubernetes would. */
-import type { Cluster } from "./cluster.js";
-import type { ProcessRecord } from "./history.js";
-import { type DiskFault, type Ending, keepsAddress, type Outage, type Step } from "./plan.js";
+import type { Cluster } from "./cluster.ts";
+import type { ProcessRecord } from "./history.ts";
+import { type DiskFault, type Ending, keepsAddress, type Outage, type Step } from "./plan.ts";
 
 /** The delay before the restart of a process that its own handler has crashed. */
 const restartMs = 300;

@@ -1,22 +1,22 @@
 /** The simulator as a back end of the checker. The plan determines the whole run. */
 import { setImmediate as microtasksDone } from "node:timers/promises";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import type { SeedCore, SeedEvent } from "../../../src/protocol/seed/seed-core.js";
-import { VirtualNetwork } from "../../../src/sim/network.js";
-import { peerIdOf } from "../../../src/sim/test-network.js";
-import type { AnyMessage } from "../../../src/sim/virtual-peer.js";
-import { App } from "./app.js";
-import { clockAheadMsOf } from "./clocks.js";
-import type { Cluster } from "./cluster.js";
-import { withSizeOverride } from "./draw-fleets.js";
-import { History } from "./history.js";
-import type { Application, Command } from "./host.js";
-import { type Library, ownLibrary } from "./library.js";
-import type { Entry } from "./lines.js";
-import { keepsAddress, type Outage, type Plan, type Slot, tuningOf } from "./plan.js";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.ts";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import type { SeedCore, SeedEvent } from "../../../src/protocol/seed/seed-core.ts";
+import { VirtualNetwork } from "../../../src/sim/network.ts";
+import { peerIdOf } from "../../../src/sim/test-network.ts";
+import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
+import { App } from "./app.ts";
+import { clockAheadMsOf } from "./clocks.ts";
+import type { Cluster } from "./cluster.ts";
+import { withSizeOverride } from "./draw-fleets.ts";
+import { History } from "./history.ts";
+import type { Application, Command } from "./host.ts";
+import { type Library, ownLibrary } from "./library.ts";
+import type { Entry } from "./lines.ts";
+import { keepsAddress, type Outage, type Plan, type Slot, tuningOf } from "./plan.ts";
 import {
   type CheckReport,
   type PeerTally,
@@ -24,9 +24,9 @@ import {
   runPlan,
   sharedAddressChecks,
   type WorkloadChecks,
-} from "./run.js";
-import { advertisedBy, hasSharedAddress } from "./shared-addresses.js";
-import { VirtualHost, type VirtualHostOptions } from "./virtual-host.js";
+} from "./run.ts";
+import { advertisedBy, hasSharedAddress } from "./shared-addresses.ts";
+import { VirtualHost, type VirtualHostOptions } from "./virtual-host.ts";
 
 const networkName = "checker";
 const port = 5_000;

@@ -1,12 +1,12 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
-import type { AnswerError } from "../../../src/peer/api/errors.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { VirtualNetwork } from "../../../src/sim/network.js";
-import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../../../src/sim/virtual-peer.js";
-import type { Application, Command, Host } from "./host.js";
-import type { Library } from "./library.js";
-import type { Entry } from "./lines.js";
+import type { AnswerError } from "../../../src/peer/api/errors.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { VirtualNetwork } from "../../../src/sim/network.ts";
+import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../../../src/sim/virtual-peer.ts";
+import type { Application, Command, Host } from "./host.ts";
+import type { Library } from "./library.ts";
+import type { Entry } from "./lines.ts";
 
 /** As in `createPeer`: its default `joinTimeoutMs`, and how often a closing peer checks what it waits for. */
 const joinTimeoutMs = 5_000;

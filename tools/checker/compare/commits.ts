@@ -1,7 +1,7 @@
 /** Finds the commit that a user names. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { lastRelease } from "../../build/release.js";
+import { lastRelease } from "../../build/release.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 

@@ -8,10 +8,10 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import type { Options } from "../options.js";
-import type { AnyWorkload } from "../workloads.js";
-import { type Needs, openPair, type Pair, type Side } from "./pair.js";
-import { type Run, simulatorExports } from "./record.js";
+import type { Options } from "../options.ts";
+import type { AnyWorkload } from "../workloads.ts";
+import { type Needs, openPair, type Pair, type Side } from "./pair.ts";
+import { type Run, simulatorExports } from "./record.ts";
 
 /** A scenario is recorded without a turn of the event loop, and a large one takes minutes on a busy machine. */
 export const recording: Needs = { exports: simulatorExports, hangMs: 3_600_000 };

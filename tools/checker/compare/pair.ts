@@ -3,19 +3,19 @@ import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { lastRelease } from "../../build/release.js";
-import { bundle } from "../bundle.js";
-import type { Edit } from "../edits.js";
-import { type Options, refuse } from "../options.js";
-import { plantedBugs } from "../planted-bugs.js";
-import type { Library } from "../programs/subject.js";
-import type { Outcome } from "../report.js";
-import type { Sides } from "../sides.js";
-import { SimulatorPool } from "../simulator-pool.js";
-import type { StoryLibrary } from "../stories/app.js";
-import { resolveCommit } from "./commits.js";
-import { bundleCommit, bundleWorkingTree, type Export } from "./sources.js";
-import type { Comparable } from "./thread.js";
+import { lastRelease } from "../../build/release.ts";
+import { bundle } from "../bundle.ts";
+import type { Edit } from "../edits.ts";
+import { type Options, refuse } from "../options.ts";
+import { plantedBugs } from "../planted-bugs.ts";
+import type { Library } from "../programs/subject.ts";
+import type { Outcome } from "../report.ts";
+import type { Sides } from "../sides.ts";
+import { SimulatorPool } from "../simulator-pool.ts";
+import type { StoryLibrary } from "../stories/app.ts";
+import { resolveCommit } from "./commits.ts";
+import { bundleCommit, bundleWorkingTree, type Export } from "./sources.ts";
+import type { Comparable } from "./thread.ts";
 
 /** What a comparison needs of each side. */
 export interface Needs {

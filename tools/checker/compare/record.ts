@@ -1,11 +1,11 @@
 /** Turns a simulated run into a sequence of records. Two builds behave alike if their records are equal. */
 
-type Sources = typeof import("../../../src/sim/index.js") &
-  typeof import("../common/draw-plan.js") &
-  typeof import("../queues/draw-plan.js") &
-  typeof import("../simulate.js") &
-  typeof import("../../../src/protocol/wire/native.js") &
-  typeof import("../../../src/protocol/wire/native/messages.js");
+type Sources = typeof import("../../../src/sim/index.ts") &
+  typeof import("../common/draw-plan.ts") &
+  typeof import("../queues/draw-plan.ts") &
+  typeof import("../simulate.ts") &
+  typeof import("../../../src/protocol/wire/native.ts") &
+  typeof import("../../../src/protocol/wire/native/messages.ts");
 
 /** What a build must export to be recorded. */
 export const simulatorExports = [

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { applyEdits, type Edit } from "../edits.js";
+import { applyEdits, type Edit } from "../edits.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 /** Where exports are looked for. */

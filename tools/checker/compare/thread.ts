@@ -1,11 +1,11 @@
 /** The worker thread that runs one side of a comparison for `../simulator.ts`. */
 import { createHash } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
-import { type Batch, play as playPrograms } from "../programs/play.js";
-import type { Outcome } from "../report.js";
-import { play as playStory } from "../stories/play.js";
-import type { Story } from "../stories/story.js";
-import { type Run, record } from "./record.js";
+import { type Batch, play as playPrograms } from "../programs/play.ts";
+import type { Outcome } from "../report.ts";
+import { play as playStory } from "../stories/play.ts";
+import type { Story } from "../stories/story.ts";
+import { type Run, record } from "./record.ts";
 
 /** What both sides can run. The records of a run are large, so it is usually enough to return their hash. */
 export type Comparable = Story | Batch | { readonly recorded: Run; readonly isHashed: boolean };

@@ -1,9 +1,9 @@
 /** Replicas that run the consensus alone. Their state is a register, to which each write appends. */
-import { Consensus } from "../../../src/durable/queue/consensus/consensus.js";
-import { GrantedLeases, leaseMs } from "../../../src/durable/queue/consensus/leases.js";
-import type { Input } from "../../../src/durable/queue/consensus/messages.js";
-import { noVoters, type VoterList } from "../../../src/durable/queue/consensus/voter-list.js";
-import { highestTermOf, judge } from "../../../src/durable/queue/consensus/votes.js";
+import { Consensus } from "../../../src/durable/queue/consensus/consensus.ts";
+import { GrantedLeases, leaseMs } from "../../../src/durable/queue/consensus/leases.ts";
+import type { Input } from "../../../src/durable/queue/consensus/messages.ts";
+import { noVoters, type VoterList } from "../../../src/durable/queue/consensus/voter-list.ts";
+import { highestTermOf, judge } from "../../../src/durable/queue/consensus/votes.ts";
 
 const blank = () => ({ vote: { term: 0, leader: "" }, voters: noVoters, term: 0, position: 0, value: "" });
 const knownOf = (list: VoterList) => ({ list, hasSeen: () => false });

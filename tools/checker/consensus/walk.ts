@@ -2,9 +2,9 @@
  * A random walk over the consensus alone. It is cheap enough to reach interleavings that a whole deployment rarely has.
  */
 
-import { leaseMs } from "../../../src/durable/queue/consensus/leases.js";
-import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
-import { Register } from "./register.js";
+import { leaseMs } from "../../../src/durable/queue/consensus/leases.ts";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.ts";
+import { Register } from "./register.ts";
 
 const runsPerSeed = 400;
 const stepsPerRun = 60;

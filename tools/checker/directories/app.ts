@@ -1,14 +1,14 @@
 /** The application of the workload `directories`. It gives its queues no options. */
 
-import { openQueue } from "../../../src/durable/queue/entry/open-queue.js";
-import { localQueues } from "../../../src/durable/queue/local-queues.js";
-import type { Job, Queue } from "../../../src/durable/queue/types.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
-import type { Result } from "../common/lines.js";
-import type { Call, Plan, Stages } from "../common/plan.js";
-import { JobWaiter } from "../queues/waits.js";
-import type { DirectorySlot } from "./plan.js";
+import { openQueue } from "../../../src/durable/queue/entry/open-queue.ts";
+import { localQueues } from "../../../src/durable/queue/local-queues.ts";
+import type { Job, Queue } from "../../../src/durable/queue/types.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
+import type { Result } from "../common/lines.ts";
+import type { Call, Plan, Stages } from "../common/plan.ts";
+import { JobWaiter } from "../queues/waits.ts";
+import type { DirectorySlot } from "./plan.ts";
 
 /** A job with a key stays for the whole run, so that the key acts as a register. */
 const parkedMs = 86_400_000;

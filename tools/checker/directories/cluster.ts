@@ -1,22 +1,22 @@
 /** The simulator's back end for processes with data directories. */
 
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
-import { processName } from "../../../src/peer/api/data-directory.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Address, joinAddress, splitAddress } from "../../../src/protocol/core/model/address.js";
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
+import { processName } from "../../../src/peer/api/data-directory.ts";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Address, joinAddress, splitAddress } from "../../../src/protocol/core/model/address.ts";
 import {
   defaultMaxPauseMs,
   VirtualDirectory,
   type VirtualDirectoryUser,
-} from "../../../src/sim/data-directory/virtual-directory.js";
-import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
-import { Dice } from "../common/dice.js";
-import { ownLibrary } from "../common/library.js";
-import type { Outage } from "../common/plan.js";
-import { type StartApp, VirtualCluster } from "../common/virtual-cluster.js";
-import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
-import { type DirectoryPlan, directoryOf } from "./plan.js";
+} from "../../../src/sim/data-directory/virtual-directory.ts";
+import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
+import { Dice } from "../common/dice.ts";
+import { ownLibrary } from "../common/library.ts";
+import type { Outage } from "../common/plan.ts";
+import { type StartApp, VirtualCluster } from "../common/virtual-cluster.ts";
+import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.ts";
+import { type DirectoryPlan, directoryOf } from "./plan.ts";
 
 /** Before a deployment grows, its processes are given no port, and listen on one above this. */
 export const ephemeralPortMin = 40_000;

@@ -3,9 +3,9 @@
  * also report its own state wrongly.
  */
 
-import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { type DirectoryPlan, directoryOf } from "./plan.js";
+import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { type DirectoryPlan, directoryOf } from "./plan.ts";
 
 /** From one time to another, in milliseconds since the start. */
 export type Span = readonly [fromMs: number, toMs: number];

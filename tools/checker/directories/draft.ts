@@ -1,7 +1,7 @@
 /** A plan of the workload `directories` while it is being drawn, with the calls that its parts share. */
-import type { Dice } from "../common/dice.js";
-import type { Call, Step } from "../common/plan.js";
-import { type DirectorySlot, directoryOf } from "./plan.js";
+import type { Dice } from "../common/dice.ts";
+import type { Call, Step } from "../common/plan.ts";
+import { type DirectorySlot, directoryOf } from "./plan.ts";
 
 /** Collects the slots and steps of one plan. */
 export class Draft {

@@ -1,8 +1,8 @@
 /** The faults and operations of the workload `directories`. */
 
-import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
-import type { Draft } from "./draft.js";
-import { directoryOf } from "./plan.js";
+import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.ts";
+import type { Draft } from "./draft.ts";
+import { directoryOf } from "./plan.ts";
 
 /** Adds the steps of one fault or operation in one directory. @returns how long it lasts, in milliseconds */
 export type Episode = (draft: Draft, directory: number, atMs: number) => number;

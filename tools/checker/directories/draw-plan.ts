@@ -3,10 +3,10 @@
  * `src/sim/data-directory/`, so only system tests cover the real ones. The plans have no power loss, damaged files,
  * clock skew, schedules, obliteration, `store: false` or BullMQ.
  */
-import { Dice } from "../common/dice.js";
-import { Draft } from "./draft.js";
-import { type Episode, localEpisodes, networkEpisodes } from "./draw-episodes.js";
-import type { DirectoryPlan } from "./plan.js";
+import { Dice } from "../common/dice.ts";
+import { Draft } from "./draft.ts";
+import { type Episode, localEpisodes, networkEpisodes } from "./draw-episodes.ts";
+import type { DirectoryPlan } from "./plan.ts";
 
 /** Long enough for three directories to have found each other, and for the files to have reached a producer. */
 const settleMs = 10_000;

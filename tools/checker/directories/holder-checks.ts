@@ -1,7 +1,7 @@
 /** Checks of which process holds a directory's files, based on what the processes have done on its disk. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { queueOf } from "./app.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { queueOf } from "./app.ts";
 import {
   allTenures,
   changesOf,
@@ -20,8 +20,8 @@ import {
   type Span,
   type Tenure,
   tenuresOf,
-} from "./conditions.js";
-import { directoryOf } from "./plan.js";
+} from "./conditions.ts";
+import { directoryOf } from "./plan.ts";
 
 /** A process that has run for this long is not a script. */
 const settledMs = 5_000;

@@ -1,8 +1,8 @@
 /** Checks of the jobs and calls in the workload `directories`. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.js";
-import { contradictionIn, type Operation } from "../queues/model/linearize.js";
-import { queueOf } from "./app.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.ts";
+import { contradictionIn, type Operation } from "../queues/model/linearize.ts";
+import { queueOf } from "./app.ts";
 import {
   allTenures,
   changesOf,
@@ -16,7 +16,7 @@ import {
   promptMs,
   type Span,
   splitsOf,
-} from "./conditions.js";
+} from "./conditions.ts";
 
 const absent = "absent";
 

@@ -1,5 +1,5 @@
 /** The plans of the workload `directories`. They extend the checker's, so the supervisor and the shrinker handle them. */
-import type { Call, Plan, Slot } from "../common/plan.js";
+import type { Call, Plan, Slot } from "../common/plan.ts";
 
 /** A program on one machine. */
 export interface DirectorySlot extends Slot {

@@ -1,14 +1,14 @@
 /** Runs the plans of the workload `directories`, and says what is checked after the last fault. */
-import { callsSettle } from "../common/checks/calls.js";
-import type { Eventually, Phase } from "../common/checks/violation.js";
-import type { Cluster } from "../common/cluster.js";
-import type { Call } from "../common/plan.js";
-import type { WorkloadChecks } from "../common/run.js";
-import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
-import { waitsAreTrue, waitsEnd } from "../queues/waits.js";
-import { DirectoryApp, queueOf } from "./app.js";
-import { DirectoryCluster } from "./cluster.js";
-import { overlaps, splitsOf } from "./conditions.js";
+import { callsSettle } from "../common/checks/calls.ts";
+import type { Eventually, Phase } from "../common/checks/violation.ts";
+import type { Cluster } from "../common/cluster.ts";
+import type { Call } from "../common/plan.ts";
+import type { WorkloadChecks } from "../common/run.ts";
+import { runCluster, type SimulatedReport } from "../common/virtual-cluster.ts";
+import { waitsAreTrue, waitsEnd } from "../queues/waits.ts";
+import { DirectoryApp, queueOf } from "./app.ts";
+import { DirectoryCluster } from "./cluster.ts";
+import { overlaps, splitsOf } from "./conditions.ts";
 import {
   callsResume,
   filesAreHeld,
@@ -16,7 +16,7 @@ import {
   movesHaveCauses,
   oneProcessHoldsAFile,
   writesAreRead,
-} from "./holder-checks.js";
+} from "./holder-checks.ts";
 import {
   drainsSucceed,
   errorsHaveCauses,
@@ -24,8 +24,8 @@ import {
   noJobLost,
   queuesFinish,
   repeatsHaveCauses,
-} from "./job-checks.js";
-import type { DirectoryPlan } from "./plan.js";
+} from "./job-checks.ts";
+import type { DirectoryPlan } from "./plan.ts";
 
 /**
  * First the files must find a holder, before any process asks for their queues. Then each queue gets a worker, and each

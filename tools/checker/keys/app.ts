@@ -1,18 +1,18 @@
 /** The application of the workloads `keys` and `locks`. It gives its store no options. */
 import { createHash } from "node:crypto";
-import { KeysHandle } from "../../../src/durable/keys/handle.js";
-import { openStore } from "../../../src/durable/keys/open-store.js";
-import type { KeyEntry, Keys, Lock } from "../../../src/durable/keys/types.js";
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
-import { registryOf } from "../../../src/durable/queue/local-queues.js";
-import type { KeyTable } from "../../../src/durable/queue/model/key-table.js";
-import { queueOfStore } from "../../../src/durable/queue/model/store-name.js";
-import type { LocalQueue, Queue } from "../../../src/durable/queue/types.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
-import type { KeySighting, Result } from "../common/lines.js";
-import { lockTtlsMs } from "./load.js";
-import type { KeyCall } from "./plan.js";
+import { KeysHandle } from "../../../src/durable/keys/handle.ts";
+import { openStore } from "../../../src/durable/keys/open-store.ts";
+import type { KeyEntry, Keys, Lock } from "../../../src/durable/keys/types.ts";
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
+import { registryOf } from "../../../src/durable/queue/local-queues.ts";
+import type { KeyTable } from "../../../src/durable/queue/model/key-table.ts";
+import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
+import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
+import type { KeySighting, Result } from "../common/lines.ts";
+import { lockTtlsMs } from "./load.ts";
+import type { KeyCall } from "./plan.ts";
 
 /** The name of the only store. */
 export const storeName = "app";

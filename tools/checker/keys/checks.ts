@@ -1,11 +1,11 @@
 /** The checks of a finished run with a store. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../common/history.js";
-import type { Coverage } from "../queues/model/single-server.js";
-import { callsOf, resultOf, type StoreRun } from "./conditions.js";
-import { leasesHold, locksBecomeFree, oneHolderAtATime } from "./lock-checks.js";
-import { keySubjects, readsAreWellFormed } from "./model.js";
-import { valuesHaveOneVersion, versionsRise } from "./versions.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf } from "../common/history.ts";
+import type { Coverage } from "../queues/model/single-server.ts";
+import { callsOf, resultOf, type StoreRun } from "./conditions.ts";
+import { leasesHold, locksBecomeFree, oneHolderAtATime } from "./lock-checks.ts";
+import { keySubjects, readsAreWellFormed } from "./model.ts";
+import { valuesHaveOneVersion, versionsRise } from "./versions.ts";
 
 /** Whether a line reports that a copy of the store has lost to another, or was taken for a deleted one. */
 export function isSetAside(line: LineOf): line is LineOf<"storage"> {

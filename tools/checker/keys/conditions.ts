@@ -1,8 +1,8 @@
 /** What the checks of a store know about the faults of a run. */
-import type { CallRecord, History, LineOf } from "../common/history.js";
-import { outagesOf, overlaps, type Span } from "../directories/conditions.js";
-import { isMachinePlan } from "../machines/plan.js";
-import type { KeyCall } from "./plan.js";
+import type { CallRecord, History, LineOf } from "../common/history.ts";
+import { outagesOf, overlaps, type Span } from "../directories/conditions.ts";
+import { isMachinePlan } from "../machines/plan.ts";
+import type { KeyCall } from "./plan.ts";
 
 /** A finished run. */
 export interface StoreRun {

@@ -4,16 +4,16 @@
  * Both get the calls of a store, and further faults. They have no second service, no dedicated replicas, no full store
  * and no deletion of the store.
  */
-import { Dice } from "../common/dice.js";
-import type { Step } from "../common/plan.js";
-import { drawDirectoryPlan } from "../directories/draw-plan.js";
-import { type DirectoryPlan, directoryOf } from "../directories/plan.js";
-import { drawCommon, drawRoutine } from "../machines/draw-faults.js";
-import { drawMachinePlan } from "../machines/draw-plan.js";
-import type { Load } from "../machines/load.js";
-import type { Fault, MachinePlan, Operation, Role } from "../machines/plan.js";
-import { loadOf } from "./load.js";
-import type { StorePlan, StoreWorkload } from "./plan.js";
+import { Dice } from "../common/dice.ts";
+import type { Step } from "../common/plan.ts";
+import { drawDirectoryPlan } from "../directories/draw-plan.ts";
+import { type DirectoryPlan, directoryOf } from "../directories/plan.ts";
+import { drawCommon, drawRoutine } from "../machines/draw-faults.ts";
+import { drawMachinePlan } from "../machines/draw-plan.ts";
+import type { Load } from "../machines/load.ts";
+import type { Fault, MachinePlan, Operation, Role } from "../machines/plan.ts";
+import { loadOf } from "./load.ts";
+import type { StorePlan, StoreWorkload } from "./plan.ts";
 
 /** The seeds of `machines` from here on have special plans. */
 const ordinarySeeds = 800_000;

@@ -1,7 +1,7 @@
 /** Draws the calls of the workloads `keys` and `locks`. */
-import type { Dice } from "../common/dice.js";
-import type { Load } from "../machines/load.js";
-import type { KeyCall, StoreWorkload } from "./plan.js";
+import type { Dice } from "../common/dice.ts";
+import type { Load } from "../machines/load.ts";
+import type { KeyCall, StoreWorkload } from "./plan.ts";
 
 /** Each write that times out doubles the orders that the model must try, and each `set` hides the loss of the last. */
 const writesPerPair = 8;

@@ -1,10 +1,10 @@
 /** The checks of locks. Their tokens are versions, so `versions.ts` checks those too. */
-import { lockPollMs } from "../../../src/durable/queue/protocol/commands.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../common/history.js";
-import { freezesOf, longestCalmMs, overlaps, type Span } from "../directories/conditions.js";
-import { callsOf, disturbancesOf, type KeyCallRecord, type StoreRun } from "./conditions.js";
-import { defaultLockTtlMs, lockTtlsMs } from "./load.js";
+import { lockPollMs } from "../../../src/durable/queue/protocol/commands.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf } from "../common/history.ts";
+import { freezesOf, longestCalmMs, overlaps, type Span } from "../directories/conditions.ts";
+import { callsOf, disturbancesOf, type KeyCallRecord, type StoreRun } from "./conditions.ts";
+import { defaultLockTtlMs, lockTtlsMs } from "./load.ts";
 
 /** A waiter that has died keeps its place for three polls, and the next one notices that with its own. */
 export const lineMs: number = 4 * lockPollMs;

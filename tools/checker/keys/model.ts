@@ -1,12 +1,12 @@
 /** The sequential model of a store. Each pair of keys, and each single key, is checked on its own. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import type { LineOf } from "../common/history.js";
-import type { Operation } from "../queues/model/linearize.js";
-import { type Subject, subjectOf } from "../queues/model/subject.js";
-import { callsOf, firstWrongTimeMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.js";
-import { pairOf } from "./load.js";
-import type { KeyCall } from "./plan.js";
-import { Versions } from "./versions.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import type { LineOf } from "../common/history.ts";
+import type { Operation } from "../queues/model/linearize.ts";
+import { type Subject, subjectOf } from "../queues/model/subject.ts";
+import { callsOf, firstWrongTimeMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.ts";
+import { pairOf } from "./load.ts";
+import type { KeyCall } from "./plan.ts";
+import { Versions } from "./versions.ts";
 
 /** Clocks are read in whole milliseconds. */
 const earlyMs = 2;

@@ -1,19 +1,19 @@
 /** The operations that only a store needs. The others are those of the workload `machines`. */
-import { openKeys } from "../../../src/durable/keys/index.js";
-import type { Guarantee } from "../common/checks/violation.js";
-import type { CallRecord } from "../common/history.js";
-import type { KeySighting } from "../common/lines.js";
-import { recover } from "../machines/changes.js";
-import { type Deployment, Stalled, stallMs } from "../machines/deployment.js";
-import { playFaults, strike } from "../machines/faults.js";
-import { aloneMs, expectHealth, expectService } from "../machines/health.js";
-import type { Machine } from "../machines/machine.js";
-import type { OperationOf } from "../machines/plan.js";
-import { storeName, tableOf } from "./app.js";
-import { isSetAside } from "./checks.js";
-import { defaultLockTtlMs } from "./load.js";
-import { lineMs } from "./lock-checks.js";
-import type { KeyCall } from "./plan.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import type { Guarantee } from "../common/checks/violation.ts";
+import type { CallRecord } from "../common/history.ts";
+import type { KeySighting } from "../common/lines.ts";
+import { recover } from "../machines/changes.ts";
+import { type Deployment, Stalled, stallMs } from "../machines/deployment.ts";
+import { playFaults, strike } from "../machines/faults.ts";
+import { aloneMs, expectHealth, expectService } from "../machines/health.ts";
+import type { Machine } from "../machines/machine.ts";
+import type { OperationOf } from "../machines/plan.ts";
+import { storeName, tableOf } from "./app.ts";
+import { isSetAside } from "./checks.ts";
+import { defaultLockTtlMs } from "./load.ts";
+import { lineMs } from "./lock-checks.ts";
+import type { KeyCall } from "./plan.ts";
 
 /** A store confirms writes again this soon after the loss of its leader. */
 const failoverMs = 7_000;

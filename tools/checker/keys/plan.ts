@@ -1,7 +1,7 @@
 /** The plans of the workloads `keys` and `locks`: those of `directories` and `machines`, with a store for the queue. */
-import type { Call, Plan } from "../common/plan.js";
-import type { DirectoryPlan } from "../directories/plan.js";
-import type { MachinePlan } from "../machines/plan.js";
+import type { Call, Plan } from "../common/plan.ts";
+import type { DirectoryPlan } from "../directories/plan.ts";
+import type { MachinePlan } from "../machines/plan.ts";
 
 /** What the application does with the store. */
 export type StoreWorkload = "keys" | "locks";

@@ -1,9 +1,9 @@
 /** The versions and tokens that the callers of a store have seen. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import type { LineOf } from "../common/history.js";
-import type { KeySighting } from "../common/lines.js";
-import { overlaps } from "../directories/conditions.js";
-import { firstClockFaultMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import type { LineOf } from "../common/history.ts";
+import type { KeySighting } from "../common/lines.ts";
+import { overlaps } from "../directories/conditions.ts";
+import { firstClockFaultMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.ts";
 
 function sightingsOf({ plan, settled }: KeyCallRecord): readonly KeySighting[] {
   if (plan.kind !== "set" || settled?.version === undefined) return settled?.found ?? [];

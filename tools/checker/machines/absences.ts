@@ -1,10 +1,10 @@
 /** Voters that stay away, so that the list must become shorter than three. */
-import { readyMs, retire } from "./changes.js";
-import type { Deployment } from "./deployment.js";
-import { playFaults } from "./faults.js";
-import { expectHealth, expectService } from "./health.js";
-import type { Machine } from "./machine.js";
-import type { OperationOf } from "./plan.js";
+import { readyMs, retire } from "./changes.ts";
+import type { Deployment } from "./deployment.ts";
+import { playFaults } from "./faults.ts";
+import { expectHealth, expectService } from "./health.ts";
+import type { Machine } from "./machine.ts";
+import type { OperationOf } from "./plan.ts";
 
 /** A drain passes its vote on once a voter has been missing for this long. */
 const shrunkAfterMs = 600_000;

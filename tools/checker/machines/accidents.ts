@@ -1,10 +1,10 @@
 /** What happens to operators: power and disks fail, and variables, options and clocks are wrong. */
-import { inTurn, recover } from "./changes.js";
-import type { Deployment } from "./deployment.js";
-import { playFaults, strike } from "./faults.js";
-import { aloneMs, expectHealth, expectService, expectSilence } from "./health.js";
-import type { Machine } from "./machine.js";
-import type { Operation, OperationOf } from "./plan.js";
+import { inTurn, recover } from "./changes.ts";
+import type { Deployment } from "./deployment.ts";
+import { playFaults, strike } from "./faults.ts";
+import { aloneMs, expectHealth, expectService, expectSilence } from "./health.ts";
+import type { Machine } from "./machine.ts";
+import type { Operation, OperationOf } from "./plan.ts";
 
 function breakDisk(deployment: Deployment, machine: Machine, how: "lose" | "damage"): void {
   deployment.note(`the disk of machine ${machine.slot} is ${how === "lose" ? "lost" : "damaged"}`);

@@ -1,9 +1,9 @@
 /** What operators do on purpose: they add, remove, replace, copy and restart machines. */
-import type { Deployment } from "./deployment.js";
-import { playFaults } from "./faults.js";
-import { expectHealth } from "./health.js";
-import type { Machine } from "./machine.js";
-import type { Operation, OperationOf, Role } from "./plan.js";
+import type { Deployment } from "./deployment.ts";
+import { playFaults } from "./faults.ts";
+import { expectHealth } from "./health.ts";
+import type { Machine } from "./machine.ts";
+import type { Operation, OperationOf, Role } from "./plan.ts";
 
 /** Longer than a queue keeps its completion records. */
 export const weekendMs: number = 2 * 86_400_000;

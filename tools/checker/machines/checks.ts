@@ -1,16 +1,16 @@
 /** The checks of a finished history of the workload `machines`. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import type { CallRecord, HandlerRun, History } from "../common/history.js";
-import { repairMs, transitMs } from "../queues/conditions.js";
-import { callsOf, isSuccess } from "../queues/jobs.js";
-import { resultIn } from "../queues/model/intervals.js";
-import { jobSubjects } from "../queues/model/job-subjects.js";
-import type { Period } from "../queues/model/periods.js";
-import { registerSubject, registersOf } from "../queues/model/registers.js";
-import type { Coverage } from "../queues/model/single-server.js";
-import type { Subject } from "../queues/model/subject.js";
-import type { Deployment } from "./deployment.js";
-import { monthMs } from "./load.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import type { CallRecord, HandlerRun, History } from "../common/history.ts";
+import { repairMs, transitMs } from "../queues/conditions.ts";
+import { callsOf, isSuccess } from "../queues/jobs.ts";
+import { resultIn } from "../queues/model/intervals.ts";
+import { jobSubjects } from "../queues/model/job-subjects.ts";
+import type { Period } from "../queues/model/periods.ts";
+import { registerSubject, registersOf } from "../queues/model/registers.ts";
+import type { Coverage } from "../queues/model/single-server.ts";
+import type { Subject } from "../queues/model/subject.ts";
+import type { Deployment } from "./deployment.ts";
+import { monthMs } from "./load.ts";
 
 /** A wrong clock excuses no early start. A leader learns the queue's time from messages, which take a while. */
 function earlyMsOf({ plan }: History): number {

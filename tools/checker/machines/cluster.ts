@@ -1,18 +1,18 @@
 /** The simulator's back end for machines that an operator starts and stops. */
 
-import type { Queue } from "../../../src/durable/queue/types.js";
-import { processName } from "../../../src/peer/api/data-directory.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { defaultMaxPauseMs, type VirtualDirectoryUser } from "../../../src/sim/data-directory/virtual-directory.js";
-import type { Application } from "../common/host.js";
-import type { Outage, Slot } from "../common/plan.js";
-import { addressOf, VirtualCluster } from "../common/virtual-cluster.js";
-import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
-import { ephemeralPortMin, hooksOf } from "../directories/cluster.js";
-import { ownMachineLibrary } from "./library.js";
-import { Machine, type MachineKind, type MachineProcess } from "./machine.js";
-import type { MachinePlan } from "./plan.js";
-import type { Launch, Software } from "./software.js";
+import type { Queue } from "../../../src/durable/queue/types.ts";
+import { processName } from "../../../src/peer/api/data-directory.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { defaultMaxPauseMs, type VirtualDirectoryUser } from "../../../src/sim/data-directory/virtual-directory.ts";
+import type { Application } from "../common/host.ts";
+import type { Outage, Slot } from "../common/plan.ts";
+import { addressOf, VirtualCluster } from "../common/virtual-cluster.ts";
+import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.ts";
+import { ephemeralPortMin, hooksOf } from "../directories/cluster.ts";
+import { ownMachineLibrary } from "./library.ts";
+import { Machine, type MachineKind, type MachineProcess } from "./machine.ts";
+import type { MachinePlan } from "./plan.ts";
+import type { Launch, Software } from "./software.ts";
 
 const serviceOf = (kind: MachineKind): string => (kind === "neighbor" ? "blog" : "shop");
 

@@ -1,9 +1,9 @@
 /** The return of machines that were removed gracefully, and so have kept their jobs. */
-import { inTurn, recover, weekendMs } from "./changes.js";
-import type { Deployment } from "./deployment.js";
-import { playFaults } from "./faults.js";
-import { expectHealth, expectWait } from "./health.js";
-import type { OperationOf } from "./plan.js";
+import { inTurn, recover, weekendMs } from "./changes.ts";
+import type { Deployment } from "./deployment.ts";
+import { playFaults } from "./faults.ts";
+import { expectHealth, expectWait } from "./health.ts";
+import type { OperationOf } from "./plan.ts";
 
 /**
  * Starts the last three voters that were removed. Without their successors they must wait, and a recovery must then find

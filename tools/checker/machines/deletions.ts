@@ -1,18 +1,18 @@
 /** Deletes a second queue and uses its name again, while all machines run or while some are away with their disks. */
 
-import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.js";
-import { registryOf } from "../../../src/durable/queue/local-queues.js";
-import type { Queue } from "../../../src/durable/queue/types.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { Dice } from "../common/dice.js";
-import type { VirtualHost } from "../common/virtual-host.js";
-import { readyMs } from "./changes.js";
-import { type Deployment, Stalled } from "./deployment.js";
-import { strike } from "./faults.js";
-import { expectService } from "./health.js";
-import { monthMs } from "./load.js";
-import type { Machine } from "./machine.js";
-import type { MachinePlan, Operation, OperationOf } from "./plan.js";
+import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.ts";
+import { registryOf } from "../../../src/durable/queue/local-queues.ts";
+import type { Queue } from "../../../src/durable/queue/types.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { Dice } from "../common/dice.ts";
+import type { VirtualHost } from "../common/virtual-host.ts";
+import { readyMs } from "./changes.ts";
+import { type Deployment, Stalled } from "./deployment.ts";
+import { strike } from "./faults.ts";
+import { expectService } from "./health.ts";
+import { monthMs } from "./load.ts";
+import type { Machine } from "./machine.ts";
+import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
 
 const tenant = "tenant";
 /** Long enough for a failover, and for a standby to take the seat of a missing voter. */

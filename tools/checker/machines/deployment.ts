@@ -1,17 +1,17 @@
 /** The machines of one run, and an operator's means to change them. Time passes only while one of its methods waits. */
-import type { Queue } from "../../../src/durable/queue/types.js";
-import { type Guarantee, type Violation, violation } from "../common/checks/violation.js";
-import { Dice } from "../common/dice.js";
-import { rejectionOf } from "../common/host.js";
-import type { Call } from "../common/plan.js";
-import { MachineCluster } from "./cluster.js";
-import { type Excused, Excuses } from "./excuses.js";
-import { Leaders } from "./leaders.js";
-import type { MachineLibrary } from "./library.js";
-import type { Load } from "./load.js";
-import type { Machine, MachineKind } from "./machine.js";
-import type { MachinePlan, Role } from "./plan.js";
-import { jobSoftware, type Launch, type Software } from "./software.js";
+import type { Queue } from "../../../src/durable/queue/types.ts";
+import { type Guarantee, type Violation, violation } from "../common/checks/violation.ts";
+import { Dice } from "../common/dice.ts";
+import { rejectionOf } from "../common/host.ts";
+import type { Call } from "../common/plan.ts";
+import { MachineCluster } from "./cluster.ts";
+import { type Excused, Excuses } from "./excuses.ts";
+import { Leaders } from "./leaders.ts";
+import type { MachineLibrary } from "./library.ts";
+import type { Load } from "./load.ts";
+import type { Machine, MachineKind } from "./machine.ts";
+import type { MachinePlan, Role } from "./plan.ts";
+import { jobSoftware, type Launch, type Software } from "./software.ts";
 
 /** As in the other workloads, a wait fails after three minutes. */
 export const stallMs = 180_000;

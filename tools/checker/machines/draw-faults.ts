@@ -1,6 +1,6 @@
 /** Draws the faults of the workload `machines`. */
-import type { Dice } from "../common/dice.js";
-import type { Fault, Operation, Role } from "./plan.js";
+import type { Dice } from "../common/dice.ts";
+import type { Fault, Operation, Role } from "./plan.ts";
 
 /** The fields that every operation has. */
 export function drawCommon(dice: Dice): Pick<Operation, "gapMs" | "role"> {

@@ -3,12 +3,12 @@
  * performs up to three of the operations in `plan.ts`. In a trace, the lines with the event `note` show each operation,
  * start, fault, excuse and list of voters. The plans have no `copies: 3`, old snapshots or BullMQ.
  */
-import { Dice } from "../common/dice.js";
-import { drawChurn, drawDeletions, isChurnSeed, isDeletionSeed } from "./deletions.js";
-import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.js";
-import { drawSeatChanges } from "./draw-seats.js";
-import type { MachinePlan, Operation } from "./plan.js";
-import { drawServices, isServiceSeed } from "./services.js";
+import { Dice } from "../common/dice.ts";
+import { drawChurn, drawDeletions, isChurnSeed, isDeletionSeed } from "./deletions.ts";
+import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.ts";
+import { drawSeatChanges } from "./draw-seats.ts";
+import type { MachinePlan, Operation } from "./plan.ts";
+import { drawServices, isServiceSeed } from "./services.ts";
 
 /**
  * A seed that ends in 0 is a control: three well-configured machines that only restart and meet single faults. One that

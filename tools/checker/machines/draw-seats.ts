@@ -1,7 +1,7 @@
 /** Draws the operations that put the choice of the voters to the test. */
-import type { Dice } from "../common/dice.js";
-import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.js";
-import type { MachinePlan, Operation } from "./plan.js";
+import type { Dice } from "../common/dice.ts";
+import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.ts";
+import type { MachinePlan, Operation } from "./plan.ts";
 
 type Drawn = Pick<MachinePlan, "machines" | "neighbors" | "operations">;
 

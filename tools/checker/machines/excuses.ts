@@ -8,7 +8,7 @@
  * - The order is excused if voters return after a recovery.
  * - The order is excused if new machines are given only each other's addresses, and so found a second deployment.
  */
-import type { Period } from "../queues/model/periods.js";
+import type { Period } from "../queues/model/periods.ts";
 
 /** What is excused. */
 export type Excused =

@@ -1,8 +1,8 @@
 /** Carries out the faults of an operation. */
-import type { Deployment } from "./deployment.js";
-import { expectService } from "./health.js";
-import type { Machine } from "./machine.js";
-import type { Fault } from "./plan.js";
+import type { Deployment } from "./deployment.ts";
+import { expectService } from "./health.ts";
+import type { Machine } from "./machine.ts";
+import type { Fault } from "./plan.ts";
 
 /** How long the first fault waits for the change that it is aimed at. */
 const aimMs = 10_000;

@@ -1,8 +1,8 @@
 /** The liveness checks of the workload `machines`, which run between its operations and during its faults. */
-import { repairMs } from "../queues/conditions.js";
-import { isSuccess } from "../queues/jobs.js";
-import { type Deployment, stallMs } from "./deployment.js";
-import type { Machine } from "./machine.js";
+import { repairMs } from "../queues/conditions.ts";
+import { isSuccess } from "../queues/jobs.ts";
+import { type Deployment, stallMs } from "./deployment.ts";
+import type { Machine } from "./machine.ts";
 
 /** Each of these machines must get a write confirmed. If that adds a job, it must run, unless all are dedicated replicas. */
 export async function expectService(deployment: Deployment, machines: readonly Machine[]): Promise<void> {

@@ -1,12 +1,12 @@
 /** Replicas that are not complete copies of voters. They must neither answer for the voters, nor hold them up. */
-import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
-import { inTurn, readyMs, recover } from "./changes.js";
-import type { Deployment } from "./deployment.js";
-import { strike } from "./faults.js";
-import { expectSilence, expectWait } from "./health.js";
-import { monthMs } from "./load.js";
-import type { Machine } from "./machine.js";
-import type { OperationOf } from "./plan.js";
+import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.ts";
+import { inTurn, readyMs, recover } from "./changes.ts";
+import type { Deployment } from "./deployment.ts";
+import { strike } from "./faults.ts";
+import { expectSilence, expectWait } from "./health.ts";
+import { monthMs } from "./load.ts";
+import type { Machine } from "./machine.ts";
+import type { OperationOf } from "./plan.ts";
 
 /** Enough for a snapshot of several pages. */
 const ballast = { jobs: 16, bytes: 100_000 };

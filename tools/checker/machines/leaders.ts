@@ -1,7 +1,7 @@
 /** Follows who leads and who votes, so that faults can be aimed, and so that a history shows it. */
-import type { VoterStatus } from "../../../src/durable/queue/index.js";
-import type { MachineCluster } from "./cluster.js";
-import type { Machine } from "./machine.js";
+import type { VoterStatus } from "../../../src/durable/queue/index.ts";
+import type { MachineCluster } from "./cluster.ts";
+import type { Machine } from "./machine.ts";
 
 /** What the leaders of one run have said of themselves. */
 export class Leaders {

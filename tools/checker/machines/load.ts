@@ -1,7 +1,7 @@
 /** The calls that the machines make while an operator works on them. */
-import type { Dice } from "../common/dice.js";
-import type { Call } from "../common/plan.js";
-import { ampleAttempts } from "../queues/model/job-subjects.js";
+import type { Dice } from "../common/dice.ts";
+import type { Call } from "../common/plan.ts";
+import { ampleAttempts } from "../queues/model/job-subjects.ts";
 
 /** A job with this delay outlasts every run, including its weekends. */
 export const monthMs: number = 30 * 86_400_000;

@@ -1,14 +1,14 @@
 /** A machine with a data directory, and what can happen to its disk. */
 
-import type { LocalQueue, Queue } from "../../../src/durable/queue/types.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.js";
-import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
-import type { Dice } from "../common/dice.js";
-import type { ProcessRecord } from "../common/history.js";
-import { addressOf } from "../common/virtual-cluster.js";
-import type { VirtualHost } from "../common/virtual-host.js";
-import type { MachineLibrary } from "./library.js";
+import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
+import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
+import type { Dice } from "../common/dice.ts";
+import type { ProcessRecord } from "../common/history.ts";
+import { addressOf } from "../common/virtual-cluster.ts";
+import type { VirtualHost } from "../common/virtual-host.ts";
+import type { MachineLibrary } from "./library.ts";
 
 /**
  * What a machine runs. A `dedicated` replica opens the queue as `hearsay queue replica` does. A `neighbor`

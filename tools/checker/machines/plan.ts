@@ -2,7 +2,7 @@
  * The plans of the workload `machines`. They have operations instead of timed steps, because an operator waits for one
  * change before making the next, and because a fault must find whichever machine leads at that moment.
  */
-import type { Plan } from "../common/plan.js";
+import type { Plan } from "../common/plan.ts";
 
 /**
  * Names a running machine by its part in the queue. A `spare` does not vote, the `newest` has just got its vote, and

@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { lastRelease } from "../../build/release.js";
-import { resolveCommit } from "../compare/commits.js";
-import { bundleCommit } from "../compare/sources.js";
-import type { LibraryWithQueues } from "../queues/simulate.js";
+import { lastRelease } from "../../build/release.ts";
+import { resolveCommit } from "../compare/commits.ts";
+import { bundleCommit } from "../compare/sources.ts";
+import type { LibraryWithQueues } from "../queues/simulate.ts";
 
 /** The exports that make up a library. If several files export a name, its entry says which file to use. */
 const files: Readonly<Record<Exclude<keyof LibraryWithQueues, "release">, string | undefined>> = {

@@ -1,11 +1,11 @@
 /** The plans in which a named service of one to three machines shares its network with another, and their operations. */
-import type { Dice } from "../common/dice.js";
-import { inTurn, readyMs, recover, restart } from "./changes.js";
-import type { Deployment } from "./deployment.js";
-import { drawCommon } from "./draw-faults.js";
-import { aloneMs, expectWait } from "./health.js";
-import type { Machine } from "./machine.js";
-import type { MachinePlan, Operation, OperationOf } from "./plan.js";
+import type { Dice } from "../common/dice.ts";
+import { inTurn, readyMs, recover, restart } from "./changes.ts";
+import type { Deployment } from "./deployment.ts";
+import { drawCommon } from "./draw-faults.ts";
+import { aloneMs, expectWait } from "./health.ts";
+import type { Machine } from "./machine.ts";
+import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
 
 /** Whether a seed is reserved for these plans. */
 export function isServiceSeed(randomSeed: number): boolean {

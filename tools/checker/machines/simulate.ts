@@ -1,14 +1,14 @@
 /** Runs the plans of the workload `machines`. */
-import { callsSettle } from "../common/checks/calls.js";
-import { recordedFailures } from "../common/checks/processes.js";
-import type { Call } from "../common/plan.js";
-import type { CheckReport } from "../common/run.js";
-import { errorsHaveCauses } from "../directories/job-checks.js";
-import { diverge, failover, interrupt } from "../keys/operations.js";
-import { transitMs } from "../queues/conditions.js";
-import { isSuccess } from "../queues/jobs.js";
-import type { Coverage } from "../queues/model/single-server.js";
-import { evict, loseReplacement } from "./absences.js";
+import { callsSettle } from "../common/checks/calls.ts";
+import { recordedFailures } from "../common/checks/processes.ts";
+import type { Call } from "../common/plan.ts";
+import type { CheckReport } from "../common/run.ts";
+import { errorsHaveCauses } from "../directories/job-checks.ts";
+import { diverge, failover, interrupt } from "../keys/operations.ts";
+import { transitMs } from "../queues/conditions.ts";
+import { isSuccess } from "../queues/jobs.ts";
+import type { Coverage } from "../queues/model/single-server.ts";
+import { evict, loseReplacement } from "./absences.ts";
 import {
   clock,
   clockJump,
@@ -19,20 +19,20 @@ import {
   noPeers,
   reboot,
   script,
-} from "./accidents.js";
-import { blueGreen, clone, dedicate, grow, move, readyMs, restart, rolling, shrink } from "./changes.js";
-import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats, owedJobs } from "./checks.js";
-import { comeback } from "./comeback.js";
-import { churn, deleteTenant } from "./deletions.js";
-import { Deployment, Stalled } from "./deployment.js";
-import { playFaults } from "./faults.js";
-import { checkCopies, expectHealth } from "./health.js";
-import { halfFill, refound, stall } from "./incomplete-copies.js";
-import { type MachineLibrary, ownMachineLibrary } from "./library.js";
-import { monthMs, sturdy } from "./load.js";
-import type { MachinePlan, Operation, OperationOf } from "./plan.js";
-import { nameServices, replaceService, splitServices, stopServices } from "./services.js";
-import { weekly } from "./software.js";
+} from "./accidents.ts";
+import { blueGreen, clone, dedicate, grow, move, readyMs, restart, rolling, shrink } from "./changes.ts";
+import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats, owedJobs } from "./checks.ts";
+import { comeback } from "./comeback.ts";
+import { churn, deleteTenant } from "./deletions.ts";
+import { Deployment, Stalled } from "./deployment.ts";
+import { playFaults } from "./faults.ts";
+import { checkCopies, expectHealth } from "./health.ts";
+import { halfFill, refound, stall } from "./incomplete-copies.ts";
+import { type MachineLibrary, ownMachineLibrary } from "./library.ts";
+import { monthMs, sturdy } from "./load.ts";
+import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
+import { nameServices, replaceService, splitServices, stopServices } from "./services.ts";
+import { weekly } from "./software.ts";
 
 type Play<Kind extends Operation["do"]> = (deployment: Deployment, operation: OperationOf<Kind>) => Promise<void>;
 

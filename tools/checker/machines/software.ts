@@ -1,14 +1,14 @@
 /** What the machines run. The operations and faults of this folder work on any application that uses one queue. */
 
-import type { LocalQueue, Queue } from "../../../src/durable/queue/types.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { Dice } from "../common/dice.js";
-import type { Application } from "../common/host.js";
-import type { VirtualHost } from "../common/virtual-host.js";
-import { QueueApp } from "../queues/app.js";
-import type { MachineLibrary } from "./library.js";
-import { JobLoad, type Load } from "./load.js";
-import type { Machine, MachineKind } from "./machine.js";
+import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { Dice } from "../common/dice.ts";
+import type { Application } from "../common/host.ts";
+import type { VirtualHost } from "../common/virtual-host.ts";
+import { QueueApp } from "../queues/app.ts";
+import type { MachineLibrary } from "./library.ts";
+import { JobLoad, type Load } from "./load.ts";
+import type { Machine, MachineKind } from "./machine.ts";
 
 /** The code and the environment with which a process starts. */
 export interface Launch {

@@ -3,7 +3,7 @@
  *
  * Keep each entry as narrow as its reason, or it will excuse the next regression too. No entry excuses a new fault.
  */
-import type { Accepted } from "./classes.js";
+import type { Accepted } from "./classes.ts";
 
 /** A difference belongs to the first entry that matches it. */
 export const accepted: readonly Accepted[] = [

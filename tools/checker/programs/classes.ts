@@ -1,7 +1,7 @@
 /** Groups the differences of many programs into classes, and finds the reasons of the intended ones. */
-import type { Difference } from "./facts.js";
-import { describeProgram, type Program } from "./program.js";
-import type { SubjectName } from "./subjects/index.js";
+import type { Difference } from "./facts.ts";
+import { describeProgram, type Program } from "./program.ts";
+import type { SubjectName } from "./subjects/index.ts";
 
 /** An intended difference from the last release. */
 export interface Accepted {

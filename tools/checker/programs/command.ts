@@ -1,15 +1,15 @@
 /** `npm run check -- --workload programs`. */
-import { lastRelease } from "../../build/release.js";
-import { openPair, publicApi } from "../compare/pair.js";
-import { checkCommand, type Options, refuse, wordsOfVersions } from "../options.js";
-import type { Sides } from "../sides.js";
-import { accepted } from "./accepted.js";
-import { classesOf, type DifferenceClass, unusedOf } from "./classes.js";
-import { Comparer } from "./comparison.js";
-import { type Facts, textOf } from "./facts.js";
-import { type ClassEvent, type FactsEvent, linesOf, type ProgramsEvent } from "./output.js";
-import { describeProgram, type Program, parseProgram, programsOf, sampleOf } from "./program.js";
-import { type SubjectName, subjectNames, subjects } from "./subjects/index.js";
+import { lastRelease } from "../../build/release.ts";
+import { openPair, publicApi } from "../compare/pair.ts";
+import { checkCommand, type Options, refuse, wordsOfVersions } from "../options.ts";
+import type { Sides } from "../sides.ts";
+import { accepted } from "./accepted.ts";
+import { classesOf, type DifferenceClass, unusedOf } from "./classes.ts";
+import { Comparer } from "./comparison.ts";
+import { type Facts, textOf } from "./facts.ts";
+import { type ClassEvent, type FactsEvent, linesOf, type ProgramsEvent } from "./output.ts";
+import { describeProgram, type Program, parseProgram, programsOf, sampleOf } from "./program.ts";
+import { type SubjectName, subjectNames, subjects } from "./subjects/index.ts";
 
 const progressIntervalMs = 15_000;
 

@@ -1,12 +1,12 @@
 /** Runs programs on two builds, in a pool of threads. */
 
-import type { Pair, Side } from "../compare/pair.js";
-import type { Sides } from "../sides.js";
-import { inParallel } from "../simulator-pool.js";
-import type { Compared } from "./classes.js";
-import { differencesOf, type Facts, fault, isFault } from "./facts.js";
-import type { Program } from "./program.js";
-import { subjects } from "./subjects/index.js";
+import type { Pair, Side } from "../compare/pair.ts";
+import type { Sides } from "../sides.ts";
+import { inParallel } from "../simulator-pool.ts";
+import type { Compared } from "./classes.ts";
+import { differencesOf, type Facts, fault, isFault } from "./facts.ts";
+import type { Program } from "./program.ts";
+import { subjects } from "./subjects/index.ts";
 
 /** The result of a subject's programs. */
 export interface Comparison {

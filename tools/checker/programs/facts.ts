@@ -1,5 +1,5 @@
 /** What a program has observed, and how the observations of two builds differ. */
-import type { Sides } from "../sides.js";
+import type { Sides } from "../sides.ts";
 
 /** A number that a harmless change of timing can move. Rounding would not hide that, as it can cross any boundary. */
 export interface Measure {

@@ -1,5 +1,5 @@
 /** The lines of `--json` for programs, and their human-readable form. */
-import type { Sides } from "../sides.js";
+import type { Sides } from "../sides.ts";
 
 /** A class of difference. `fault` and `unexplained` fail the run. */
 export interface ClassEvent {

@@ -1,9 +1,9 @@
 /** Runs programs on one build, in virtual time. */
-import type { LatencyRange } from "../../../src/sim/paths.js";
-import { type Facts, fault } from "./facts.js";
-import type { Program } from "./program.js";
-import { hooksOf, type Library, type Scene } from "./subject.js";
-import { subjects } from "./subjects/index.js";
+import type { LatencyRange } from "../../../src/sim/paths.ts";
+import { type Facts, fault } from "./facts.ts";
+import type { Program } from "./program.ts";
+import { hooksOf, type Library, type Scene } from "./subject.ts";
+import { subjects } from "./subjects/index.ts";
 
 /** Programs of one subject that share a network. */
 export interface Batch {

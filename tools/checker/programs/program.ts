@@ -1,6 +1,6 @@
 /** Forms the programs of a subject, and converts them to and from text. */
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import { isSubjectName, type SubjectName, subjects } from "./subjects/index.js";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import { isSubjectName, type SubjectName, subjects } from "./subjects/index.ts";
 
 /** A sequence of steps in one setup. */
 export interface Program {

@@ -1,11 +1,11 @@
 /** A subject is a part of the API: the steps from which programs are formed, and what to observe of them. */
 
-import type { openShards } from "../../../src/durable/shards/index.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { TestNetwork, TestNetworkOptions } from "../../../src/sim/test-network.js";
-import type { StoryLibrary } from "../stories/app.js";
-import type { Facts } from "./facts.js";
+import type { openShards } from "../../../src/durable/shards/index.ts";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { TestNetwork, TestNetworkOptions } from "../../../src/sim/test-network.ts";
+import type { StoryLibrary } from "../stories/app.ts";
+import type { Facts } from "./facts.ts";
 
 /** What a program takes from a build. */
 export type Library = Pick<StoryLibrary, "createTestNetwork" | "openQueue"> & {

@@ -1,16 +1,16 @@
 /** The application of plans with a durable queue, on both back ends. Apart from claims, it uses the public API. */
 
-import type { LocalQueue, Queue, QueueOptions } from "../../../src/durable/queue/types.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.js";
-import type { Snapshot } from "../common/lines.js";
-import type { Plan, Slot } from "../common/plan.js";
-import { type Attempt, ClaimingWorker } from "./claiming-worker.js";
-import { QueueClient } from "./client.js";
-import { jobLabelOf } from "./labels.js";
-import { JobWaiter } from "./waits.js";
-import { watchHoldings } from "./watch-holdings.js";
+import type { LocalQueue, Queue, QueueOptions } from "../../../src/durable/queue/types.ts";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
+import type { Snapshot } from "../common/lines.ts";
+import type { Plan, Slot } from "../common/plan.ts";
+import { type Attempt, ClaimingWorker } from "./claiming-worker.ts";
+import { QueueClient } from "./client.ts";
+import { jobLabelOf } from "./labels.ts";
+import { JobWaiter } from "./waits.ts";
+import { watchHoldings } from "./watch-holdings.ts";
 
 /** The `copies` of a data directory that has seeds or peers, unless the application passes another number. */
 const defaultCopies = 2;

@@ -1,7 +1,7 @@
 /** Checks of when a job runs, and how often. */
 
-import { detectionMs, endedAbruptly, hadEnding } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
+import { detectionMs, endedAbruptly, hadEnding } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
 import {
   type CallRecord,
   type HandlerRun,
@@ -9,14 +9,14 @@ import {
   isBefore,
   type LineOf,
   type ProcessRecord,
-} from "../common/history.js";
-import { stalledError, stallsMax } from "./claiming-worker.js";
-import { isLastAttempt, retriesOf } from "./client.js";
-import { earlinessMs } from "./clocks.js";
-import { mayHaveDiverged, mayHaveForgotten, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
-import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.js";
-import { mayBeContested } from "./keys.js";
-import { isSingleServer } from "./model/periods.js";
+} from "../common/history.ts";
+import { stalledError, stallsMax } from "./claiming-worker.ts";
+import { isLastAttempt, retriesOf } from "./client.ts";
+import { earlinessMs } from "./clocks.ts";
+import { mayHaveDiverged, mayHaveForgotten, steadyReplicas, transitMs, wasDisturbed } from "./conditions.ts";
+import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.ts";
+import { mayBeContested } from "./keys.ts";
+import { isSingleServer } from "./model/periods.ts";
 
 /** Jitter shortens a backoff to this share at most. */
 const jitterMin = 0.75;

@@ -3,17 +3,17 @@
  * worker. It follows the retry policy of assigned jobs, so that the same checks apply to both.
  */
 
-import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.js";
-import { registryOf } from "../../../src/durable/queue/local-queues.js";
-import type { AttributeValues } from "../../../src/durable/queue/model/attributes.js";
-import { idOf, nameOf, settingsOf } from "../../../src/durable/queue/model/records.js";
-import type { JobView } from "../../../src/durable/queue/model/views.js";
-import type { Destination } from "../../../src/durable/queue/protocol/commands.js";
-import type { Job, QueueSettings } from "../../../src/durable/queue/types.js";
-import type { Grant } from "../../../src/durable/queue/worker/claims.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import { type Host, rejectionOf } from "../common/host.js";
-import type { Labelled } from "../common/payloads.js";
+import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.ts";
+import { registryOf } from "../../../src/durable/queue/local-queues.ts";
+import type { AttributeValues } from "../../../src/durable/queue/model/attributes.ts";
+import { idOf, nameOf, settingsOf } from "../../../src/durable/queue/model/records.ts";
+import type { JobView } from "../../../src/durable/queue/model/views.ts";
+import type { Destination } from "../../../src/durable/queue/protocol/commands.ts";
+import type { Job, QueueSettings } from "../../../src/durable/queue/types.ts";
+import type { Grant } from "../../../src/durable/queue/worker/claims.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { type Host, rejectionOf } from "../common/host.ts";
+import type { Labelled } from "../common/payloads.ts";
 
 /** A job fails when it has lost more claims than this. */
 export const stallsMax = 2;

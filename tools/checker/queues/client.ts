@@ -1,14 +1,14 @@
 /** The calling side of the queue's application. It records each call and its outcome. */
 
-import { recoverQueue } from "../../../src/durable/queue/entry/recover-queue.js";
-import type { JobInfo, Queue, QueueSettings, ScheduleInfo } from "../../../src/durable/queue/types.js";
-import type { HandlerRun } from "../common/history.js";
-import { type Host, rejectionOf } from "../common/host.js";
-import type { FailedEntry, Result, Sighting } from "../common/lines.js";
-import { encode } from "../common/payloads.js";
-import type { Call, Stages } from "../common/plan.js";
-import { encodeUpdatable, jobLabelOf, payloadOf } from "./labels.js";
-import type { JobWaiter } from "./waits.js";
+import { recoverQueue } from "../../../src/durable/queue/entry/recover-queue.ts";
+import type { JobInfo, Queue, QueueSettings, ScheduleInfo } from "../../../src/durable/queue/types.ts";
+import type { HandlerRun } from "../common/history.ts";
+import { type Host, rejectionOf } from "../common/host.ts";
+import type { FailedEntry, Result, Sighting } from "../common/lines.ts";
+import { encode } from "../common/payloads.ts";
+import type { Call, Stages } from "../common/plan.ts";
+import { encodeUpdatable, jobLabelOf, payloadOf } from "./labels.ts";
+import type { JobWaiter } from "./waits.ts";
 
 /** A delay or interval of at least this length outlasts every run. */
 export const farMs = 3_600_000;

@@ -1,6 +1,6 @@
 /** How early the wrong clocks of a plan's machines can make a job start. */
-import type { History, LineOf } from "../common/history.js";
-import { steadyReplicas, transitMs } from "./conditions.js";
+import type { History, LineOf } from "../common/history.ts";
+import { steadyReplicas, transitMs } from "./conditions.ts";
 
 const roundingMs = 2;
 

@@ -1,24 +1,24 @@
 /** The simulator's back end for processes that store a queue in memory, or in a data directory of their own. */
 
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.js";
-import { processName } from "../../../src/peer/api/data-directory.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
+import { processName } from "../../../src/peer/api/data-directory.ts";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
 import {
   defaultMaxPauseMs,
   VirtualDirectory,
   type VirtualDirectoryUser,
-} from "../../../src/sim/data-directory/virtual-directory.js";
-import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.js";
-import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
-import type { DiskFaults } from "../common/cluster.js";
-import type { Application } from "../common/host.js";
-import { ownLibrary } from "../common/library.js";
-import type { Outage, Plan, Slot } from "../common/plan.js";
-import { addressOf, VirtualCluster } from "../common/virtual-cluster.js";
-import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.js";
-import { diskFaultsOf } from "./disk.js";
-import { mountsDirectory } from "./volumes.js";
+} from "../../../src/sim/data-directory/virtual-directory.ts";
+import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
+import type { DiskFaults } from "../common/cluster.ts";
+import type { Application } from "../common/host.ts";
+import { ownLibrary } from "../common/library.ts";
+import type { Outage, Plan, Slot } from "../common/plan.ts";
+import { addressOf, VirtualCluster } from "../common/virtual-cluster.ts";
+import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.ts";
+import { diskFaultsOf } from "./disk.ts";
+import { mountsDirectory } from "./volumes.ts";
 
 /** A process that is alone listens on a port above this, which no other machine knows. */
 const unknownPortMin = 40_000;

@@ -1,8 +1,8 @@
 /** Checks of `retry`, `remove`, `pause` and deduplication, and of the errors of all calls. */
 
-import { computedMs, detectionMs, hadOutage } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
+import { computedMs, detectionMs, hadOutage } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.ts";
 import {
   copiesOf,
   maxJobsOf,
@@ -11,11 +11,11 @@ import {
   steadyReplicas,
   transitMs,
   wasDisturbed,
-} from "./conditions.js";
-import { auditOf, callsOf, isSuccess, jobsOf, mayActBetween } from "./jobs.js";
-import { mayLackMajority } from "./majorities.js";
-import { isSingleServer } from "./model/periods.js";
-import { mayBeTrimmed } from "./retention.js";
+} from "./conditions.ts";
+import { auditOf, callsOf, isSuccess, jobsOf, mayActBetween } from "./jobs.ts";
+import { mayLackMajority } from "./majorities.ts";
+import { isSingleServer } from "./model/periods.ts";
+import { mayBeTrimmed } from "./retention.ts";
 
 const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
   violation("commands take effect", text, one, other);

@@ -10,10 +10,10 @@ import {
   hadEnding,
   hadOutage,
   listedSince,
-} from "../common/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { withoutOutages } from "./outages.js";
-import { isDamaged, isDeletedWith, isProtected, volumeOf, volumesAt } from "./volumes.js";
+} from "../common/checks/conditions.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { withoutOutages } from "./outages.ts";
+import { isDamaged, isDeletedWith, isProtected, volumeOf, volumesAt } from "./volumes.ts";
 
 /** Lost copies must have been replaced after this long without a fault. */
 export const repairMs: number = detectionMs;

@@ -1,10 +1,10 @@
 /** Which replicas have held a job, and what became of each copy. */
 
-import { computedMs, hadOutage } from "../common/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { copiesOf, replicasOf, transitMs } from "./conditions.js";
-import { isDamaged, sharersOf } from "./volumes.js";
-import { pollMs } from "./watch-holdings.js";
+import { computedMs, hadOutage } from "../common/checks/conditions.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { copiesOf, replicasOf, transitMs } from "./conditions.ts";
+import { isDamaged, sharersOf } from "./volumes.ts";
+import { pollMs } from "./watch-holdings.ts";
 
 /** A job in the memory of one replica, and in its file if it has one. */
 export interface Copy {

@@ -1,12 +1,12 @@
 /** Checks that a replica that stalls within its declared pause neither stops the queue nor loses its running jobs. */
-import { computedMs, gossipMs, hadEnding } from "../common/checks/conditions.js";
-import { isDeclaredPause } from "../common/checks/outages.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import type { History, LineOf } from "../common/history.js";
-import { noJobRepeated } from "./attempts.js";
-import { copiesOf, replicasOf, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
-import { callsOf } from "./jobs.js";
-import { withoutOutages } from "./outages.js";
+import { computedMs, gossipMs, hadEnding } from "../common/checks/conditions.ts";
+import { isDeclaredPause } from "../common/checks/outages.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import type { History, LineOf } from "../common/history.ts";
+import { noJobRepeated } from "./attempts.ts";
+import { copiesOf, replicasOf, steadyReplicas, transitMs, wasDisturbed } from "./conditions.ts";
+import { callsOf } from "./jobs.ts";
+import { withoutOutages } from "./outages.ts";
 
 /**
  * The time to replace a stalled replica: a call waits 1 s until the replicas are pinged, the ping waits 2 s, and the

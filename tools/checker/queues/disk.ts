@@ -1,7 +1,7 @@
 /** Faults of a data directory's disk, which are the same on both back ends. */
-import type { DiskFaults } from "../common/cluster.js";
-import { Dice } from "../common/dice.js";
-import type { DiskFault } from "../common/plan.js";
+import type { DiskFaults } from "../common/cluster.ts";
+import { Dice } from "../common/dice.ts";
+import type { DiskFault } from "../common/plan.ts";
 
 /** The disk of one volume, as the checker sees it. It is changed only while no process uses it. */
 export interface Disk<Backup> {

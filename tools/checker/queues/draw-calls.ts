@@ -1,6 +1,6 @@
 /** Generates the calls of a plan with a queue. */
-import type { Dice } from "../common/dice.js";
-import type { Call, Slot, Stages, Step } from "../common/plan.js";
+import type { Dice } from "../common/dice.ts";
+import type { Call, Slot, Stages, Step } from "../common/plan.ts";
 
 /** Adds jobs with random options, and calls other methods of the queue. Most calls come just before a fault. */
 export function drawCalls(dice: Dice, slots: readonly Slot[], faults: readonly Step[], mayPoison: boolean): Step[] {

@@ -2,10 +2,10 @@
  * Generates the calls that compete for a few keys, the settings and the schedules. Each call writes unique values, so a
  * read shows which call it has seen.
  */
-import type { Dice } from "../common/dice.js";
-import type { Call } from "../common/plan.js";
-import { farMs } from "./client.js";
-import { ampleAttempts } from "./model/job-subjects.js";
+import type { Dice } from "../common/dice.ts";
+import type { Call } from "../common/plan.ts";
+import { farMs } from "./client.ts";
+import { ampleAttempts } from "./model/job-subjects.ts";
 
 /** More than a page, so that the records of one call travel in several messages. */
 const largeBytes = 300_000;

@@ -1,5 +1,5 @@
 /** Gives the data directories of a plan the contacts with which they can found a deployment. */
-import type { Plan } from "../common/plan.js";
+import type { Plan } from "../common/plan.ts";
 
 /** With seeds, this many empty directories found a deployment. */
 export const foundersMin = 3;

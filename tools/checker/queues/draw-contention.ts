@@ -3,12 +3,12 @@
  * that a confirmed call is never undone. Each call has its own payload, priority and delay, so a read or a run names
  * the call that it has seen.
  */
-import { Dice } from "../common/dice.js";
-import { type Call, isKind, type Plan, type Slot, type Step } from "../common/plan.js";
-import { farMs } from "./client.js";
-import { Changes } from "./draw-changes.js";
-import { withContacts } from "./draw-contacts.js";
-import { type Cast, evenSplit, failovers, freeze, stall } from "./draw-failovers.js";
+import { Dice } from "../common/dice.ts";
+import { type Call, isKind, type Plan, type Slot, type Step } from "../common/plan.ts";
+import { farMs } from "./client.ts";
+import { Changes } from "./draw-changes.ts";
+import { withContacts } from "./draw-contacts.ts";
+import { type Cast, evenSplit, failovers, freeze, stall } from "./draw-failovers.ts";
 
 /** Replicas start one after another, so that their order of succession is known. */
 const staggerMs = 400;

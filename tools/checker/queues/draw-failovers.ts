@@ -1,6 +1,6 @@
 /** Generates the faults that replace a leader, often without its knowledge. */
-import type { Dice } from "../common/dice.js";
-import type { Step } from "../common/plan.js";
+import type { Dice } from "../common/dice.ts";
+import type { Step } from "../common/plan.ts";
 
 /** The slots of a plan at one moment. */
 export interface Cast {

@@ -1,8 +1,8 @@
 /** Generates the faults of a plan with a queue. Most stay within what `copies` tolerates, so they excuse no loss. */
-import type { Dice } from "../common/dice.js";
-import { outagePatterns } from "../common/draw-faults.js";
-import type { Slot, Step } from "../common/plan.js";
-import { repairMs } from "./conditions.js";
+import type { Dice } from "../common/dice.ts";
+import { outagePatterns } from "../common/draw-faults.ts";
+import type { Slot, Step } from "../common/plan.ts";
+import { repairMs } from "./conditions.ts";
 
 /** The slots that a fault may strike, by their numbers. */
 interface Targets {

@@ -1,8 +1,8 @@
 /** Adds keys, retention, schedules, limits and claiming workers to a plan. Its faults and other calls stay as they are. */
-import type { QueueSettings } from "../../../src/durable/queue/types.js";
-import { Dice } from "../common/dice.js";
-import type { Call, Plan, Step } from "../common/plan.js";
-import { callersAt, callTimesOf } from "./draw-calls.js";
+import type { QueueSettings } from "../../../src/durable/queue/types.ts";
+import { Dice } from "../common/dice.ts";
+import type { Call, Plan, Step } from "../common/plan.ts";
+import { callersAt, callTimesOf } from "./draw-calls.ts";
 
 /** Under a limit, a larger burst would take many minutes. */
 const limitedBurstMax = 100;

@@ -5,10 +5,10 @@
  * Two cases are left out, because nothing tells them from a new deployment: an empty directory without contacts, and
  * three empty directories with seeds that reach no old one.
  */
-import { Dice } from "../common/dice.js";
-import type { Call, Plan, Slot, Step } from "../common/plan.js";
-import { Changes } from "./draw-changes.js";
-import { foundersMin } from "./draw-contacts.js";
+import { Dice } from "../common/dice.ts";
+import type { Call, Plan, Slot, Step } from "../common/plan.ts";
+import { Changes } from "./draw-changes.ts";
+import { foundersMin } from "./draw-contacts.ts";
 
 /** By then the first directories have met, and have confirmed some calls. */
 const calmMs = 13_000;

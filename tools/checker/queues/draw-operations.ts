@@ -1,9 +1,9 @@
 /** Generates plans in which operators change a deployment, or in which one member is in trouble. */
-import type { Dice } from "../common/dice.js";
-import type { Call, Plan, Slot, Step } from "../common/plan.js";
-import { repairMs } from "./conditions.js";
-import { drawCalls } from "./draw-calls.js";
-import { drawQueueFaults } from "./draw-faults.js";
+import type { Dice } from "../common/dice.ts";
+import type { Call, Plan, Slot, Step } from "../common/plan.ts";
+import { repairMs } from "./conditions.ts";
+import { drawCalls } from "./draw-calls.ts";
+import { drawQueueFaults } from "./draw-faults.ts";
 
 /**
  * Draws one kind of plan. If it has no calls, it gets random ones. By default, the processes find each other through a

@@ -1,14 +1,14 @@
 /** Generates a plan with a durable queue from a random seed. */
 
-import { Dice } from "../common/dice.js";
-import type { Plan, Slot } from "../common/plan.js";
-import { drawCalls } from "./draw-calls.js";
-import { withContacts } from "./draw-contacts.js";
-import { drawContentionPlan } from "./draw-contention.js";
-import { drawQueueFaults } from "./draw-faults.js";
-import { withFeatures } from "./draw-features.js";
-import { drawFoundingPlan, isFoundingSeed } from "./draw-foundings.js";
-import { drawOperation } from "./draw-operations.js";
+import { Dice } from "../common/dice.ts";
+import type { Plan, Slot } from "../common/plan.ts";
+import { drawCalls } from "./draw-calls.ts";
+import { withContacts } from "./draw-contacts.ts";
+import { drawContentionPlan } from "./draw-contention.ts";
+import { drawQueueFaults } from "./draw-faults.ts";
+import { withFeatures } from "./draw-features.ts";
+import { drawFoundingPlan, isFoundingSeed } from "./draw-foundings.ts";
+import { drawOperation } from "./draw-operations.ts";
 
 /**
  * Some seeds give a plan that tempts directories to found the queue again: see `draw-foundings.ts`. Of the rest,

@@ -1,10 +1,10 @@
 /** Generates the plans of the workload `stalls`, in which the replicas of a queue have `maxPauseMs`. */
-import { Dice } from "../common/dice.js";
-import type { Plan, Slot, Step } from "../common/plan.js";
-import { drawCalls } from "./draw-calls.js";
-import { withContacts } from "./draw-contacts.js";
-import { drawContentionPlan } from "./draw-contention.js";
-import { drawQueuePlan } from "./draw-plan.js";
+import { Dice } from "../common/dice.ts";
+import type { Plan, Slot, Step } from "../common/plan.ts";
+import { drawCalls } from "./draw-calls.ts";
+import { withContacts } from "./draw-contacts.ts";
+import { drawContentionPlan } from "./draw-contention.ts";
+import { drawQueuePlan } from "./draw-plan.ts";
 
 const maxPauseMs = 30_000;
 /** All replicas have met by then, and count as repaired. */

@@ -1,12 +1,12 @@
 /** Checks that accepted jobs are not lost. */
 
-import { detectionMs, hadEnding, hadOutage } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { drainMsOf, handoverTargetsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.js";
-import { unexplainedCopy } from "./copies.js";
-import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
-import { mayBeTrimmed } from "./retention.js";
+import { detectionMs, hadEnding, hadOutage } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { drainMsOf, handoverTargetsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.ts";
+import { unexplainedCopy } from "./copies.ts";
+import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.ts";
+import { mayBeTrimmed } from "./retention.ts";
 
 /** What became of the accepted jobs of some runs. */
 export interface JobTally {

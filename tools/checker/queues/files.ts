@@ -1,9 +1,9 @@
 /** Checks of files that are stale, or from another network. */
-import { detectionMs } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore } from "../common/history.js";
-import { mayHaveForgotten, wasDisturbed } from "./conditions.js";
-import { auditOf, isSuccess, jobsOf } from "./jobs.js";
+import { detectionMs } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore } from "../common/history.ts";
+import { mayHaveForgotten, wasDisturbed } from "./conditions.ts";
+import { auditOf, isSuccess, jobsOf } from "./jobs.ts";
 
 /** However old a returning file is, a finished job is never listed as an ordinary failure, which operators retry. */
 export function* finishedStaysFinished(history: History): Iterable<Violation> {

@@ -1,10 +1,10 @@
 /** Checks that a graceful stop costs a job nothing. */
-import { endedAbruptly, hadEnding, hadOutage } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.js";
-import { copiesOf, drainMsOf, mayHaveDiverged, replicasOf, steadyReplicas, transitMs } from "./conditions.js";
-import { isSuccess, jobsOf } from "./jobs.js";
-import { isDamaged, volumeOf, volumesAt } from "./volumes.js";
+import { endedAbruptly, hadEnding, hadOutage } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../common/history.ts";
+import { copiesOf, drainMsOf, mayHaveDiverged, replicasOf, steadyReplicas, transitMs } from "./conditions.ts";
+import { isSuccess, jobsOf } from "./jobs.ts";
+import { isDamaged, volumeOf, volumesAt } from "./volumes.ts";
 
 /** Whether the timeout of its worker's drain has cut a run short. */
 export function wasInterrupted({ process, ended, call }: HandlerRun): boolean {

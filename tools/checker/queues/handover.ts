@@ -1,10 +1,10 @@
 /** Checks of what a replica receives when it joins, and of what it reports when it leaves. */
-import { hadOutage } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type CallRecord, type History, isBefore, type ProcessRecord } from "../common/history.js";
-import { replicasOf, transitMs, wasDisturbed } from "./conditions.js";
-import { copiesOfJob } from "./copies.js";
-import { callsOf } from "./jobs.js";
+import { hadOutage } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type CallRecord, type History, isBefore, type ProcessRecord } from "../common/history.ts";
+import { replicasOf, transitMs, wasDisturbed } from "./conditions.ts";
+import { copiesOfJob } from "./copies.ts";
+import { callsOf } from "./jobs.ts";
 
 /** Generous allowances: for each job's other fields, states and message headers, and for each session. */
 const overheadBytes = 2_000;

@@ -1,9 +1,9 @@
 /** A history, indexed by the ids of its queue's jobs. */
 
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
-import type { FailedEntry } from "../common/lines.js";
-import { type Call, isKind, type QueueKind } from "../common/plan.js";
-import { mayHaveForgotten } from "./conditions.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.ts";
+import type { FailedEntry } from "../common/lines.ts";
+import { type Call, isKind, type QueueKind } from "../common/plan.ts";
+import { mayHaveForgotten } from "./conditions.ts";
 
 /** All that applications have seen of one job. */
 export interface JobRecord {

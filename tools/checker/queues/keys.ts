@@ -1,9 +1,9 @@
 /** Checks that a key names one job. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf } from "../common/history.js";
-import { defies } from "./commands.js";
-import { isMergedAt, mayHaveForgotten, repairMs } from "./conditions.js";
-import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf } from "../common/history.ts";
+import { defies } from "./commands.ts";
+import { isMergedAt, mayHaveForgotten, repairMs } from "./conditions.ts";
+import { callsOf, type JobRecord, jobsOf } from "./jobs.ts";
 
 const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
   violation("a key names one job", text, one, other);

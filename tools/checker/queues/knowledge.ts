@@ -2,7 +2,7 @@
  * When a leader must know a setting or a schedule. Both last for a whole run, so one early fault must not excuse every
  * later violation.
  */
-import { type CallRecord, type History, isBefore, type LineOf } from "../common/history.js";
+import { type CallRecord, type History, isBefore, type LineOf } from "../common/history.ts";
 import {
   copiesOf,
   handoverTargetsOf,
@@ -12,11 +12,11 @@ import {
   mayHaveLostAllCopies,
   replicasOf,
   transitMs,
-} from "./conditions.js";
-import { callsOf } from "./jobs.js";
-import { sentFrom } from "./model/intervals.js";
-import { isSingleServer } from "./model/periods.js";
-import { isDamaged, isDeletedWith } from "./volumes.js";
+} from "./conditions.ts";
+import { callsOf } from "./jobs.ts";
+import { sentFrom } from "./model/intervals.ts";
+import { isSingleServer } from "./model/periods.ts";
+import { isDamaged, isDeletedWith } from "./volumes.ts";
 
 /** Whether all copies may have ended between two lines, by faults or because the last replica had no successor. */
 export function mayBeErased(history: History, from: LineOf, to: LineOf): boolean {

@@ -2,8 +2,8 @@
  * The labels of a queue's jobs. `update` replaces a payload, so a job with a key also carries the label of its `add` in
  * a header.
  */
-import { type Host, labelOf } from "../common/host.js";
-import { encode, type Label, type Labelled } from "../common/payloads.js";
+import { type Host, labelOf } from "../common/host.ts";
+import { encode, type Label, type Labelled } from "../common/payloads.ts";
 
 /** A payload that names only the call that has written it. */
 export function payloadOf(writer: string, bytes = 0): Uint8Array {

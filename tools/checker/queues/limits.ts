@@ -1,12 +1,12 @@
 /** Checks of the limits that apply to all workers together. */
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
-import { earlinessMs } from "./clocks.js";
-import { lagBeforeMs, mayHaveDiverged, mayHaveForgotten, transitMs } from "./conditions.js";
-import { jobsOf } from "./jobs.js";
-import { isConfigured } from "./knowledge.js";
-import { sentFromMs } from "./model/intervals.js";
-import { isSingleServer } from "./model/periods.js";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type HandlerRun, type History, isBefore, type LineOf } from "../common/history.ts";
+import { earlinessMs } from "./clocks.ts";
+import { lagBeforeMs, mayHaveDiverged, mayHaveForgotten, transitMs } from "./conditions.ts";
+import { jobsOf } from "./jobs.ts";
+import { isConfigured } from "./knowledge.ts";
+import { sentFromMs } from "./model/intervals.ts";
+import { isSingleServer } from "./model/periods.ts";
 
 function endOf({ ended, process }: HandlerRun): LineOf | undefined {
   return ended ?? process.killed ?? process.closed ?? process.exited;

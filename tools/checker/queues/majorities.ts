@@ -1,8 +1,8 @@
 /** When a queue in data directories may wait for a majority, and when it may need an operator's recovery. */
-import { hadOutage } from "../common/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { copiesOf, repairMs, replicasOf, steadyReplicas } from "./conditions.js";
-import { isDamaged, isDeletedWith, recoveryOf } from "./volumes.js";
+import { hadOutage } from "../common/checks/conditions.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { copiesOf, repairMs, replicasOf, steadyReplicas } from "./conditions.ts";
+import { isDamaged, isDeletedWith, recoveryOf } from "./volumes.ts";
 
 const never = Number.POSITIVE_INFINITY;
 

@@ -1,5 +1,5 @@
 /** Leaves outages out of a history. */
-import type { History, LineOf } from "../common/history.js";
+import type { History, LineOf } from "../common/history.ts";
 
 /** A view of a history without some of its outages, for a rule that those outages do not excuse. */
 export function withoutOutages(history: History, isIgnored: (line: LineOf<"outage">) => boolean): History {

@@ -1,35 +1,35 @@
 /** What the checker does with a queue after the last fault. */
 
-import type { QueueStatus } from "../../../src/durable/queue/types.js";
-import { callsSettle } from "../common/checks/calls.js";
-import { hadOutage } from "../common/checks/conditions.js";
-import { boundedConcurrency } from "../common/checks/jobs.js";
-import { membersConverge } from "../common/checks/members.js";
-import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.js";
-import type { Cluster } from "../common/cluster.js";
-import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import type { Call } from "../common/plan.js";
-import type { WorkloadChecks } from "../common/run.js";
-import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
-import { farMs } from "./client.js";
-import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
-import { maxJobsOf, repairMs, wasDisturbed } from "./conditions.js";
-import { pauseRepeatsNoJob, stalledReplicaIsReplaced } from "./declared-pauses.js";
-import { drainFinishes, drainReportsLosses, type JobTally, noJobLost, tallyJobs } from "./durability.js";
-import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
-import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.js";
-import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.js";
-import { callsOf } from "./jobs.js";
-import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.js";
-import { globalConcurrency, rateLimitHolds } from "./limits.js";
-import { firstFatalLossOf } from "./majorities.js";
-import { noMixedCalls, sidesRemember } from "./model/merges.js";
-import { type Coverage, coverageOf, likeASingleServer } from "./model/single-server.js";
-import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
-import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
-import { dueJobsStart } from "./stalls.js";
-import { isProtected } from "./volumes.js";
-import { waitsAreTrue, waitsEnd } from "./waits.js";
+import type { QueueStatus } from "../../../src/durable/queue/types.ts";
+import { callsSettle } from "../common/checks/calls.ts";
+import { hadOutage } from "../common/checks/conditions.ts";
+import { boundedConcurrency } from "../common/checks/jobs.ts";
+import { membersConverge } from "../common/checks/members.ts";
+import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.ts";
+import type { Cluster } from "../common/cluster.ts";
+import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import type { Call } from "../common/plan.ts";
+import type { WorkloadChecks } from "../common/run.ts";
+import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.ts";
+import { farMs } from "./client.ts";
+import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.ts";
+import { maxJobsOf, repairMs, wasDisturbed } from "./conditions.ts";
+import { pauseRepeatsNoJob, stalledReplicaIsReplaced } from "./declared-pauses.ts";
+import { drainFinishes, drainReportsLosses, type JobTally, noJobLost, tallyJobs } from "./durability.ts";
+import { fileHasOneOwner, finishedStaysFinished } from "./files.ts";
+import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.ts";
+import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.ts";
+import { callsOf } from "./jobs.ts";
+import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.ts";
+import { globalConcurrency, rateLimitHolds } from "./limits.ts";
+import { firstFatalLossOf } from "./majorities.ts";
+import { noMixedCalls, sidesRemember } from "./model/merges.ts";
+import { type Coverage, coverageOf, likeASingleServer } from "./model/single-server.ts";
+import { completedJobsAreKept, retentionIsBounded } from "./retention.ts";
+import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.ts";
+import { dueJobsStart } from "./stalls.ts";
+import { isProtected } from "./volumes.ts";
+import { waitsAreTrue, waitsEnd } from "./waits.ts";
 
 /** A call may have removed the job, a full queue evicted it, or a fault lost or failed it. */
 function mayBeGone(history: History, _add: CallRecord, line: LineOf): boolean {

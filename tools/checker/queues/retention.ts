@@ -1,12 +1,12 @@
 /** Checks that finished jobs are kept as the settings say: no more of them, and no fewer. */
-import { detectionMs, hadEnding } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import type { History, LineOf } from "../common/history.js";
-import { isLastAttempt } from "./client.js";
-import { earlinessMs } from "./clocks.js";
-import { lagBeforeMs, maxJobsOf, wasDisturbed } from "./conditions.js";
-import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
-import { isConfigured, mayBeErased } from "./knowledge.js";
+import { detectionMs, hadEnding } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import type { History, LineOf } from "../common/history.ts";
+import { isLastAttempt } from "./client.ts";
+import { earlinessMs } from "./clocks.ts";
+import { lagBeforeMs, maxJobsOf, wasDisturbed } from "./conditions.ts";
+import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.ts";
+import { isConfigured, mayBeErased } from "./knowledge.ts";
 
 const never = Number.POSITIVE_INFINITY;
 const wrong = (text: string, one: LineOf, other: LineOf): Violation => violation("retention holds", text, one, other);

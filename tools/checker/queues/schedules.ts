@@ -1,14 +1,14 @@
 /** Checks that a schedule has one run for each of its times. */
-import { hadEnding } from "../common/checks/conditions.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.js";
-import { farMs } from "./client.js";
-import { dueTimesOf } from "./clocks.js";
-import { mayHaveForgotten } from "./conditions.js";
-import { auditOf, callsOf, jobsOf, mayActBetween } from "./jobs.js";
-import { mayBeErased, mustKnow } from "./knowledge.js";
-import { sentFromMs } from "./model/intervals.js";
-import { isSingleServer } from "./model/periods.js";
+import { hadEnding } from "../common/checks/conditions.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../common/history.ts";
+import { farMs } from "./client.ts";
+import { dueTimesOf } from "./clocks.ts";
+import { mayHaveForgotten } from "./conditions.ts";
+import { auditOf, callsOf, jobsOf, mayActBetween } from "./jobs.ts";
+import { mayBeErased, mustKnow } from "./knowledge.ts";
+import { sentFromMs } from "./model/intervals.ts";
+import { isSingleServer } from "./model/periods.ts";
 
 function callsFor(history: History, kind: "schedule" | "unschedule", name: string | undefined): CallRecord[] {
   return callsOf(history, kind).filter(({ plan }) => plan.key === name);

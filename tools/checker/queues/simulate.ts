@@ -1,13 +1,13 @@
 /** Runs the plans of the workloads `queues` and `stalls`. */
 
-import { openQueue } from "../../../src/durable/queue/entry/open-queue.js";
-import { localQueues } from "../../../src/durable/queue/local-queues.js";
-import type { Library } from "../common/library.js";
-import type { Plan } from "../common/plan.js";
-import { runCluster, type SimulatedReport } from "../common/virtual-cluster.js";
-import { QueueApp } from "./app.js";
-import { QueueCluster } from "./cluster.js";
-import { type QueueTally, queueChecks } from "./phases.js";
+import { openQueue } from "../../../src/durable/queue/entry/open-queue.ts";
+import { localQueues } from "../../../src/durable/queue/local-queues.ts";
+import type { Library } from "../common/library.ts";
+import type { Plan } from "../common/plan.ts";
+import { runCluster, type SimulatedReport } from "../common/virtual-cluster.ts";
+import { QueueApp } from "./app.ts";
+import { QueueCluster } from "./cluster.ts";
+import { type QueueTally, queueChecks } from "./phases.ts";
 
 /** The code under test, including its queues. `--release` finds the same names in the last release. */
 export interface LibraryWithQueues extends Library {

@@ -1,16 +1,16 @@
 /** Checks that one member in trouble does not keep jobs from the other workers. */
 
-import { computedMs, detectionMs } from "../common/checks/conditions.js";
-import { isDeclaredPause } from "../common/checks/outages.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import { dueTimesOf, skewMs } from "./clocks.js";
-import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.js";
-import { copiesOfJob } from "./copies.js";
-import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
-import { mayBeLimited } from "./limits.js";
-import { mayLackMajority } from "./majorities.js";
-import { withoutOutages } from "./outages.js";
+import { computedMs, detectionMs } from "../common/checks/conditions.ts";
+import { isDeclaredPause } from "../common/checks/outages.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { dueTimesOf, skewMs } from "./clocks.ts";
+import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.ts";
+import { copiesOfJob } from "./copies.ts";
+import { callsOf, type JobRecord, jobsOf } from "./jobs.ts";
+import { mayBeLimited } from "./limits.ts";
+import { mayLackMajority } from "./majorities.ts";
+import { withoutOutages } from "./outages.ts";
 
 /** How long a due job may wait next to an idle worker: half of the time for which a new leader waits for a member. */
 const stallMaxMs = detectionMs / 2;

@@ -1,7 +1,7 @@
 /** Which processes have used which data directory, and what has happened to it. */
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.js";
-import type { Slot } from "../common/plan.js";
-import { foundersMin } from "./draw-contacts.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import type { Slot } from "../common/plan.ts";
+import { foundersMin } from "./draw-contacts.ts";
 
 /** Whether the processes of a slot have a data directory. A bystander has one only to stray with it. */
 export function mountsDirectory({ store, isForeign, volume }: Slot): boolean {

@@ -1,11 +1,11 @@
 /** `waitFor` in the workloads `queues`, `stalls` and `directories`: which plans call it, and what must hold. */
 
-import type { AddOptions, Queue } from "../../../src/durable/queue/types.js";
-import type { HearsayError } from "../../../src/peer/api/errors.js";
-import { type Violation, violation } from "../common/checks/violation.js";
-import { type CallRecord, type History, isBefore, type LineOf } from "../common/history.js";
-import { type Host, rejectionOf } from "../common/host.js";
-import type { Call, Plan } from "../common/plan.js";
+import type { AddOptions, Queue } from "../../../src/durable/queue/types.ts";
+import type { HearsayError } from "../../../src/peer/api/errors.ts";
+import { type Violation, violation } from "../common/checks/violation.ts";
+import { type CallRecord, type History, isBefore, type LineOf } from "../common/history.ts";
+import { type Host, rejectionOf } from "../common/host.ts";
+import type { Call, Plan } from "../common/plan.ts";
 
 /** The waits add traffic, which would change the runs of the lower seeds that planted bugs and tests name. */
 const seedMin = 100_000;

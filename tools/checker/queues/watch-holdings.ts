@@ -1,10 +1,10 @@
 /** Records which jobs a replica holds and how much it receives. The public API shows neither. */
 
-import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.js";
-import { registryOf } from "../../../src/durable/queue/local-queues.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { Host } from "../common/host.js";
+import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.ts";
+import { registryOf } from "../../../src/durable/queue/local-queues.ts";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { Host } from "../common/host.ts";
 
 /** How often a replica records its jobs. */
 export const pollMs = 100;

@@ -5,8 +5,8 @@
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, Socket } from "node:net";
-import type { PeerOptions } from "../../../src/index.js";
-import type { Outage, Slot } from "../common/plan.js";
+import type { PeerOptions } from "../../../src/index.ts";
+import type { Outage, Slot } from "../common/plan.ts";
 
 /** Where the proxy of a slot listens. */
 export const publicIpOf = (slot: number): string => `127.0.1.${slot + 1}`;

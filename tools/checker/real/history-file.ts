@@ -1,6 +1,6 @@
 /** All processes append to one file. Its order is therefore consistent with causality, and a kill loses no line. */
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
-import type { Entry, Line } from "../common/lines.js";
+import type { Entry, Line } from "../common/lines.ts";
 
 /** Milliseconds on a clock that all processes of the machine share. */
 export function monotonicMs(): number {

@@ -1,13 +1,13 @@
 /** One process of `--real`: the checker's application, or a seed. */
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import type { CreateSeedOptions, PeerOptions } from "../../../src/index.js";
-import { App } from "../common/app.js";
-import type { Application, Command, Host } from "../common/host.js";
-import type { Outage, Plan } from "../common/plan.js";
-import { QueueApp } from "../queues/app.js";
-import { Firewall } from "./firewall.js";
-import { HistoryFile, monotonicMs } from "./history-file.js";
-import { watchSyncs } from "./real-disk.js";
+import type { CreateSeedOptions, PeerOptions } from "../../../src/index.ts";
+import { App } from "../common/app.ts";
+import type { Application, Command, Host } from "../common/host.ts";
+import type { Outage, Plan } from "../common/plan.ts";
+import { QueueApp } from "../queues/app.ts";
+import { Firewall } from "./firewall.ts";
+import { HistoryFile, monotonicMs } from "./history-file.ts";
+import { watchSyncs } from "./real-disk.ts";
 
 /** The argument of this program. `library` is what it imports. */
 export type ProcessSettings = { readonly library: string } & (
@@ -48,7 +48,7 @@ process.on("disconnect", () => process.exit(1));
 // The library reads the clock when it is loaded.
 const trueNow = Date.now;
 Date.now = () => trueNow() + aheadMs;
-const { createPeer, createSeed, AnswerError }: typeof import("../../../src/index.js") = await import(settings.library);
+const { createPeer, createSeed, AnswerError }: typeof import("../../../src/index.ts") = await import(settings.library);
 
 if ("seed" in settings) {
   await createSeed(settings.seed);
@@ -72,7 +72,7 @@ if ("seed" in settings) {
   };
   // The module is named by a variable, so that the bundler leaves the import to the installed package.
   const queueLibrary = plan.queue && (settings.release ? new URL("queue.js", settings.library).href : "hearsay/queue");
-  const queues: typeof import("../../../src/durable/queue/index.js") | undefined =
+  const queues: typeof import("../../../src/durable/queue/index.ts") | undefined =
     queueLibrary && (await import(queueLibrary));
   let isOpen = false;
   const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);

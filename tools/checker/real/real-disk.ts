@@ -20,7 +20,7 @@ import {
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Disk } from "../queues/disk.js";
+import type { Disk } from "../queues/disk.ts";
 
 const syncLogOf = (path: string): string => `${path}-syncs`;
 

@@ -5,14 +5,14 @@
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { installPacked } from "../../../test/support/pack.js";
-import { buildRelease, lastRelease } from "../../build/release.js";
-import { bundle } from "../bundle.js";
-import type { Plan } from "../common/plan.js";
-import { type Options, refuse } from "../options.js";
-import type { Runner } from "../plans.js";
-import { writeHistory } from "../report.js";
-import { type Programs, runInProcesses } from "./real-cluster.js";
+import { installPacked } from "../../../test/support/pack.ts";
+import { buildRelease, lastRelease } from "../../build/release.ts";
+import { bundle } from "../bundle.ts";
+import type { Plan } from "../common/plan.ts";
+import { type Options, refuse } from "../options.ts";
+import type { Runner } from "../plans.ts";
+import { writeHistory } from "../report.ts";
+import { type Programs, runInProcesses } from "./real-cluster.ts";
 
 /** @param folder - an empty one, which becomes the project that has the package installed */
 export async function realRunner({ upgradeFrom }: Options, folder: string): Promise<Runner> {

@@ -1,15 +1,15 @@
 /** Runs Vitest, the workloads, the comparison with Redis and the aging benchmark, and reads what they have found. */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { exitFailed } from "../../../src/operate/cli/exit-codes.js";
-import { type DifferentialEvent, describe } from "../../differential/output.js";
-import type { Workload } from "../../differential/workloads.js";
-import { checkCommand } from "../options.js";
-import type { StoryEvent } from "../stories/output.js";
-import type { AnyWorkload } from "../workloads.js";
-import { type Exit, runChild } from "./child.js";
-import type { Failure, Outcome } from "./job.js";
-import type { TestLine } from "./reporter.js";
+import { exitFailed } from "../../../src/operate/cli/exit-codes.ts";
+import { type DifferentialEvent, describe } from "../../differential/output.ts";
+import type { Workload } from "../../differential/workloads.ts";
+import { checkCommand } from "../options.ts";
+import type { StoryEvent } from "../stories/output.ts";
+import type { AnyWorkload } from "../workloads.ts";
+import { type Exit, runChild } from "./child.ts";
+import type { Failure, Outcome } from "./job.ts";
+import type { TestLine } from "./reporter.ts";
 
 /** One run of a test file. */
 export interface TestRun {

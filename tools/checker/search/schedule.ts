@@ -1,5 +1,5 @@
 /** Shares the time of a search between its sources. */
-import type { Job, Outcome, Source } from "./job.js";
+import type { Job, Outcome, Source } from "./job.ts";
 
 /** What a schedule needs. */
 export interface ScheduleSettings {

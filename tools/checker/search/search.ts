@@ -1,13 +1,13 @@
 /** `npm run check -- --for <time>`, which `.ci/search` runs after the installation. */
 import { randomInt } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { exitInterrupted } from "../../../src/operate/cli/exit-codes.js";
-import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
-import { type Options, randomSeedMax } from "../options.js";
-import { type AnyWorkload, simulatedWorkloads } from "../workloads.js";
-import { Commands } from "./commands.js";
-import type { Source } from "./job.js";
-import { runSchedule } from "./schedule.js";
+import { exitInterrupted } from "../../../src/operate/cli/exit-codes.ts";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.ts";
+import { type Options, randomSeedMax } from "../options.ts";
+import { type AnyWorkload, simulatedWorkloads } from "../workloads.ts";
+import { Commands } from "./commands.ts";
+import type { Source } from "./job.ts";
+import { runSchedule } from "./schedule.ts";
 import {
   aging,
   freshRanges,
@@ -16,9 +16,9 @@ import {
   seededFile,
   seededWorkload,
   wholeFiles,
-} from "./sources.js";
-import { Summary } from "./summary.js";
-import { randomizedFiles, testFiles } from "./test-files.js";
+} from "./sources.ts";
+import { Summary } from "./summary.ts";
+import { randomizedFiles, testFiles } from "./test-files.ts";
 
 /** The part of the time limit that is left for killing the jobs and printing the summary. */
 const shutdownMs = 2_000;

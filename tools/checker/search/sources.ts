@@ -1,11 +1,11 @@
 /** The kinds of work in a search. Each draws its order and its seeds from one random seed. */
-import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
-import { workloads } from "../../differential/workloads.js";
-import { type Options, wordsOfVersions } from "../options.js";
-import type { AnyWorkload } from "../workloads.js";
-import type { Commands } from "./commands.js";
-import type { Outcome, Source } from "./job.js";
-import type { RandomizedFile } from "./test-files.js";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.ts";
+import { workloads } from "../../differential/workloads.ts";
+import { type Options, wordsOfVersions } from "../options.ts";
+import type { AnyWorkload } from "../workloads.ts";
+import type { Commands } from "./commands.ts";
+import type { Outcome, Source } from "./job.ts";
+import type { RandomizedFile } from "./test-files.ts";
 
 /**
  * How long a job should take if its size can be chosen: long compared with its start-up, and short enough to take

@@ -1,6 +1,6 @@
 /** The result of a search. */
-import { exitFailed, exitFine, exitTimeout } from "../../../src/operate/cli/exit-codes.js";
-import type { Failure, Outcome } from "./job.js";
+import { exitFailed, exitFine, exitTimeout } from "../../../src/operate/cli/exit-codes.ts";
+import type { Failure, Outcome } from "./job.ts";
 
 const messageMaxLength = 1_500;
 

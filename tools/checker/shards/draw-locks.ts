@@ -1,6 +1,6 @@
 /** The plans of the workload `shards` in which hosts and their election have no `atLeast`, and so take locks. */
-import { Dice } from "../common/dice.js";
-import type { ShardOperation, ShardPlan } from "./plan.js";
+import { Dice } from "../common/dice.ts";
+import type { ShardOperation, ShardPlan } from "./plan.ts";
 
 /** Seeds from 5,000,000 to 5,999,999 have these plans. */
 export function isLockSeed(randomSeed: number): boolean {

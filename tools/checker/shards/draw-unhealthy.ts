@@ -1,6 +1,6 @@
 /** The plans of the workload `shards` in which one host stalls, is slow, or can't open its shards. */
-import { Dice } from "../common/dice.js";
-import type { ShardOperation, ShardPlan } from "./plan.js";
+import { Dice } from "../common/dice.ts";
+import type { ShardOperation, ShardPlan } from "./plan.ts";
 
 /** Other seeds from 1,000,000 on than those of `serve` and of locks have these plans. From 2,000,000 to 2,999,999, machines are suspended. */
 export function isUnhealthySeed(randomSeed: number): boolean {

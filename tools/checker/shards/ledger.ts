@@ -1,6 +1,6 @@
 /** What really happens to the shards of a run, and the guarantees that each event must keep. */
-import type { Guarantee } from "../common/checks/violation.js";
-import type { Outcome } from "../report.js";
+import type { Guarantee } from "../common/checks/violation.ts";
+import type { Outcome } from "../report.ts";
 
 /** One opening of a shard, until it has closed or its host has ended. */
 export interface Opening {

@@ -1,6 +1,6 @@
 /** The plans of the workload `shards`: counters in shards, while an operator deploys their hosts and faults hit them. */
-import { Dice } from "../common/dice.js";
-import type { Plan } from "../common/plan.js";
+import { Dice } from "../common/dice.ts";
+import type { Plan } from "../common/plan.ts";
 
 type Deployment = "start" | "stop" | "restart" | "surge" | "stop-two";
 type Stall = "stall" | "stall-in-drain" | "stall-in-split";

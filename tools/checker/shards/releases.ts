@@ -1,10 +1,10 @@
 /** Puts hosts of the last release into a test network. */
 
-import type { openShards } from "../../../src/durable/shards/index.js";
-import type { Peer, TestNetwork, TestPeerOptions } from "../../../src/index.js";
-import type { peerConfig } from "../../../src/protocol/core/config.js";
-import type { virtualClassicSide } from "../../../src/sim/classic-side.js";
-import { type StartPeer, startKey, type VirtualPeer } from "../../../src/sim/virtual-peer.js";
+import type { openShards } from "../../../src/durable/shards/index.ts";
+import type { Peer, TestNetwork, TestPeerOptions } from "../../../src/index.ts";
+import type { peerConfig } from "../../../src/protocol/core/config.ts";
+import type { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import { type StartPeer, startKey, type VirtualPeer } from "../../../src/sim/virtual-peer.ts";
 
 /** What hosts need of a bundle of `bundleRelease`. */
 export interface ShardRelease {

@@ -1,6 +1,6 @@
 /** The guarantees of `elect` and `owners`, among the hosts of shards. */
-import type { Peer, PeerState } from "../../../src/index.js";
-import type { Ledger } from "./ledger.js";
+import type { Peer, PeerState } from "../../../src/index.ts";
+import type { Ledger } from "./ledger.ts";
 
 const taskName = "report";
 const keys = ["room-0", "room-1", "room-2", "room-3"];

@@ -2,8 +2,8 @@
  * The calls of a run with `serve`, and their guarantees. A key's state is the list of the calls that have appended to it,
  * and each reply shows that list. So the last list gives the order of all updates, and each other one must begin it.
  */
-import type { Guarantee } from "../common/checks/violation.js";
-import type { Outcome } from "../report.js";
+import type { Guarantee } from "../common/checks/violation.ts";
+import type { Outcome } from "../report.ts";
 
 /** What a caller sends. A `throw` appends too, and then throws. */
 export interface ServedCall {

@@ -1,6 +1,6 @@
 /** The plans of the workload `shards` whose hosts call `serve`, on one data directory or on three. */
-import { Dice } from "../common/dice.js";
-import type { Plan } from "../common/plan.js";
+import { Dice } from "../common/dice.ts";
+import type { Plan } from "../common/plan.ts";
 
 /** A change of the hosts, or a fault. */
 export interface ServedOperation {

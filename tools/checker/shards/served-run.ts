@@ -1,8 +1,8 @@
 /** Runs the plans whose hosts call `serve`, on the public API and a test network. */
 
-import { openKeys } from "../../../src/durable/keys/index.js";
-import { openShards, type Shards, type StatefulCall } from "../../../src/durable/shards/index.js";
-import { Runtime } from "../../../src/durable/shards/runtime.js";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { openShards, type Shards, type StatefulCall } from "../../../src/durable/shards/index.ts";
+import { Runtime } from "../../../src/durable/shards/runtime.ts";
 import {
   AnswerError,
   createTestNetwork,
@@ -11,12 +11,12 @@ import {
   type Peer,
   type TestNetwork,
   type TestPeerOptions,
-} from "../../../src/index.js";
-import { type StartPeer, startKey, VirtualPeer } from "../../../src/sim/virtual-peer.js";
-import { Dice } from "../common/dice.js";
-import type { Outcome } from "../report.js";
-import { type ServedCall, ServedHistory } from "./served-history.js";
-import { isFault, type ServedOperation, type ServedPlan } from "./served-plan.js";
+} from "../../../src/index.ts";
+import { type StartPeer, startKey, VirtualPeer } from "../../../src/sim/virtual-peer.ts";
+import { Dice } from "../common/dice.ts";
+import type { Outcome } from "../report.ts";
+import { type ServedCall, ServedHistory } from "./served-history.ts";
+import { isFault, type ServedOperation, type ServedPlan } from "./served-plan.ts";
 
 const keys = ["room-0", "room-1", "room-2", "room-3"];
 const callIntervalMs = 700;

@@ -5,16 +5,16 @@ import {
   type Peer,
   type TestNetwork,
   type TestPeerOptions,
-} from "../../../src/index.js";
-import "../../../src/durable/keys/index.js";
-import { openShards, type Shards } from "../../../src/durable/shards/index.js";
-import { Runtime } from "../../../src/durable/shards/runtime.js";
-import { Dice } from "../common/dice.js";
-import type { Outcome } from "../report.js";
-import { Ledger, type Opening } from "./ledger.js";
-import type { ShardOperation, ShardPlan } from "./plan.js";
-import { addPeerOf, type ShardRelease } from "./releases.js";
-import { Roles } from "./roles.js";
+} from "../../../src/index.ts";
+import "../../../src/durable/keys/index.ts";
+import { openShards, type Shards } from "../../../src/durable/shards/index.ts";
+import { Runtime } from "../../../src/durable/shards/runtime.ts";
+import { Dice } from "../common/dice.ts";
+import type { Outcome } from "../report.ts";
+import { Ledger, type Opening } from "./ledger.ts";
+import type { ShardOperation, ShardPlan } from "./plan.ts";
+import { addPeerOf, type ShardRelease } from "./releases.ts";
+import { Roles } from "./roles.ts";
 
 const keys = 6;
 const callIntervalMs = 150;

@@ -6,13 +6,13 @@ import type {
   recoverQueue,
   reinstateDirectory,
   retireDirectory,
-} from "../../../src/durable/queue/index.js";
-import type { createBackendFactory } from "../../../src/integrations/bullmq/index.js";
-import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.js";
-import type { Peer } from "../../../src/peer/api/peer.js";
-import type { createTestNetwork, TestNetwork } from "../../../src/sim/test-network.js";
-import { loadBullmq, type VirtualBullmq } from "../bullmq/virtual-bullmq.js";
-import type { Program, Service } from "./story.js";
+} from "../../../src/durable/queue/index.ts";
+import type { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { createTestNetwork, TestNetwork } from "../../../src/sim/test-network.ts";
+import { loadBullmq, type VirtualBullmq } from "../bullmq/virtual-bullmq.ts";
+import type { Program, Service } from "./story.ts";
 
 /** What a story takes from a build. */
 export interface StoryLibrary {

@@ -1,10 +1,10 @@
 /** `npm run check -- --workload stories`. */
-import { openPair, publicApi } from "../compare/pair.js";
-import { checkCommand, type Options, wordsOfVersions } from "../options.js";
-import { inParallel } from "../simulator-pool.js";
-import { compareStory, type Verdict } from "./comparison.js";
-import { drawStory } from "./draw-story.js";
-import { eventOf, lineOfTotals, linesOfStory, type Totals } from "./output.js";
+import { openPair, publicApi } from "../compare/pair.ts";
+import { checkCommand, type Options, wordsOfVersions } from "../options.ts";
+import { inParallel } from "../simulator-pool.ts";
+import { compareStory, type Verdict } from "./comparison.ts";
+import { drawStory } from "./draw-story.ts";
+import { eventOf, lineOfTotals, linesOfStory, type Totals } from "./output.ts";
 
 /**
  * @param folder - for temporary files

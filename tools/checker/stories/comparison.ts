@@ -1,7 +1,7 @@
 /** Plays a story on two builds, and judges the newer one. */
-import type { Pair, Side } from "../compare/pair.js";
-import type { Sides } from "../sides.js";
-import type { Ending, Fault, Story } from "./story.js";
+import type { Pair, Side } from "../compare/pair.ts";
+import type { Sides } from "../sides.ts";
+import type { Ending, Fault, Story } from "./story.ts";
 
 /** `recovered` is worse only by a recovery, after the story has taken a majority for good. */
 export type Verdict = "same" | "better" | "worse" | "recovered";

@@ -1,5 +1,5 @@
 /** Puts the parts of a story into words. */
-import type { Action, Fault, Service, Story } from "./story.js";
+import type { Action, Fault, Service, Story } from "./story.ts";
 
 const places: Readonly<Record<Service["storage"], string>> = {
   directory: "data directories",

@@ -1,6 +1,6 @@
 /** Writes a story, and keeps track of the machines that run at its current point. */
-import type { Dice } from "../common/dice.js";
-import type { Action, Chapter, Service } from "./story.js";
+import type { Dice } from "../common/dice.ts";
+import type { Action, Chapter, Service } from "./story.ts";
 
 /** Longer than the ten minutes after which a missing voter is no longer expected back. */
 export const longWaitMs = 660_000;

@@ -1,7 +1,7 @@
 /** Stories of machines with an API and a worker on one directory, which are replaced through `retireDirectory`. */
-import { Dice } from "../common/dice.js";
-import { Draft, longWaitMs, type Machine } from "./draft.js";
-import type { Action, Program, Service, Story } from "./story.js";
+import { Dice } from "../common/dice.ts";
+import { Draft, longWaitMs, type Machine } from "./draft.ts";
+import type { Action, Program, Service, Story } from "./story.ts";
 
 const operationCount = 3;
 /** Stands for `hearsay queue retire`, which is one more process of the directory. */

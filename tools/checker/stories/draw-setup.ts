@@ -1,6 +1,6 @@
 /** Draws the services of a story. */
-import type { Dice } from "../common/dice.js";
-import type { Service } from "./story.js";
+import type { Dice } from "../common/dice.ts";
+import type { Service } from "./story.ts";
 
 /** A service, and how the story treats it. */
 export interface Role {

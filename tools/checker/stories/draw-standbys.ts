@@ -2,9 +2,9 @@
  * Stories of old machines that all drain together, without a retirement. They are more than the voters, and have several
  * processes each, so a seat can pass to a standby that is ending too. Other stories rarely grow that far.
  */
-import { Dice } from "../common/dice.js";
-import { Draft } from "./draft.js";
-import type { Service, Story } from "./story.js";
+import { Dice } from "../common/dice.ts";
+import { Draft } from "./draft.ts";
+import type { Service, Story } from "./story.ts";
 
 const deploymentCount = 2;
 

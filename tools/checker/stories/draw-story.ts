@@ -1,11 +1,11 @@
 /** Draws a story from a random seed, and from nothing else. */
-import { Dice } from "../common/dice.js";
-import { Draft, longWaitMs } from "./draft.js";
-import { drawRetirementStory, isRetirementSeed } from "./draw-retirements.js";
-import { drawSetup, type Setup } from "./draw-setup.js";
-import { drawStandbyStory, isStandbySeed } from "./draw-standbys.js";
-import { operations, type Scene } from "./operations.js";
-import type { Story } from "./story.js";
+import { Dice } from "../common/dice.ts";
+import { Draft, longWaitMs } from "./draft.ts";
+import { drawRetirementStory, isRetirementSeed } from "./draw-retirements.ts";
+import { drawSetup, type Setup } from "./draw-setup.ts";
+import { drawStandbyStory, isStandbySeed } from "./draw-standbys.ts";
+import { operations, type Scene } from "./operations.ts";
+import type { Story } from "./story.ts";
 
 const operationCount = 4;
 /** How long a deployment may settle after an operation, before it is checked. */

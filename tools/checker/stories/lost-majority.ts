@@ -5,7 +5,7 @@
  * It happens in a deployment of one or two directories, which includes one whose third has been missing for ten minutes.
  * One of two that stops gracefully passes its seat to the other. Any other directory that ends there is needed again.
  */
-import type { Action, Service, Story } from "./story.js";
+import type { Action, Service, Story } from "./story.ts";
 
 const absenceMs = 600_000;
 

@@ -4,9 +4,9 @@
  * No operation takes the last copy of a checked job. Whether the job survived would then depend on where a build had
  * happened to put it, and a comparison would report luck.
  */
-import { type Draft, longWaitMs, type Machine } from "./draft.js";
-import type { Role, Setup } from "./draw-setup.js";
-import type { Service } from "./story.js";
+import { type Draft, longWaitMs, type Machine } from "./draft.ts";
+import type { Role, Setup } from "./draw-setup.ts";
+import type { Service } from "./story.ts";
 
 /** The service that an operation is applied to. */
 export interface Scene extends Role {

@@ -1,7 +1,7 @@
 /** Prints compared stories. */
-import type { Sides } from "../sides.js";
-import type { Compared } from "./comparison.js";
-import { describeChapters, describeFault, describeServices } from "./describe.js";
+import type { Sides } from "../sides.ts";
+import type { Compared } from "./comparison.ts";
+import { describeChapters, describeFault, describeServices } from "./describe.ts";
 
 /** The totals of a comparison. The lists have random seeds. */
 export interface Totals {

@@ -1,9 +1,9 @@
 /** Plays a story on one build, until its end or its first fault. */
 import { setImmediate } from "node:timers/promises";
-import { StoryApp, type StoryLibrary, type World } from "./app.js";
-import { describeAction } from "./describe.js";
-import { hasLostMajority } from "./lost-majority.js";
-import type { Action, Ending, Fault, Program, Service, Story } from "./story.js";
+import { StoryApp, type StoryLibrary, type World } from "./app.ts";
+import { describeAction } from "./describe.ts";
+import { hasLostMajority } from "./lost-majority.ts";
+import type { Action, Ending, Fault, Program, Service, Story } from "./story.ts";
 
 /** Far longer than every default timeout, so that a call which takes this long hangs. */
 const hangMs = 200_000;

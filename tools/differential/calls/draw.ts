@@ -1,8 +1,8 @@
 /** Draws the arguments of calls: jobs, schedulers, places and ranges. */
 import type { JobsOptions } from "bullmq";
-import { Dice } from "../../checker/common/dice.js";
-import { hourMs } from "../clock.js";
-import { type Data, dedupeIds, type Place, type State, states } from "../side.js";
+import { Dice } from "../../checker/common/dice.ts";
+import { hourMs } from "../clock.ts";
+import { type Data, dedupeIds, type Place, type State, states } from "../side.ts";
 
 /** The arguments of `add`. With `isBackdated`, the job gets the timestamp of an hour ago. */
 export interface NewJob {

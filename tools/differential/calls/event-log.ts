@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type IQueueBackend, QueueEvents, QueueEventsProducer } from "bullmq";
-import { queueName, type Side } from "../side.js";
+import { queueName, type Side } from "../side.ts";
 
 /** An event of `QueueEvents` with its fields, or an `error` of any object. */
 export interface QueueEvent {

@@ -1,6 +1,6 @@
 /** Removes from an observation what must differ between two backends: generated IDs, prefixes and exact times. */
-import { dayMs, hourMs } from "../clock.js";
-import { dedupeIds, type Side } from "../side.js";
+import { dayMs, hourMs } from "../clock.ts";
+import { dedupeIds, type Side } from "../side.ts";
 
 const instantFields = new Set(["timestamp", "processedOn", "finishedOn", "prevMillis", "next", "startDate", "endDate"]);
 const spanFields = new Set(["delay", "offset", "leftMs"]);

@@ -1,14 +1,14 @@
 /** Makes the same calls on a queue on Redis and on another queue, and compares what an application sees. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Accepted, Seen } from "../accepted.js";
-import type { World } from "../backends.js";
-import { type Difference, firstDifference } from "../compare.js";
-import { type Side, type Snapshot, viewOf } from "../side.js";
-import type { Totals } from "../totals.js";
-import { EventLog } from "./event-log.js";
-import { Normalizer } from "./normalizer.js";
-import { type Call, perform, placeOf } from "./program.js";
-import { readHidden, type Situation } from "./situation.js";
+import type { Accepted, Seen } from "../accepted.ts";
+import type { World } from "../backends.ts";
+import { type Difference, firstDifference } from "../compare.ts";
+import { type Side, type Snapshot, viewOf } from "../side.ts";
+import type { Totals } from "../totals.ts";
+import { EventLog } from "./event-log.ts";
+import { Normalizer } from "./normalizer.ts";
+import { type Call, perform, placeOf } from "./program.ts";
+import { readHidden, type Situation } from "./situation.ts";
 
 /** What a run needs besides its program. */
 export interface Setting {

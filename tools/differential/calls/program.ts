@@ -1,7 +1,7 @@
 /** A program is a list of calls. It is drawn before it runs, and is plain JSON. */
-import type { Place, Side } from "../side.js";
-import type { Draw } from "./draw.js";
-import { type CallKind, callKinds } from "./table.js";
+import type { Place, Side } from "../side.ts";
+import type { Draw } from "./draw.ts";
+import { type CallKind, callKinds } from "./table.ts";
 
 type Kinds = typeof callKinds;
 

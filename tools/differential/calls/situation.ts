@@ -1,7 +1,7 @@
 /** What an accepted difference may look at to decide whether it applies. All of it comes from Redis. */
 import type { Redis } from "ioredis";
-import { type Data, dedupeIds, type JobView, queueName, type Side, type Snapshot } from "../side.js";
-import type { Call } from "./program.js";
+import { type Data, dedupeIds, type JobView, queueName, type Side, type Snapshot } from "../side.ts";
+import type { Call } from "./program.ts";
 
 /** A job that `keepLastIfActive` will add once the holder of its deduplication ID has ended. */
 export interface Follower {

@@ -1,9 +1,9 @@
 /** The calls of which programs consist. */
 import type { Job, JobsOptions, WorkerOptions } from "bullmq";
-import { hourMs } from "../clock.js";
-import { type Data, dedupeIds, type Side, states, viewOf } from "../side.js";
-import type { Draw, NewJob, NewScheduler } from "./draw.js";
-import { checkStalled, expireLock, failure, fetchByHand, followData, token, workOff } from "./work.js";
+import { hourMs } from "../clock.ts";
+import { type Data, dedupeIds, type Side, states, viewOf } from "../side.ts";
+import type { Draw, NewJob, NewScheduler } from "./draw.ts";
+import { checkStalled, expireLock, failure, fetchByHand, followData, token, workOff } from "./work.ts";
 
 /** One kind of call. */
 export interface CallKind<Args> {

@@ -1,8 +1,8 @@
 /** Real workers, and the loss of one. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { DelayedError, type Job, RateLimitError, UnrecoverableError, type WorkerOptions } from "bullmq";
-import { hourMs } from "../clock.js";
-import { type Data, type JobView, type Side, viewOf } from "../side.js";
+import { hourMs } from "../clock.ts";
+import { type Data, type JobView, type Side, viewOf } from "../side.ts";
 
 /** The token of the jobs that a program fetches by hand. */
 export const token = "token";

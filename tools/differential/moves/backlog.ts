@@ -1,7 +1,7 @@
 /** The part of a queue that a move must keep. */
-import { Normalizer } from "../calls/normalizer.js";
-import { isNextRun } from "../calls/situation.js";
-import type { JobView, Side, Snapshot } from "../side.js";
+import { Normalizer } from "../calls/normalizer.ts";
+import { isNextRun } from "../calls/situation.ts";
+import type { JobView, Side, Snapshot } from "../side.ts";
 
 type Numbers = ReadonlySet<number | undefined>;
 

@@ -4,8 +4,8 @@
  */
 import { type IQueueBackend, Queue } from "bullmq";
 import { Redis } from "ioredis";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { type AnyQueue, queueName, type Side } from "../side.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { type AnyQueue, queueName, type Side } from "../side.ts";
 
 /** The workers of a run have BullMQ's default limit for stalls. */
 export const moveOptions = { maxStalledCount: 1 };

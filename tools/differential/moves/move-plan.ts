@@ -1,7 +1,7 @@
 /** Draws what happens to a queue after its program: where it moves, what runs there already, and what is killed. */
-import type { Draw, NewScheduler } from "../calls/draw.js";
-import type { Call } from "../calls/program.js";
-import type { Setback } from "./setbacks.js";
+import type { Draw, NewScheduler } from "../calls/draw.ts";
+import type { Call } from "../calls/program.ts";
+import type { Setback } from "./setbacks.ts";
 
 /** A new queue on one of the backends, or the queue on which the route began. */
 export type Stop = "redis" | "hearsay" | "back";

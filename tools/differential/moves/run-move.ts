@@ -12,19 +12,19 @@
  * No move can undo what the target has done without knowing the source. So the application uses each job ID and
  * deduplication ID at most once, and none if it has workers. The runs of intervals before the move are not compared.
  */
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import type { Backend } from "../backends.js";
-import { runOnBoth, type Setting, situationOf } from "../calls/pair.js";
-import { type Call, perform } from "../calls/program.js";
-import { type Follower, readHidden, type Situation } from "../calls/situation.js";
-import { checkStalled, expireLock, fetchByHand, token } from "../calls/work.js";
-import { hourMs } from "../clock.js";
-import { type Difference, firstDifference } from "../compare.js";
-import { type Data, type JobView, queueName, type Side, type Snapshot, viewOf } from "../side.js";
-import { backlogOf, type Groups } from "./backlog.js";
-import { killMove, moveOptions } from "./killed-move.js";
-import type { MovePlan } from "./move-plan.js";
-import { setBack } from "./setbacks.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import type { Backend } from "../backends.ts";
+import { runOnBoth, type Setting, situationOf } from "../calls/pair.ts";
+import { type Call, perform } from "../calls/program.ts";
+import { type Follower, readHidden, type Situation } from "../calls/situation.ts";
+import { checkStalled, expireLock, fetchByHand, token } from "../calls/work.ts";
+import { hourMs } from "../clock.ts";
+import { type Difference, firstDifference } from "../compare.ts";
+import { type Data, type JobView, queueName, type Side, type Snapshot, viewOf } from "../side.ts";
+import { backlogOf, type Groups } from "./backlog.ts";
+import { killMove, moveOptions } from "./killed-move.ts";
+import type { MovePlan } from "./move-plan.ts";
+import { setBack } from "./setbacks.ts";
 
 /** The hours after the last move at which a worker comes. */
 const laterHours = [0, 1, 2, 3, 4, 5, 7, 10, 15, 20, 30, 60, 90, 210, 330, 335];

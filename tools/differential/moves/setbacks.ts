@@ -1,11 +1,11 @@
 /** What keeps a move from finishing at once, apart from a kill. After each, no queue may be left paused. */
 import type { IQueueBackend } from "bullmq";
-import { moveQueue } from "../../../src/integrations/bullmq/index.js";
-import { HearsayError } from "../../../src/peer/api/errors.js";
-import type { Difference } from "../compare.js";
-import { firstDifference } from "../compare.js";
-import type { Side } from "../side.js";
-import { killMove, moveOptions } from "./killed-move.js";
+import { moveQueue } from "../../../src/integrations/bullmq/index.ts";
+import { HearsayError } from "../../../src/peer/api/errors.ts";
+import type { Difference } from "../compare.ts";
+import { firstDifference } from "../compare.ts";
+import type { Side } from "../side.ts";
+import { killMove, moveOptions } from "./killed-move.ts";
 
 /** One request is lost after `count` others, or the target is full after `count` more jobs. */
 export type Setback = readonly [kind: "error" | "full", count: number];

@@ -8,10 +8,10 @@
  * figures. Silent links are probed every 10 s instead of every second, and with more than 2,000 peers, each knows only
  * its neighbors.
  */
-import type { PeerTuning } from "../../../src/protocol/core/config.js";
-import { type Goal, quantile } from "./rows.js";
-import { leastWithSurvivors } from "./sizes.js";
-import { ExperimentWorld, type Spread } from "./world.js";
+import type { PeerTuning } from "../../../src/protocol/core/config.ts";
+import { type Goal, quantile } from "./rows.ts";
+import { leastWithSurvivors } from "./sizes.ts";
+import { ExperimentWorld, type Spread } from "./world.ts";
 
 /** The values of one run, by figure. */
 export type Values = Readonly<Record<string, number>>;

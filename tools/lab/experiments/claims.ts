@@ -2,14 +2,14 @@
  * Experiments that check the project's claims about its own protocol. There are no published figures, only our goals.
  */
 
-import type { Picture } from "../picture/picture.js";
-import { crashRun, goalOf, leastToTalk, type Progress, steadyRun, type Values } from "./broadcast.js";
-import { type Experiment, type ExperimentOptions, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";
-import { asymmetricRun, deathRun, idleRun, largeRun, livenessGoalOf, lossRun } from "./liveness.js";
-import { reconcileGoalOf, reconcileRun } from "./reconcile.js";
-import type { ExperimentRow, Goal } from "./rows.js";
-import { leastNetwork } from "./sizes.js";
-import { stallsRun } from "./stalls.js";
+import type { Picture } from "../picture/picture.ts";
+import { crashRun, goalOf, leastToTalk, type Progress, steadyRun, type Values } from "./broadcast.ts";
+import { type Experiment, type ExperimentOptions, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.ts";
+import { asymmetricRun, deathRun, idleRun, largeRun, livenessGoalOf, lossRun } from "./liveness.ts";
+import { reconcileGoalOf, reconcileRun } from "./reconcile.ts";
+import type { ExperimentRow, Goal } from "./rows.ts";
+import { leastNetwork } from "./sizes.ts";
+import { stallsRun } from "./stalls.ts";
 
 /** `npm run lab -- broadcast`: one sender and many, churn, and crashes of many peers at once. */
 export const broadcastExperiment: Experiment = {

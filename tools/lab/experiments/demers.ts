@@ -8,12 +8,12 @@
  *
  * It is here for comparison. Hearsay has trees and repair, so its messages reach every peer.
  */
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import type { Panel } from "../picture/picture.js";
-import type { Values } from "./broadcast.js";
-import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";
-import { type ExperimentRow, mean, type Target } from "./rows.js";
-import { leastNetwork } from "./sizes.js";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import type { Panel } from "../picture/picture.ts";
+import type { Values } from "./broadcast.ts";
+import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.ts";
+import { type ExperimentRow, mean, type Target } from "./rows.ts";
+import { leastNetwork } from "./sizes.ts";
 
 /** The result of one rumor. */
 export interface RumorOutcome {

@@ -1,8 +1,8 @@
 /** The common parts of all experiments: names, figures, pictures, and seeded runs. */
 
-import type { Picture } from "../picture/picture.js";
-import type { Progress, Values } from "./broadcast.js";
-import { type ExperimentRow, experimentRow, type Target } from "./rows.js";
+import type { Picture } from "../picture/picture.ts";
+import type { Progress, Values } from "./broadcast.ts";
+import { type ExperimentRow, experimentRow, type Target } from "./rows.ts";
 
 /** Options of a run. */
 export interface ExperimentOptions {

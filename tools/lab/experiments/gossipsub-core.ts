@@ -9,8 +9,8 @@
  * the whole mesh at once. At each heartbeat, some peers outside of the mesh get the ids of recent messages, and ask for
  * missing ones.
  */
-import type { Core } from "../../../src/protocol/core/effects.js";
-import { type Random, sample } from "../../../src/protocol/core/random.js";
+import type { Core } from "../../../src/protocol/core/effects.ts";
+import { type Random, sample } from "../../../src/protocol/core/random.ts";
 
 /** Parameters of the simulation. The first ones are D, D_low, D_high and D_lazy. */
 export const gossipsubDefaults = {

@@ -8,17 +8,17 @@
  * Our messages have one random publisher. Our overlay has settled before, and its trees have grown, as in any network
  * that is not new.
  */
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
-import { VirtualNetwork } from "../../../src/sim/network.js";
-import type { LatencyDraw } from "../../../src/sim/paths.js";
-import type { Panel } from "../picture/picture.js";
-import type { Progress, Values } from "./broadcast.js";
-import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";
-import { GossipsubCore, type GossipsubMessage } from "./gossipsub-core.js";
-import { type ExperimentRow, quantile, type Target } from "./rows.js";
-import { leastNetwork } from "./sizes.js";
-import { addressOf, ExperimentWorld, type Spread } from "./world.js";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.ts";
+import { VirtualNetwork } from "../../../src/sim/network.ts";
+import type { LatencyDraw } from "../../../src/sim/paths.ts";
+import type { Panel } from "../picture/picture.ts";
+import type { Progress, Values } from "./broadcast.ts";
+import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.ts";
+import { GossipsubCore, type GossipsubMessage } from "./gossipsub-core.ts";
+import { type ExperimentRow, quantile, type Target } from "./rows.ts";
+import { leastNetwork } from "./sizes.ts";
+import { addressOf, ExperimentWorld, type Spread } from "./world.ts";
 
 const publishedPeers = 1_000;
 const source =

@@ -10,14 +10,14 @@
  * paper has 10,000 peers. The measures depend on the size, so each one is compared with that of a random graph with the
  * same degrees.
  */
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import type { Panel } from "../picture/picture.js";
-import type { Progress, Values } from "./broadcast.js";
-import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";
-import { clusteringOf, type Graph, graphOf, pathsOf, reachedWithout, shuffledGraph } from "./overlay-graph.js";
-import type { ExperimentRow, Target } from "./rows.js";
-import { leastWithSurvivors } from "./sizes.js";
-import { ExperimentWorld } from "./world.js";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import type { Panel } from "../picture/picture.ts";
+import type { Progress, Values } from "./broadcast.ts";
+import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.ts";
+import { clusteringOf, type Graph, graphOf, pathsOf, reachedWithout, shuffledGraph } from "./overlay-graph.ts";
+import type { ExperimentRow, Target } from "./rows.ts";
+import { leastWithSurvivors } from "./sizes.ts";
+import { ExperimentWorld } from "./world.ts";
 
 const publishedPeers = 10_000;
 const source = `Leitão, Pereira, Rodrigues, DSN 2007, table 1, ${publishedPeers.toLocaleString("en")} peers`;

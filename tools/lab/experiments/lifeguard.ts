@@ -2,10 +2,10 @@
  * Repeats Lifeguard's experiment: false deaths among healthy peers while others stall (see `stalls.ts`). Our count is
  * given as a share of plain SWIM's with the same schedule, and compared with the share that Lifeguard has published.
  */
-import { type Experiment, rowsOf, runsOf, valuesOf } from "./experiment.js";
-import { livenessGoalOf } from "./liveness.js";
-import type { ExperimentRow, Target } from "./rows.js";
-import { stallsRun } from "./stalls.js";
+import { type Experiment, rowsOf, runsOf, valuesOf } from "./experiment.ts";
+import { livenessGoalOf } from "./liveness.ts";
+import type { ExperimentRow, Target } from "./rows.ts";
+import { stallsRun } from "./stalls.ts";
 
 /** Number of peers in the paper. */
 const peers = 128;

@@ -5,14 +5,14 @@
  * Each run grows a new network from one random seed. Latencies are 10 to 50 ms, drawn for each packet. All options are
  * the defaults. No messages are published, because their traffic would only give earlier signs of life.
  */
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { messageBytes } from "../../../src/sim/message-bytes.js";
-import type { Progress, Values } from "./broadcast.js";
-import { Opinions } from "./opinions.js";
-import type { Goal } from "./rows.js";
-import { ExperimentWorld, type WorldOptions, type WorldPeer } from "./world.js";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { messageBytes } from "../../../src/sim/message-bytes.ts";
+import type { Progress, Values } from "./broadcast.ts";
+import { Opinions } from "./opinions.ts";
+import type { Goal } from "./rows.ts";
+import { ExperimentWorld, type WorldOptions, type WorldPeer } from "./world.ts";
 
 /** The goals of the figures. */
 export function livenessGoalOf(figure: string): Goal {

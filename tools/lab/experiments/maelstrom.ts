@@ -10,13 +10,13 @@
  * In addition, the time until the last peer had each message is measured. Maelstrom tells its peers their neighbors.
  * Our peers find each other before the clock starts.
  */
-import type { PeerTuning } from "../../../src/protocol/core/config.js";
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import type { Panel } from "../picture/picture.js";
-import type { Progress, Values } from "./broadcast.js";
-import { type Experiment, rowsOf, runsOf, valuesOf } from "./experiment.js";
-import { type ExperimentRow, quantile, type Target } from "./rows.js";
-import { ExperimentWorld, type Spread } from "./world.js";
+import type { PeerTuning } from "../../../src/protocol/core/config.ts";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import type { Panel } from "../picture/picture.ts";
+import type { Progress, Values } from "./broadcast.ts";
+import { type Experiment, rowsOf, runsOf, valuesOf } from "./experiment.ts";
+import { type ExperimentRow, quantile, type Target } from "./rows.ts";
+import { ExperimentWorld, type Spread } from "./world.ts";
 
 const peersOfChallenge = 25;
 const latencyMs = 100;

@@ -1,6 +1,6 @@
 /** Records the opinions of many peers about each other: the number of known peers, and those considered dead. */
-import type { PeerId } from "../../../src/protocol/core/model/identity.js";
-import type { PeerEvent } from "../../../src/protocol/core/peer-events.js";
+import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { PeerEvent } from "../../../src/protocol/core/peer-events.ts";
 
 /** A change of a peer's opinion about another peer. */
 export interface Verdict {

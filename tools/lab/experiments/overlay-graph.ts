@@ -2,8 +2,8 @@
  * The overlay as a graph, with the measures of papers on overlays: clustering, shortest paths, degrees, and the reach
  * of a flood after a crash.
  */
-import { type Random, sample } from "../../../src/protocol/core/random.js";
-import type { ExperimentWorld } from "./world.js";
+import { type Random, sample } from "../../../src/protocol/core/random.ts";
+import type { ExperimentWorld } from "./world.ts";
 
 /** The neighbors of each peer, by number. Both sides know each link. */
 export type Graph = readonly (readonly number[])[];

@@ -7,13 +7,13 @@
  * The paper has curves and few numbers. Its text says that with one sender, nothing is redundant once the tree exists.
  * It compares with a flood over the same links, so a flood on our overlay is measured, too.
  */
-import { seededRandom } from "../../../src/protocol/core/random.js";
-import type { Panel } from "../picture/picture.js";
-import { crashRun, goalOf, leastToTalk, type Progress, steadyRun, type Values } from "./broadcast.js";
-import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.js";
-import { floodFrom, graphOf } from "./overlay-graph.js";
-import { type ExperimentRow, mean, type Target } from "./rows.js";
-import type { ExperimentWorld } from "./world.js";
+import { seededRandom } from "../../../src/protocol/core/random.ts";
+import type { Panel } from "../picture/picture.ts";
+import { crashRun, goalOf, leastToTalk, type Progress, steadyRun, type Values } from "./broadcast.ts";
+import { type Experiment, rowsOf, runsOf, sizesOf, valuesOf } from "./experiment.ts";
+import { floodFrom, graphOf } from "./overlay-graph.ts";
+import { type ExperimentRow, mean, type Target } from "./rows.ts";
+import type { ExperimentWorld } from "./world.ts";
 
 const source = "Leitão, Pereira, Rodrigues, SRDS 2007, section 4, 10,000 peers";
 const crashes = ["50%", "80%", "90%", "95%"];

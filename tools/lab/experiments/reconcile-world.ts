@@ -3,33 +3,33 @@
  * and no member list.
  */
 
-import { AntiEntropy, type AntiEntropyEvent } from "../../../src/protocol/core/anti-entropy/anti-entropy.js";
-import { noDigests } from "../../../src/protocol/core/anti-entropy/digest-index.js";
-import type { ComponentContext } from "../../../src/protocol/core/component.js";
+import { AntiEntropy, type AntiEntropyEvent } from "../../../src/protocol/core/anti-entropy/anti-entropy.ts";
+import { noDigests } from "../../../src/protocol/core/anti-entropy/digest-index.ts";
+import type { ComponentContext } from "../../../src/protocol/core/component.ts";
 import {
   type HistoryConfig,
   type HistoryLimits,
   peerDefaults,
   type ReconcileConfig,
-} from "../../../src/protocol/core/config.js";
-import type { LinkId } from "../../../src/protocol/core/effects.js";
-import { Gaps, type GapsEvent } from "../../../src/protocol/core/history/gaps.js";
-import { History } from "../../../src/protocol/core/history/history.js";
-import { Inventory } from "../../../src/protocol/core/history/inventory.js";
-import { RepairFetcher } from "../../../src/protocol/core/history/repair-fetcher.js";
-import { RepairSender, type RepairSenderEvent } from "../../../src/protocol/core/history/repair-sender.js";
-import { Sequencer } from "../../../src/protocol/core/history/sequencer.js";
-import type { Address } from "../../../src/protocol/core/model/address.js";
-import type { Batch } from "../../../src/protocol/core/model/batch.js";
-import { type Neighbor, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import type { Gap } from "../../../src/protocol/core/peer-events.js";
-import { Plumtree, type PlumtreeEvent } from "../../../src/protocol/core/plumtree/plumtree.js";
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import { Timers } from "../../../src/protocol/core/timing/timers.js";
-import { createTiming } from "../../../src/protocol/core/timing/timing.js";
-import type { Writable } from "../../../src/protocol/core/writable.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.js";
+} from "../../../src/protocol/core/config.ts";
+import type { LinkId } from "../../../src/protocol/core/effects.ts";
+import { Gaps, type GapsEvent } from "../../../src/protocol/core/history/gaps.ts";
+import { History } from "../../../src/protocol/core/history/history.ts";
+import { Inventory } from "../../../src/protocol/core/history/inventory.ts";
+import { RepairFetcher } from "../../../src/protocol/core/history/repair-fetcher.ts";
+import { RepairSender, type RepairSenderEvent } from "../../../src/protocol/core/history/repair-sender.ts";
+import { Sequencer } from "../../../src/protocol/core/history/sequencer.ts";
+import type { Address } from "../../../src/protocol/core/model/address.ts";
+import type { Batch } from "../../../src/protocol/core/model/batch.ts";
+import { type Neighbor, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import type { Gap } from "../../../src/protocol/core/peer-events.ts";
+import { Plumtree, type PlumtreeEvent } from "../../../src/protocol/core/plumtree/plumtree.ts";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import { Timers } from "../../../src/protocol/core/timing/timers.ts";
+import { createTiming } from "../../../src/protocol/core/timing/timing.ts";
+import type { Writable } from "../../../src/protocol/core/writable.ts";
+import { encodeNative, NativeReader, nativePreamble } from "../../../src/protocol/wire/native.ts";
 
 /** Limits and intervals that differ from the defaults. */
 export interface WorldOptions {

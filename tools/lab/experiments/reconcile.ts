@@ -3,13 +3,13 @@
  *
  * The peers have only histories and reconciliation, on a link with 20 ms latency.
  */
-import { type Batch, NewBatch } from "../../../src/protocol/core/model/batch.js";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
-import { encodeNative } from "../../../src/protocol/wire/native.js";
-import type { Values } from "./broadcast.js";
-import { ReconcileWorld } from "./reconcile-world.js";
-import type { Goal } from "./rows.js";
+import { type Batch, NewBatch } from "../../../src/protocol/core/model/batch.ts";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.ts";
+import { encodeNative } from "../../../src/protocol/wire/native.ts";
+import type { Values } from "./broadcast.ts";
+import { ReconcileWorld } from "./reconcile-world.ts";
+import type { Goal } from "./rows.ts";
 
 const latencyMs = 20;
 const payloadBytes = 256;

@@ -1,12 +1,12 @@
 /** All experiments, by name. */
-import { broadcastExperiment, livenessExperiment, reconcileExperiment } from "./claims.js";
-import { demersExperiment } from "./demers.js";
-import type { Experiment } from "./experiment.js";
-import { gossipsubExperiment } from "./gossipsub.js";
-import { hyparviewExperiment } from "./hyparview.js";
-import { lifeguardExperiment } from "./lifeguard.js";
-import { maelstromExperiment } from "./maelstrom.js";
-import { plumtreeExperiment } from "./plumtree.js";
+import { broadcastExperiment, livenessExperiment, reconcileExperiment } from "./claims.ts";
+import { demersExperiment } from "./demers.ts";
+import type { Experiment } from "./experiment.ts";
+import { gossipsubExperiment } from "./gossipsub.ts";
+import { hyparviewExperiment } from "./hyparview.ts";
+import { lifeguardExperiment } from "./lifeguard.ts";
+import { maelstromExperiment } from "./maelstrom.ts";
+import { plumtreeExperiment } from "./plumtree.ts";
 
 /** Experiments that reproduce published figures come first. */
 export const experiments: readonly Experiment[] = [

@@ -7,14 +7,14 @@
  * go out after the stall. A Node.js process stalls as a whole (`frozen`): its timers are late, and come first
  * afterwards.
  */
-import { joinAddress } from "../../../src/protocol/core/model/address.js";
-import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.js";
-import { VirtualNetwork } from "../../../src/sim/network.js";
-import type { VirtualProcess } from "../../../src/sim/process.js";
-import type { Progress, Values } from "./broadcast.js";
-import { Opinions } from "./opinions.js";
-import { SwimCore, type SwimMessage } from "./swim.js";
-import { ExperimentWorld } from "./world.js";
+import { joinAddress } from "../../../src/protocol/core/model/address.ts";
+import { type Random, sample, seededRandom } from "../../../src/protocol/core/random.ts";
+import { VirtualNetwork } from "../../../src/sim/network.ts";
+import type { VirtualProcess } from "../../../src/sim/process.ts";
+import type { Progress, Values } from "./broadcast.ts";
+import { Opinions } from "./opinions.ts";
+import { SwimCore, type SwimMessage } from "./swim.ts";
+import { ExperimentWorld } from "./world.ts";
 
 /** How a process stalls. */
 export type StallKind = "blocked" | "frozen";

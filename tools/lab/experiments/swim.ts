@@ -6,8 +6,8 @@
  * Lifeguard's extensions, probes over TCP and the periodic exchange of whole states are left out. Peers are numbers,
  * know all others from the start, and send datagrams.
  */
-import type { Core } from "../../../src/protocol/core/effects.js";
-import type { Random } from "../../../src/protocol/core/random.js";
+import type { Core } from "../../../src/protocol/core/effects.ts";
+import type { Random } from "../../../src/protocol/core/random.ts";
 
 /** Parameters. Times are in milliseconds. */
 export const swimDefaults = {

@@ -1,18 +1,18 @@
 /** A simulated network for experiments. It runs the same cores as real peers, and counts their messages. */
 
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
-import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
-import type { Batch } from "../../../src/protocol/core/model/batch.js";
-import { type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../src/protocol/core/model/message.js";
-import { PeerCore } from "../../../src/protocol/core/peer-core.js";
-import type { PeerEvent } from "../../../src/protocol/core/peer-events.js";
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.js";
-import { virtualClassicSide } from "../../../src/sim/classic-side.js";
-import { VirtualNetwork } from "../../../src/sim/network.js";
-import type { VirtualProcess } from "../../../src/sim/process.js";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.ts";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.ts";
+import type { Batch } from "../../../src/protocol/core/model/batch.ts";
+import { type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../src/protocol/core/model/message.ts";
+import { PeerCore } from "../../../src/protocol/core/peer-core.ts";
+import type { PeerEvent } from "../../../src/protocol/core/peer-events.ts";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.ts";
+import { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import { VirtualNetwork } from "../../../src/sim/network.ts";
+import type { VirtualProcess } from "../../../src/sim/process.ts";
 
 /** How far a message has spread. */
 export interface Spread {

@@ -1,13 +1,13 @@
 /** `npm run lab -- fleet`: runs a simulated fleet, and prints its figures. */
 import { Command, InvalidArgumentError, Option } from "commander";
-import { coresValue, costValue } from "../../../src/operate/cli/commands/sim/processor-options.js";
-import { exitFailed, exitFine } from "../../../src/operate/cli/exit-codes.js";
-import { countValue, durationValue, latencyValue } from "../../../src/operate/cli/options/values.js";
-import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
-import type { ProcessorModel } from "../../../src/sim/processors/model.js";
-import { type FleetOptions, type FleetReport, runFleet } from "./fleet.js";
-import { type Kind, kinds } from "./load.js";
-import type { Span } from "./report.js";
+import { coresValue, costValue } from "../../../src/operate/cli/commands/sim/processor-options.ts";
+import { exitFailed, exitFine } from "../../../src/operate/cli/exit-codes.ts";
+import { countValue, durationValue, latencyValue } from "../../../src/operate/cli/options/values.ts";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.ts";
+import type { ProcessorModel } from "../../../src/sim/processors/model.ts";
+import { type FleetOptions, type FleetReport, runFleet } from "./fleet.ts";
+import { type Kind, kinds } from "./load.ts";
+import type { Span } from "./report.ts";
 
 interface Flags extends Omit<FleetOptions, "processors"> {
   readonly cores: ProcessorModel["cores"];

@@ -1,7 +1,7 @@
 /** A simulated fleet: all peers start together, and as soon as all know each other, they run a typical service load. */
-import { type Call, type Kind, kinds, Load } from "./load.js";
-import { type Links, linksOf, type Sample, type Span, spanOf } from "./report.js";
-import { FleetWorld, noCounts, type WorldOptions } from "./world.js";
+import { type Call, type Kind, kinds, Load } from "./load.ts";
+import { type Links, linksOf, type Sample, type Span, spanOf } from "./report.ts";
+import { FleetWorld, noCounts, type WorldOptions } from "./world.ts";
 
 /** Options of a fleet. Times are virtual milliseconds. */
 export interface FleetOptions extends Pick<WorldOptions, "peers" | "processors"> {

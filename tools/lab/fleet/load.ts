@@ -1,6 +1,6 @@
 /** Generates a fleet's load through the public API, and records the outcomes. */
-import type { Random } from "../../../src/protocol/core/random.js";
-import type { VirtualPeer } from "../../../src/sim/virtual-peer.js";
+import type { Random } from "../../../src/protocol/core/random.ts";
+import type { VirtualPeer } from "../../../src/sim/virtual-peer.ts";
 
 type Peer = VirtualPeer["peer"];
 

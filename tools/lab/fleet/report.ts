@@ -1,7 +1,7 @@
 /** The figures of a simulated fleet. */
-import type { VirtualPeer } from "../../../src/sim/virtual-peer.js";
-import { type Call, isResponder } from "./load.js";
-import type { Counts } from "./world.js";
+import type { VirtualPeer } from "../../../src/sim/virtual-peer.ts";
+import { type Call, isResponder } from "./load.ts";
+import type { Counts } from "./world.ts";
 
 /** What happened within a span of time. Counts are those of the whole fleet. */
 export interface Span extends Omit<Counts, "busyMs" | "upkeepMs" | "upkeepFrames"> {

@@ -1,16 +1,16 @@
 /** The peers of a fleet on a virtual network with simulated CPUs, and the counts of their work. */
 
-import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.js";
-import { type Address, joinAddress } from "../../../src/protocol/core/model/address.js";
-import { parsePeerId } from "../../../src/protocol/core/model/identity.js";
-import { type Random, seededRandom } from "../../../src/protocol/core/random.js";
-import { virtualClassicSide } from "../../../src/sim/classic-side.js";
-import { messageBytes } from "../../../src/sim/message-bytes.js";
-import { VirtualNetwork } from "../../../src/sim/network.js";
-import type { LatencyRange } from "../../../src/sim/paths.js";
-import type { ProcessorModel } from "../../../src/sim/processors/model.js";
-import { type AnyMessage, VirtualPeer } from "../../../src/sim/virtual-peer.js";
-import { isLoadTopic } from "./load.js";
+import { type PeerTuning, peerConfig } from "../../../src/protocol/core/config.ts";
+import { type Address, joinAddress } from "../../../src/protocol/core/model/address.ts";
+import { parsePeerId } from "../../../src/protocol/core/model/identity.ts";
+import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
+import { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import { messageBytes } from "../../../src/sim/message-bytes.ts";
+import { VirtualNetwork } from "../../../src/sim/network.ts";
+import type { LatencyRange } from "../../../src/sim/paths.ts";
+import type { ProcessorModel } from "../../../src/sim/processors/model.ts";
+import { type AnyMessage, VirtualPeer } from "../../../src/sim/virtual-peer.ts";
+import { isLoadTopic } from "./load.ts";
 
 /** The peers and their machines. */
 export interface WorldOptions {

@@ -1,5 +1,5 @@
 /** Makes SVG elements as text, and estimates the width of texts without a browser. */
-import { escaped } from "../../../src/sim/trace/spacetime-svg.js";
+import { escaped } from "../../../src/sim/trace/spacetime-svg.ts";
 
 /** The value of an attribute. */
 export type AttributeValue = string | number | undefined;

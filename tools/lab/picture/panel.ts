@@ -1,9 +1,9 @@
 /** Draws one chart: its axes, lines, bars and values. */
 import { type ScaleBand, scaleBand, scaleLinear, scaleLog } from "d3-scale";
 import { line } from "d3-shape";
-import { element, figureText, fitted, textElement, widthOf } from "./elements.js";
-import type { NumberAxis, Panel, Series } from "./picture.js";
-import { type Look, lookOf, markAt } from "./styles.js";
+import { element, figureText, fitted, textElement, widthOf } from "./elements.ts";
+import type { NumberAxis, Panel, Series } from "./picture.ts";
+import { type Look, lookOf, markAt } from "./styles.ts";
 
 /** A rectangle of the picture. */
 export interface Box {

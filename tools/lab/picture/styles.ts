@@ -3,8 +3,8 @@
  * colors are from the palette of Okabe and Ito, which color-blind people can distinguish.
  */
 import { type SymbolType, symbol, symbolCircle, symbolDiamond, symbolSquare, symbolTriangle } from "d3-shape";
-import { element } from "./elements.js";
-import type { Series } from "./picture.js";
+import { element } from "./elements.ts";
+import type { Series } from "./picture.ts";
 
 /** The source of a series' values. */
 type Whose = Series["whose"];

@@ -3,10 +3,10 @@
  * need no document, and the elements are text.
  */
 
-import { element, fitted, textElement, widthOf } from "./elements.js";
-import { barMarkup, heightOf, isLying, type Looks, looksOf, panelMarkup } from "./panel.js";
-import type { Picture, Series } from "./picture.js";
-import { hatches, markAt, styleSheet } from "./styles.js";
+import { element, fitted, textElement, widthOf } from "./elements.ts";
+import { barMarkup, heightOf, isLying, type Looks, looksOf, panelMarkup } from "./panel.ts";
+import type { Picture, Series } from "./picture.ts";
+import { hatches, markAt, styleSheet } from "./styles.ts";
 
 const width = 960;
 const margin = 24;

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { faultOf, type NumberField } from "./job-numbers.js";
-import type { QueueProps } from "./queue-state.js";
+import { faultOf, type NumberField } from "./job-numbers.ts";
+import type { QueueProps } from "./queue-state.ts";
 
 /** The form for a new job. It keeps its values unless the job is known to have been added. */
 export function AddJobForm({ queue, actionClient, close }: QueueProps & { close(): void }) {

@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
-import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { counted } from "../format.js";
-import { inQueues } from "../state.js";
-import type { QueueProps } from "./queue-state.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { counted } from "../format.ts";
+import { inQueues } from "../state.ts";
+import type { QueueProps } from "./queue-state.ts";
 
 /** Deletes a queue without workers after confirmation, and returns to the list of queues. */
 export function DeleteButton({

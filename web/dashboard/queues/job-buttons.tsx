@@ -1,7 +1,7 @@
-import type { JobAnswer } from "../../../src/operate/http/schemas.js";
-import { handlerGoesOn, type JobAction } from "../action-client.js";
-import { printableText } from "../escapes.js";
-import type { QueueProps } from "./queue-state.js";
+import type { JobAnswer } from "../../../src/operate/http/schemas.ts";
+import { handlerGoesOn, type JobAction } from "../action-client.ts";
+import { printableText } from "../escapes.ts";
+import type { QueueProps } from "./queue-state.ts";
 
 /** The actions that a job's state allows. */
 export function JobButtons({ job, queue, actionClient }: QueueProps & { readonly job: JobAnswer }) {

@@ -2,7 +2,7 @@
  * Says what has become of a job that a queue no longer has. The queue itself keeps no trace that tells a completed job
  * from a removed one, so this uses what the page has seen and done.
  */
-import type { JobAnswer } from "../../../src/operate/http/schemas.js";
+import type { JobAnswer } from "../../../src/operate/http/schemas.ts";
 
 type Action = "retry" | "promote" | "remove";
 

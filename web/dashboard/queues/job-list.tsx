@@ -1,15 +1,15 @@
 import { useEffect, useState } from "preact/hooks";
-import type { JobAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
-import { purgeRemark } from "../action-client.js";
-import { printableText } from "../escapes.js";
-import { counted, formatNumber } from "../format.js";
-import { type Listing, listings, queueLink } from "../place.js";
-import { inQueues } from "../state.js";
-import { JobRow } from "./job-row.js";
-import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.js";
-import type { QueueProps } from "./queue-state.js";
-import { ScheduleList } from "./schedule-list.js";
-import { useAnswer } from "./use-answer.js";
+import type { JobAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import { purgeRemark } from "../action-client.ts";
+import { printableText } from "../escapes.ts";
+import { counted, formatNumber } from "../format.ts";
+import { type Listing, listings, queueLink } from "../place.ts";
+import { inQueues } from "../state.ts";
+import { JobRow } from "./job-row.tsx";
+import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.tsx";
+import type { QueueProps } from "./queue-state.ts";
+import { ScheduleList } from "./schedule-list.tsx";
+import { useAnswer } from "./use-answer.ts";
 
 type State = JobAnswer["state"];
 type ListProps = QueueProps & { readonly status: QueueStatusAnswer };

@@ -1,5 +1,5 @@
 /** Reads the numbers of the form for a new job. The endpoint would refuse them in other units and by other names. */
-import { formatNumber } from "../format.js";
+import { formatNumber } from "../format.ts";
 
 /** The limits are those of `queue.add`. */
 const fields = {

@@ -1,9 +1,9 @@
 import { useEffect, useState } from "preact/hooks";
-import type { JobAnswer, JobPayloadAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { formOf, shownValue } from "../reader.js";
-import type { QueueProps } from "./queue-state.js";
-import { useAnswer } from "./use-answer.js";
+import type { JobAnswer, JobPayloadAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { formOf, shownValue } from "../reader.tsx";
+import type { QueueProps } from "./queue-state.ts";
+import { useAnswer } from "./use-answer.ts";
 
 const restMs = 60_000;
 

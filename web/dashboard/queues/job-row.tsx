@@ -1,12 +1,12 @@
-import type { JobAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { startOf } from "../format.js";
-import { queueLink } from "../place.js";
-import { inQueues } from "../state.js";
-import { JobButtons } from "./job-buttons.js";
-import { attemptsText, durationText, timeText } from "./job-text.js";
-import { peerName } from "./peer-link.js";
-import type { QueueProps } from "./queue-state.js";
+import type { JobAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { startOf } from "../format.ts";
+import { queueLink } from "../place.ts";
+import { inQueues } from "../state.ts";
+import { JobButtons } from "./job-buttons.tsx";
+import { attemptsText, durationText, timeText } from "./job-text.ts";
+import { peerName } from "./peer-link.tsx";
+import type { QueueProps } from "./queue-state.ts";
 
 /** One job of a list, with a link to its own view. */
 export function JobRow(props: QueueProps & { readonly job: JobAnswer }) {

@@ -1,7 +1,7 @@
 /** Formats a job's times and attempts. */
-import type { JobAnswer } from "../../../src/operate/http/schemas.js";
-import { counted, formatDuration, formatLatency, formatNumber } from "../format.js";
-import { now } from "../now.js";
+import type { JobAnswer } from "../../../src/operate/http/schemas.ts";
+import { counted, formatDuration, formatLatency, formatNumber } from "../format.ts";
+import { now } from "../now.ts";
 
 /** BullMQ's applications say "forever" with a huge number. */
 const shownAttemptsMax = 1_000_000;

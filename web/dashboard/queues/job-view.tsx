@@ -1,19 +1,19 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { JobDetailsAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { counted } from "../format.js";
-import { queueLink } from "../place.js";
-import { inQueues } from "../state.js";
-import { indentedJson } from "./indented-json.js";
-import { JobButtons } from "./job-buttons.js";
-import { fateOf } from "./job-fate.js";
-import { JobPayload } from "./job-payload.js";
-import { attemptsText, durationText, relativeTime } from "./job-text.js";
-import { PeerLink } from "./peer-link.js";
-import { type QueueProps, queues } from "./queue-state.js";
-import { Troubles } from "./queue-troubles.js";
-import { useAnswer } from "./use-answer.js";
+import type { JobDetailsAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { counted } from "../format.ts";
+import { queueLink } from "../place.ts";
+import { inQueues } from "../state.ts";
+import { indentedJson } from "./indented-json.ts";
+import { JobButtons } from "./job-buttons.tsx";
+import { fateOf } from "./job-fate.ts";
+import { JobPayload } from "./job-payload.tsx";
+import { attemptsText, durationText, relativeTime } from "./job-text.ts";
+import { PeerLink } from "./peer-link.tsx";
+import { type QueueProps, queues } from "./queue-state.ts";
+import { Troubles } from "./queue-troubles.tsx";
+import { useAnswer } from "./use-answer.ts";
 
 /** As in src/durable/queue/model/records.ts. */
 const storedErrorMax = 1_000;

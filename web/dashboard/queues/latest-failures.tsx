@@ -1,10 +1,10 @@
 import { useEffect } from "preact/hooks";
-import type { JobsAnswer, QueueAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
-import type { Endpoint } from "../endpoint.js";
-import { printableText } from "../escapes.js";
-import { queueLink } from "../place.js";
-import { attemptsText, timeText } from "./job-text.js";
-import { useAnswer } from "./use-answer.js";
+import type { JobsAnswer, QueueAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { printableText } from "../escapes.ts";
+import { queueLink } from "../place.ts";
+import { attemptsText, timeText } from "./job-text.ts";
+import { useAnswer } from "./use-answer.ts";
 
 /** The number of queues shown for each of the two states. Each costs requests, and the table has the counts of all. */
 const queuesMax = 3;

@@ -1,9 +1,9 @@
 /** What the lists of jobs and of schedules have in common. */
 import type { ComponentChildren } from "preact";
-import { printableText } from "../escapes.js";
-import { formatNumber } from "../format.js";
-import type { Listing } from "../place.js";
-import { inQueues } from "../state.js";
+import { printableText } from "../escapes.ts";
+import { formatNumber } from "../format.ts";
+import type { Listing } from "../place.ts";
+import { inQueues } from "../state.ts";
 
 /** The items on a page. */
 export const pageSize = 20;

@@ -1,10 +1,10 @@
-import type { PeerRef } from "../../../src/operate/http/schemas.js";
-import { keyOf } from "../../graph/picture.js";
-import { open } from "../action-client.js";
-import { printableText } from "../escapes.js";
-import { shortIdOf } from "../incidents.js";
-import { nameOf } from "../state.js";
-import { localNameOf } from "./surveyed.js";
+import type { PeerRef } from "../../../src/operate/http/schemas.ts";
+import { keyOf } from "../../graph/picture.ts";
+import { open } from "../action-client.ts";
+import { printableText } from "../escapes.ts";
+import { shortIdOf } from "../incidents.ts";
+import { nameOf } from "../state.ts";
+import { localNameOf } from "./surveyed.ts";
 
 /** The name of a replica or a worker. Of one that the member list has forgotten, only the id is known. */
 export function peerName(peer: PeerRef): string {

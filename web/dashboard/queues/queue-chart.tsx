@@ -1,11 +1,11 @@
 import type { ComponentChildren } from "preact";
-import type { QueueHistoryAnswer } from "../../../src/operate/http/schemas.js";
-import { counted, formatNumber, formatTime } from "../format.js";
-import { queueLink } from "../place.js";
-import { inQueues } from "../state.js";
-import { peerName } from "./peer-link.js";
-import type { QueueProps } from "./queue-state.js";
-import { useAnswer } from "./use-answer.js";
+import type { QueueHistoryAnswer } from "../../../src/operate/http/schemas.ts";
+import { counted, formatNumber, formatTime } from "../format.ts";
+import { queueLink } from "../place.ts";
+import { inQueues } from "../state.ts";
+import { peerName } from "./peer-link.tsx";
+import type { QueueProps } from "./queue-state.ts";
+import { useAnswer } from "./use-answer.ts";
 
 type Step = QueueHistoryAnswer["steps"][number];
 type Series = Exclude<keyof Step, "at">;

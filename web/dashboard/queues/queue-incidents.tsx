@@ -1,13 +1,13 @@
 import { computed } from "@preact/signals";
-import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
-import type { Endpoint } from "../endpoint.js";
-import { printableText } from "../escapes.js";
-import { counted } from "../format.js";
-import { queueLink } from "../place.js";
-import { isRetrying, LatestFailures } from "./latest-failures.js";
-import { queues } from "./queue-state.js";
-import { Troubles } from "./queue-troubles.js";
-import { missingVoterCount } from "./queue-voters.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { printableText } from "../escapes.ts";
+import { counted } from "../format.ts";
+import { queueLink } from "../place.ts";
+import { isRetrying, LatestFailures } from "./latest-failures.tsx";
+import { queues } from "./queue-state.ts";
+import { Troubles } from "./queue-troubles.tsx";
+import { missingVoterCount } from "./queue-voters.tsx";
 
 /** Whether all queues are known to be fine. Until they have answered, the page must not say that all is well. */
 export const areQueuesFine = computed(

@@ -1,19 +1,19 @@
 import { useRef, useState } from "preact/hooks";
-import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
-import { ActionButton } from "../actions-view.js";
-import { printableText } from "../escapes.js";
-import { formatDuration, formatNumber, formatRate } from "../format.js";
-import { queueLink } from "../place.js";
-import { inQueues } from "../state.js";
-import { AddJobForm } from "./add-job-form.js";
-import { DeleteButton } from "./delete-button.js";
-import { JobList } from "./job-list.js";
-import { QueueChart } from "./queue-chart.js";
-import { type QueueProps, queues } from "./queue-state.js";
-import { Troubles } from "./queue-troubles.js";
-import { QueueWarnings } from "./queue-warnings.js";
-import { Replicas } from "./replicas.js";
-import { leaderOf, localNameOf } from "./surveyed.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import { ActionButton } from "../actions-view.tsx";
+import { printableText } from "../escapes.ts";
+import { formatDuration, formatNumber, formatRate } from "../format.ts";
+import { queueLink } from "../place.ts";
+import { inQueues } from "../state.ts";
+import { AddJobForm } from "./add-job-form.tsx";
+import { DeleteButton } from "./delete-button.tsx";
+import { JobList } from "./job-list.tsx";
+import { QueueChart } from "./queue-chart.tsx";
+import { type QueueProps, queues } from "./queue-state.ts";
+import { Troubles } from "./queue-troubles.tsx";
+import { QueueWarnings } from "./queue-warnings.tsx";
+import { Replicas } from "./replicas.tsx";
+import { leaderOf, localNameOf } from "./surveyed.ts";
 
 /** One queue: its figures, its chart, its replicas and its jobs. */
 export function QueuePage(props: QueueProps) {

@@ -1,9 +1,9 @@
 /** The status of all queues. */
 import { signal } from "@preact/signals";
-import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
-import type { ActionClient } from "../action-client.js";
-import type { Endpoint } from "../endpoint.js";
-import { Survey, useSurvey } from "./surveyed.js";
+import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import type { ActionClient } from "../action-client.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { Survey, useSurvey } from "./surveyed.ts";
 
 /** What the components of one queue need. */
 export interface QueueProps {

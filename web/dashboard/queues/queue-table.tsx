@@ -1,14 +1,14 @@
 import { signal } from "@preact/signals";
-import type { QueueAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.js";
-import type { Endpoint } from "../endpoint.js";
-import { printableText } from "../escapes.js";
-import { counted, formatDuration, formatNumber, formatRate } from "../format.js";
-import { type QueuePlace, queueLink } from "../place.js";
-import { inQueues } from "../state.js";
-import { LatestFailures } from "./latest-failures.js";
-import { queues } from "./queue-state.js";
-import { Troubles } from "./queue-troubles.js";
-import { QueueWarnings } from "./queue-warnings.js";
+import type { QueueAnswer, QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { printableText } from "../escapes.ts";
+import { counted, formatDuration, formatNumber, formatRate } from "../format.ts";
+import { type QueuePlace, queueLink } from "../place.ts";
+import { inQueues } from "../state.ts";
+import { LatestFailures } from "./latest-failures.tsx";
+import { queues } from "./queue-state.ts";
+import { Troubles } from "./queue-troubles.tsx";
+import { QueueWarnings } from "./queue-warnings.tsx";
 
 /** More troubles would push the table off the screen. */
 const troublesMax = 2;

@@ -1,6 +1,6 @@
-import { printableText } from "../escapes.js";
-import { queueLink, storeLink } from "../place.js";
-import type { NamedTrouble } from "./surveyed.js";
+import { printableText } from "../escapes.ts";
+import { queueLink, storeLink } from "../place.ts";
+import type { NamedTrouble } from "./surveyed.ts";
 
 const byUrgency = [
   "damaged-file",

@@ -1,7 +1,7 @@
-import type { ReplicationAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { counted } from "../format.js";
-import { PeerLink } from "./peer-link.js";
+import type { ReplicationAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { counted } from "../format.ts";
+import { PeerLink } from "./peer-link.tsx";
 
 type Voting = NonNullable<ReplicationAnswer["voting"]>;
 

@@ -1,8 +1,8 @@
-import type { QueueStatusAnswer, StoreStatusAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { counted } from "../format.js";
-import { missingVoterCount } from "./queue-voters.js";
-import type { Surveyed } from "./surveyed.js";
+import type { QueueStatusAnswer, StoreStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { counted } from "../format.ts";
+import { missingVoterCount } from "./queue-voters.tsx";
+import type { Surveyed } from "./surveyed.ts";
 
 /** As in the alert HearsayQueueAlmostFull. */
 const almostFull = 0.8;

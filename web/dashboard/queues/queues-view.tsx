@@ -1,12 +1,12 @@
 import { useEffect, useMemo, useRef } from "preact/hooks";
-import { ActionClient } from "../action-client.js";
-import type { Endpoint } from "../endpoint.js";
-import { printableText } from "../escapes.js";
-import { inQueues } from "../state.js";
-import { JobView } from "./job-view.js";
-import { QueuePage } from "./queue-page.js";
-import { changeCount, queues, useQueues } from "./queue-state.js";
-import { QueueTable } from "./queue-table.js";
+import { ActionClient } from "../action-client.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { printableText } from "../escapes.ts";
+import { inQueues } from "../state.ts";
+import { JobView } from "./job-view.tsx";
+import { QueuePage } from "./queue-page.tsx";
+import { changeCount, queues, useQueues } from "./queue-state.ts";
+import { QueueTable } from "./queue-table.tsx";
 
 /** The Queues tab: all durable queues of the network, one of them, or one job. */
 export function QueuesView({ endpoint }: { readonly endpoint: Endpoint }) {

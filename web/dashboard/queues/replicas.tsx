@@ -1,9 +1,9 @@
 import type { ComponentChildren } from "preact";
-import type { ReplicationAnswer } from "../../../src/operate/http/schemas.js";
-import { keyOf } from "../../graph/picture.js";
-import { counted } from "../format.js";
-import { PeerLink } from "./peer-link.js";
-import { QueueVoters, servicesSuffix } from "./queue-voters.js";
+import type { ReplicationAnswer } from "../../../src/operate/http/schemas.ts";
+import { keyOf } from "../../graph/picture.ts";
+import { counted } from "../format.ts";
+import { PeerLink } from "./peer-link.tsx";
+import { QueueVoters, servicesSuffix } from "./queue-voters.tsx";
 
 /** The replicas and voters of a queue or store. Without a current status, there is no leader to list them. */
 export function Replicas({

@@ -1,10 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
-import type { SchedulesAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { relativeTime } from "./job-text.js";
-import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.js";
-import type { QueueProps } from "./queue-state.js";
-import { useAnswer } from "./use-answer.js";
+import type { SchedulesAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { relativeTime } from "./job-text.ts";
+import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.tsx";
+import type { QueueProps } from "./queue-state.ts";
+import { useAnswer } from "./use-answer.ts";
 
 const restMs = 5_000;
 const units = [

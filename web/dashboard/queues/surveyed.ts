@@ -1,12 +1,12 @@
 /** Follows the status of all queues, or of all stores, for every view that shows some of it. */
 import { computed, type Signal, signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { PeerRef, QueueAnswer, ReplicationAnswer } from "../../../src/operate/http/schemas.js";
-import { isEnded, statusOf } from "../../graph/picture.js";
-import type { Endpoint } from "../endpoint.js";
-import { counted, formatNumber } from "../format.js";
-import { Poller } from "../poller.js";
-import { connection, directory, ending, network } from "../state.js";
+import type { PeerRef, QueueAnswer, ReplicationAnswer } from "../../../src/operate/http/schemas.ts";
+import { isEnded, statusOf } from "../../graph/picture.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { counted, formatNumber } from "../format.ts";
+import { Poller } from "../poller.ts";
+import { connection, directory, ending, network } from "../state.ts";
 
 const pace = { soonMs: 0, restMs: 2_200 };
 

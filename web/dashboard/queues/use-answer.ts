@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Endpoint, Query, RequestError } from "../endpoint.js";
-import { Poller } from "../poller.js";
-import { changeCount } from "./queue-state.js";
+import type { Endpoint, Query, RequestError } from "../endpoint.ts";
+import { Poller } from "../poller.ts";
+import { changeCount } from "./queue-state.ts";
 
 /** The latest response of a route. Its strings are exact, so show them with `printableText`. */
 export interface Reading<Answer> {

@@ -1,12 +1,12 @@
 import { useState } from "preact/hooks";
-import type { StoreKeysAnswer, StoreValueAnswer } from "../../../src/operate/http/schemas.js";
-import type { Endpoint } from "../endpoint.js";
-import { printableText } from "../escapes.js";
-import { formatBytes, formatDuration } from "../format.js";
-import { ListNotice, pageSize } from "../queues/list-parts.js";
-import { useAnswer } from "../queues/use-answer.js";
-import { read } from "../reader.js";
-import { inStores } from "../state.js";
+import type { StoreKeysAnswer, StoreValueAnswer } from "../../../src/operate/http/schemas.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { printableText } from "../escapes.ts";
+import { formatBytes, formatDuration } from "../format.ts";
+import { ListNotice, pageSize } from "../queues/list-parts.tsx";
+import { useAnswer } from "../queues/use-answer.ts";
+import { read } from "../reader.tsx";
+import { inStores } from "../state.ts";
 
 interface StoreProps {
   readonly store: string;

@@ -1,14 +1,14 @@
 import { useRef } from "preact/hooks";
-import type { StoreStatusAnswer } from "../../../src/operate/http/schemas.js";
-import type { Endpoint } from "../endpoint.js";
-import { printableText } from "../escapes.js";
-import { formatBytes, formatNumber } from "../format.js";
-import { storeLink } from "../place.js";
-import { Troubles } from "../queues/queue-troubles.js";
-import { QueueWarnings } from "../queues/queue-warnings.js";
-import { Replicas } from "../queues/replicas.js";
-import { KeyList } from "./key-list.js";
-import { stores } from "./store-state.js";
+import type { StoreStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import type { Endpoint } from "../endpoint.ts";
+import { printableText } from "../escapes.ts";
+import { formatBytes, formatNumber } from "../format.ts";
+import { storeLink } from "../place.ts";
+import { Troubles } from "../queues/queue-troubles.tsx";
+import { QueueWarnings } from "../queues/queue-warnings.tsx";
+import { Replicas } from "../queues/replicas.tsx";
+import { KeyList } from "./key-list.tsx";
+import { stores } from "./store-state.ts";
 
 const figures: readonly (readonly [label: string, valueOf: (status: StoreStatusAnswer) => string])[] = [
   ["Keys", ({ keys }) => formatNumber(keys)],

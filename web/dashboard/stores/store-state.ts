@@ -1,8 +1,8 @@
 /** The status of all key-value stores. */
 import { computed } from "@preact/signals";
-import type { StoreStatusAnswer } from "../../../src/operate/http/schemas.js";
-import { missingVoterCount } from "../queues/queue-voters.js";
-import { Survey } from "../queues/surveyed.js";
+import type { StoreStatusAnswer } from "../../../src/operate/http/schemas.ts";
+import { missingVoterCount } from "../queues/queue-voters.tsx";
+import { Survey } from "../queues/surveyed.ts";
 
 /** The stores. */
 export const stores = new Survey<StoreStatusAnswer>("store");

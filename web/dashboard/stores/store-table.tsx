@@ -1,12 +1,12 @@
-import type { StoreAnswer } from "../../../src/operate/http/schemas.js";
-import { printableText } from "../escapes.js";
-import { counted, formatBytes, formatNumber } from "../format.js";
-import { storeLink } from "../place.js";
-import { PeerLink } from "../queues/peer-link.js";
-import { Troubles } from "../queues/queue-troubles.js";
-import { QueueWarnings } from "../queues/queue-warnings.js";
-import { leaderOf } from "../queues/surveyed.js";
-import { stores } from "./store-state.js";
+import type { StoreAnswer } from "../../../src/operate/http/schemas.ts";
+import { printableText } from "../escapes.ts";
+import { counted, formatBytes, formatNumber } from "../format.ts";
+import { storeLink } from "../place.ts";
+import { PeerLink } from "../queues/peer-link.tsx";
+import { Troubles } from "../queues/queue-troubles.tsx";
+import { QueueWarnings } from "../queues/queue-warnings.tsx";
+import { leaderOf } from "../queues/surveyed.ts";
+import { stores } from "./store-state.ts";
 
 /** More troubles would push the table off the screen. */
 const troublesMax = 2;

@@ -1,11 +1,11 @@
 import { useEffect, useRef } from "preact/hooks";
-import type { Endpoint } from "../endpoint.js";
-import { printableText } from "../escapes.js";
-import { useSurvey } from "../queues/surveyed.js";
-import { inStores } from "../state.js";
-import { StorePage } from "./store-page.js";
-import { stores } from "./store-state.js";
-import { StoreTable } from "./store-table.js";
+import type { Endpoint } from "../endpoint.ts";
+import { printableText } from "../escapes.ts";
+import { useSurvey } from "../queues/surveyed.ts";
+import { inStores } from "../state.ts";
+import { StorePage } from "./store-page.tsx";
+import { stores } from "./store-state.ts";
+import { StoreTable } from "./store-table.tsx";
 
 /** The Stores tab: all key-value stores of the network, or one of them. It changes nothing. */
 export function StoresView({ endpoint }: { readonly endpoint: Endpoint }) {

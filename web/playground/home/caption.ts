@@ -1,4 +1,4 @@
-import type { Moment } from "./live-network.js";
+import type { Moment } from "./live-network.ts";
 
 /** One or two sentences about what has become of the reader's latest action. */
 export function captionOf({ subject, peers, seeds }: Moment): string {

@@ -1,8 +1,8 @@
 /** The classic network on the site's first page. It runs at the reader's pace, and keeps what a picture of it needs. */
-import type { ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.js";
-import type { ClassicMessage } from "../../../src/protocol/core/classic.js";
-import { classicTextOf } from "../../../src/sim/classic-text.js";
-import { ClassicNetwork, type Knowledge } from "../story/classic/network.js";
+import type { ClassicPeerEvent } from "../../../src/protocol/classic/classic-peer-core.ts";
+import type { ClassicMessage } from "../../../src/protocol/core/classic.ts";
+import { classicTextOf } from "../../../src/sim/classic-text.ts";
+import { ClassicNetwork, type Knowledge } from "../story/classic/network.ts";
 
 /** A text on its way. Routine tests and renewals are left out, because they would hide the others. */
 export interface Flight {

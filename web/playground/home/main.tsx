@@ -1,10 +1,10 @@
 /** The live network of the site's first page, which loads this module after its text. `home.css` has its styles. */
 import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { reducedMotion } from "../story/reduced-motion.js";
-import { captionOf } from "./caption.js";
-import { LiveNetwork } from "./live-network.js";
-import { Picture } from "./picture.js";
+import { reducedMotion } from "../story/reduced-motion.ts";
+import { captionOf } from "./caption.ts";
+import { LiveNetwork } from "./live-network.ts";
+import { Picture } from "./picture.tsx";
 
 /** The longest step of the simulation. After a time in a hidden tab, it continues where it was. */
 const stepMaxMs = 250;

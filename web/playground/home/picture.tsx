@@ -1,4 +1,4 @@
-import { type Flight, type Moment, peerCount } from "./live-network.js";
+import { type Flight, type Moment, peerCount } from "./live-network.ts";
 
 type Place = readonly [x: number, y: number];
 

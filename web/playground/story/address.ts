@@ -2,8 +2,8 @@
  * The fragment of the page's address: `#4` is step 4, and `#4.15` is that step after a click on peer 15. `#B` is step B
  * about the classic system, and `#B.2` is that step two frames later.
  */
-import { type ClassicStep, classicSteps } from "./classic/steps.js";
-import { steps } from "./steps.js";
+import { type ClassicStep, classicSteps } from "./classic/steps.ts";
+import { steps } from "./steps.ts";
 
 /** Where the reader is. */
 export interface Place {

@@ -1,12 +1,12 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { currentTheme, onThemeChange, toggleTheme } from "../../graph/theme-choice.js";
-import { classicPlaceOf, fragmentOf, placeOf } from "./address.js";
-import { Chapter } from "./chapter.js";
-import { ClassicChapter } from "./classic/chapter.js";
-import { classicSteps } from "./classic/steps.js";
-import { Ending } from "./ending.js";
-import { Recorder } from "./recorder.js";
-import { steps } from "./steps.js";
+import { currentTheme, onThemeChange, toggleTheme } from "../../graph/theme-choice.ts";
+import { classicPlaceOf, fragmentOf, placeOf } from "./address.ts";
+import { Chapter } from "./chapter.tsx";
+import { ClassicChapter } from "./classic/chapter.tsx";
+import { classicSteps } from "./classic/steps.ts";
+import { Ending } from "./ending.tsx";
+import { Recorder } from "./recorder.ts";
+import { steps } from "./steps.ts";
 
 /** All steps: those about the classic system have letters, and those about Hearsay's own protocol have numbers. */
 const stops = [

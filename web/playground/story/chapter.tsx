@@ -1,14 +1,14 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { fragmentOf } from "./address.js";
-import { Figures } from "./figures.js";
-import { useFocusHeir } from "./focus.js";
-import { Network } from "./network.js";
-import { momentAt } from "./pace.js";
-import { Paragraph } from "./paragraph.js";
-import type { Recorder } from "./recorder.js";
-import { reducedMotion } from "./reduced-motion.js";
-import { outcomeOf, type Shown, shownOf } from "./shown.js";
-import { runOf, type StoryStep, steps } from "./steps.js";
+import { fragmentOf } from "./address.ts";
+import { Figures } from "./figures.tsx";
+import { useFocusHeir } from "./focus.ts";
+import { Network } from "./network.tsx";
+import { momentAt } from "./pace.ts";
+import { Paragraph } from "./paragraph.tsx";
+import type { Recorder } from "./recorder.ts";
+import { reducedMotion } from "./reduced-motion.ts";
+import { outcomeOf, type Shown, shownOf } from "./shown.ts";
+import { runOf, type StoryStep, steps } from "./steps.ts";
 
 /** Interval between two still pictures, in real milliseconds, for readers who want no motion. */
 const stillMs = 900;

@@ -1,5 +1,5 @@
-import { scenarioFragment } from "../../../src/sim/scenario/fragment.js";
-import { ofScene, scenes } from "../scenes.js";
+import { scenarioFragment } from "../../../src/sim/scenario/fragment.ts";
+import { ofScene, scenes } from "../scenes.ts";
 
 const questions: readonly (readonly [question: string, answer: string])[] = [
   [

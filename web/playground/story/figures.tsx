@@ -1,5 +1,5 @@
-import type { Shown } from "./shown.js";
-import type { Outcome } from "./steps.js";
+import type { Shown } from "./shown.ts";
+import type { Outcome } from "./steps.ts";
 
 /** The numbers above the picture, at the current moment of the playback. */
 export function Figures({ shown, outcome }: { readonly shown: Shown; readonly outcome: Outcome }) {

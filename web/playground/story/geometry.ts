@@ -1,9 +1,9 @@
 /** Where peers are drawn: in a ring, in two buildings, or as a tree. */
-import { placesOf } from "../places.js";
-import { type Building, buildingsOf } from "./buildings.js";
-import type { Playback, Spread } from "./playback.js";
-import type { Shown } from "./shown.js";
-import { treePlacesOf } from "./tree-places.js";
+import { placesOf } from "../places.ts";
+import { type Building, buildingsOf } from "./buildings.ts";
+import type { Playback, Spread } from "./playback.ts";
+import type { Shown } from "./shown.ts";
+import { treePlacesOf } from "./tree-places.ts";
 
 /** Size of the picture, and the places of the peers, in CSS pixels. */
 export interface Geometry {

@@ -1,6 +1,6 @@
 /** The lines of a picture, as SVG paths. */
-import type { Point } from "./buildings.js";
-import type { Geometry } from "./geometry.js";
+import type { Point } from "./buildings.ts";
+import type { Geometry } from "./geometry.ts";
 
 const arrowPx = { length: 10, halfWidth: 4 };
 

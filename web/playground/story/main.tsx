@@ -1,5 +1,5 @@
 import { render } from "preact";
-import { App } from "./app.js";
+import { App } from "./app.tsx";
 
 const page = document.getElementById("page")!;
 page.textContent = "";

@@ -1,10 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { geometryOf, treeOf } from "./geometry.js";
-import { Glide } from "./glide.js";
-import { Picture } from "./picture.js";
-import type { Playback } from "./playback.js";
-import { reducedMotion } from "./reduced-motion.js";
-import type { Shown } from "./shown.js";
+import { geometryOf, treeOf } from "./geometry.ts";
+import { Glide } from "./glide.ts";
+import { Picture } from "./picture.tsx";
+import type { Playback } from "./playback.ts";
+import { reducedMotion } from "./reduced-motion.ts";
+import type { Shown } from "./shown.ts";
 
 /** The network, and the peers that can be clicked. */
 export interface NetworkProps {

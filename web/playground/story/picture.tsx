@@ -1,8 +1,8 @@
-import type { Status } from "../frames.js";
-import type { Building, Point } from "./buildings.js";
-import type { Geometry } from "./geometry.js";
-import { arrowheadOf, pathOf, pointAlong, pointOf, routeOf } from "./lines.js";
-import { type Copy, isDead, type Playback, type Spread } from "./playback.js";
+import type { Status } from "../frames.ts";
+import type { Building, Point } from "./buildings.ts";
+import type { Geometry } from "./geometry.ts";
+import { arrowheadOf, pathOf, pointAlong, pointOf, routeOf } from "./lines.ts";
+import { type Copy, isDead, type Playback, type Spread } from "./playback.ts";
 
 /** What the picture shows. */
 export interface PictureProps {

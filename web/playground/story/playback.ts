@@ -1,8 +1,8 @@
 /** The state of a recorded network at any moment. All times are virtual milliseconds since the start of the run. */
-import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
-import { Chronicle } from "../chronicle.js";
-import { flightFields, type Status, statuses } from "../frames.js";
-import type { NetworkRecording } from "../recording.js";
+import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
+import { Chronicle } from "../chronicle.ts";
+import { flightFields, type Status, statuses } from "../frames.ts";
+import type { NetworkRecording } from "../recording.ts";
 
 /** A copy of a message, sent from one peer to another. */
 export interface Copy {

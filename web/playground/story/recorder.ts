@@ -1,5 +1,5 @@
-import type { Scenario } from "../../../src/sim/scenario/scenario.js";
-import type { RecordCommand, Recorded, Recording } from "../recording.js";
+import type { Scenario } from "../../../src/sim/scenario/scenario.ts";
+import type { RecordCommand, Recorded, Recording } from "../recording.ts";
 
 /** Requests recordings of scenarios from the worker, and caches them. */
 export class Recorder {

@@ -1,9 +1,9 @@
 /** A part of the story, ready to be shown: what the reader chose, what happened then, and how fast it is played. */
-import type { Recording } from "../recording.js";
-import { lengthOf, type Span, spansOf } from "./pace.js";
-import { isDead, Playback } from "./playback.js";
-import { type Act, type Outcome, runOf, type StoryStep } from "./steps.js";
-import { countBehind } from "./tree-places.js";
+import type { Recording } from "../recording.ts";
+import { lengthOf, type Span, spansOf } from "./pace.ts";
+import { isDead, Playback } from "./playback.ts";
+import { type Act, type Outcome, runOf, type StoryStep } from "./steps.ts";
+import { countBehind } from "./tree-places.ts";
 
 /** All that the pictures need. */
 export interface Shown {

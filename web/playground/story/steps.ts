@@ -5,7 +5,7 @@
  * Texts mark a new word with stars, and explain it in the same place.
  */
 
-import type { Scenario, Step as ScenarioStep } from "../../../src/sim/scenario/model.js";
+import type { Scenario, Step as ScenarioStep } from "../../../src/sim/scenario/model.ts";
 import {
   at,
   count,
@@ -17,9 +17,9 @@ import {
   type ScenarioParts,
   these,
   withDefaults,
-} from "../../../src/sim/scenario/parts.js";
-import { ofScene, onTrees, scenes } from "../scenes.js";
-import type { Pace } from "./pace.js";
+} from "../../../src/sim/scenario/parts.ts";
+import { ofScene, onTrees, scenes } from "../scenes.ts";
+import type { Pace } from "./pace.ts";
 
 /** The results of an act, for the text about it. */
 export interface Outcome {

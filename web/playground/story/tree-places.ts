@@ -1,5 +1,5 @@
 /** Places peers as a tree: the root in the middle, the leaves on a ring, all others in between. */
-import type { Places } from "../places.js";
+import type { Places } from "../places.ts";
 
 /**
  * Places in the same unit as those of `placesOf`.

@@ -1,14 +1,14 @@
 /** The sender's side of a bulk, whose jobs are added all together or not at all. */
 
-import type { Group } from "../group/group.js";
-import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.js";
-import { sourceOf, takePage } from "../model/pages.js";
-import { type JobRecord, nameOf } from "../model/records.js";
-import type { ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.js";
-import { lanes } from "../protocol/commands.js";
-import { errorOf } from "./errors.js";
-import type { JobNumbers } from "./job-numbers.js";
-import type { Lane } from "./lane.js";
+import type { Group } from "../group/group.ts";
+import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.ts";
+import { sourceOf, takePage } from "../model/pages.ts";
+import { type JobRecord, nameOf } from "../model/records.ts";
+import type { ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.ts";
+import { lanes } from "../protocol/commands.ts";
+import { errorOf } from "./errors.ts";
+import type { JobNumbers } from "./job-numbers.ts";
+import type { Lane } from "./lane.ts";
 
 /** Upper bound for the JSON of a job's number. */
 const seqBytes = 17;

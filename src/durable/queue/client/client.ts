@@ -1,13 +1,13 @@
 /** The open calls of one process to one queue, with their timeouts. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import { abortable, type Wait } from "../../../peer/api/scheduling/waiting.js";
-import type { Group } from "../group/group.js";
-import { type JobRecord, type QueueRecord, recordBytes } from "../model/records.js";
-import { titleOf } from "../model/store-name.js";
-import { waitMsOf } from "../options.js";
-import type { OfJob } from "../protocol/commands.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { abortable, type Wait } from "../../../peer/api/scheduling/waiting.ts";
+import type { Group } from "../group/group.ts";
+import { type JobRecord, type QueueRecord, recordBytes } from "../model/records.ts";
+import { titleOf } from "../model/store-name.ts";
+import { waitMsOf } from "../options.ts";
+import type { OfJob } from "../protocol/commands.ts";
 import {
   type ArgsOf,
   type CommandName,
@@ -15,15 +15,15 @@ import {
   type LaneName,
   lanes,
   type ResultOf,
-} from "../protocol/commands.js";
-import type { StreamPosition } from "../protocol/messages.js";
-import type { QueueCallOptions, RecoveryOptions, RecoveryResult } from "../types.js";
-import { errorOf, queueClosedError } from "./errors.js";
-import { Lane } from "./lane.js";
-import { PendingNotes } from "./pending-notes.js";
-import { Producer, type ResolvesWith } from "./producer.js";
-import { askForRecovery } from "./recovery-call.js";
-import type { Sender } from "./sender.js";
+} from "../protocol/commands.ts";
+import type { StreamPosition } from "../protocol/messages.ts";
+import type { QueueCallOptions, RecoveryOptions, RecoveryResult } from "../types.ts";
+import { errorOf, queueClosedError } from "./errors.ts";
+import { Lane } from "./lane.ts";
+import { PendingNotes } from "./pending-notes.ts";
+import { Producer, type ResolvesWith } from "./producer.ts";
+import { askForRecovery } from "./recovery-call.ts";
+import type { Sender } from "./sender.ts";
 
 /** The public method names that error messages use in place of internal command names. */
 const callNames: { readonly [Name in CommandName]?: string } = {

@@ -3,13 +3,13 @@
  * times out, and nothing would ever repeat it. So the command is retried even after the timeout, until the schedule is
  * stored, replaced or removed, or the handle is closed.
  */
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Group } from "../group/group.js";
-import type { JobRecord } from "../model/records.js";
-import type { ArgsOf } from "../protocol/commands.js";
-import type { QueueCallOptions } from "../types.js";
-import type { Client } from "./client.js";
-import { errorOf } from "./errors.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Group } from "../group/group.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { ArgsOf } from "../protocol/commands.ts";
+import type { QueueCallOptions } from "../types.ts";
+import type { Client } from "./client.ts";
+import { errorOf } from "./errors.ts";
 
 interface Declaration {
   giveUp(): void;

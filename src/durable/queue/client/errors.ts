@@ -1,7 +1,7 @@
 /** The errors of calls to a queue. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import { titleOf } from "../model/store-name.js";
-import { type CommandResult, errorRefusals } from "../protocol/commands.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { titleOf } from "../model/store-name.ts";
+import { type CommandResult, errorRefusals } from "../protocol/commands.ts";
 
 /** The `closed` error, which does not say whether the handle or its peer was closed. */
 export function queueClosedError(name: string): HearsayError {

@@ -1,7 +1,7 @@
 /** Turns the pages of an export into whole items, in the process that reads them. */
 
-import { type Item, scheduleIn } from "../model/export-items.js";
-import { type AttributeRecord, idOf, type JobRecord, type QueueRecord, type StateRecord } from "../model/records.js";
+import { type Item, scheduleIn } from "../model/export-items.ts";
+import { type AttributeRecord, idOf, type JobRecord, type QueueRecord, type StateRecord } from "../model/records.ts";
 
 /** Joins each job with its state and attributes, which may span pages. */
 export class ExportAssembler {

@@ -1,7 +1,7 @@
 /** Makes the job for an extra, unscheduled run of a schedule. */
-import type { JobRecord, JobSettings } from "../model/records.js";
-import type { JobTemplate } from "../model/schedule-entry.js";
-import { jobOf } from "../options.js";
+import type { JobRecord, JobSettings } from "../model/records.ts";
+import type { JobTemplate } from "../model/schedule-entry.ts";
+import { jobOf } from "../options.ts";
 
 /** BullMQ's options that tie a run to its scheduler. With them, the worker would plan a further run. */
 const schedulerOptions: ReadonlySet<string> = new Set([

@@ -2,7 +2,7 @@
  * Bounds the heap that pending calls take. A limit per queue can't do that: a process may have many queues, and its heap
  * may be small.
  */
-import type { HeapShare } from "../model/heap-share.js";
+import type { HeapShare } from "../model/heap-share.ts";
 
 /** The heap that the promises, closures and timer of one call take. Node.js 26 needs 2.9 kB, and 3.1 kB with a `catch`. */
 const callBytes = 3_200;

@@ -6,10 +6,10 @@
  * - Attributes share the page of their job, as far as they fit.
  */
 
-import type { Group } from "../group/group.js";
-import { type Item, isJob, scheduleIn, type WholeJob } from "../model/export-items.js";
-import { stateOf } from "../model/job-life-cycle.js";
-import { contentBytes, type EntryRecord, idOf, type QueueRecord, recordBytes } from "../model/records.js";
+import type { Group } from "../group/group.ts";
+import { type Item, isJob, scheduleIn, type WholeJob } from "../model/export-items.ts";
+import { stateOf } from "../model/job-life-cycle.ts";
+import { contentBytes, type EntryRecord, idOf, type QueueRecord, recordBytes } from "../model/records.ts";
 
 /** `head` holds the records that must share a page. The records of `tail` go into the same page if they fit. */
 type Unit = readonly [head: readonly QueueRecord[], tail: readonly QueueRecord[]];

@@ -3,7 +3,7 @@
  *
  * A context costs time at each job, and only a drain needs it. So there is none until a drain starts a job.
  */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
 
 /** One call of a job's handler. */
 export interface JobContext {

@@ -6,19 +6,19 @@
  * commands share the `read` lane, so their results are confirmed, and arrive in order.
  */
 
-import { type ErrorDetail, HearsayError } from "../../../peer/api/errors.js";
-import { abortable, type Wait } from "../../../peer/api/scheduling/waiting.js";
-import { repeatDelayMs } from "../group/condition.js";
-import type { Group } from "../group/group.js";
-import type { EndingRecord } from "../model/job-ending.js";
-import { idOf, keyOf } from "../model/records.js";
-import { waitMsOf } from "../options.js";
-import { type ArgsOf, type OfJob, type ResultOf, watchRenewalMs } from "../protocol/commands.js";
-import type { QueueCallOptions } from "../types.js";
-import { afterElapsed, type Client } from "./client.js";
-import { errorOf, queueClosedError } from "./errors.js";
-import type { JobNumbers } from "./job-numbers.js";
-import { currentWaitOrigin, type WaitOrigin } from "./wait-origin.js";
+import { type ErrorDetail, HearsayError } from "../../../peer/api/errors.ts";
+import { abortable, type Wait } from "../../../peer/api/scheduling/waiting.ts";
+import { repeatDelayMs } from "../group/condition.ts";
+import type { Group } from "../group/group.ts";
+import type { EndingRecord } from "../model/job-ending.ts";
+import { idOf, keyOf } from "../model/records.ts";
+import { waitMsOf } from "../options.ts";
+import { type ArgsOf, type OfJob, type ResultOf, watchRenewalMs } from "../protocol/commands.ts";
+import type { QueueCallOptions } from "../types.ts";
+import { afterElapsed, type Client } from "./client.ts";
+import { errorOf, queueClosedError } from "./errors.ts";
+import type { JobNumbers } from "./job-numbers.ts";
+import { currentWaitOrigin, type WaitOrigin } from "./wait-origin.ts";
 
 /** How long a shutdown waits for the outcomes of jobs that have just finished. */
 const lastLookMs = 1_000;

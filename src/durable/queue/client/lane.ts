@@ -7,13 +7,13 @@
  * binding list, the same goes for a follower's `work` lane, if it and the leader are a majority.
  */
 
-import type { Group } from "../group/group.js";
-import type { Member } from "../group/members.js";
-import type { QueueRecord } from "../model/records.js";
-import { itemBytes, pack, unpack } from "../protocol/batch.js";
-import type { Command, CommandName, CommandResult, LaneName } from "../protocol/commands.js";
-import { lanes } from "../protocol/commands.js";
-import type { Answer, Reply, StreamPosition } from "../protocol/messages.js";
+import type { Group } from "../group/group.ts";
+import type { Member } from "../group/members.ts";
+import type { QueueRecord } from "../model/records.ts";
+import { itemBytes, pack, unpack } from "../protocol/batch.ts";
+import type { Command, CommandName, CommandResult, LaneName } from "../protocol/commands.ts";
+import { lanes } from "../protocol/commands.ts";
+import type { Answer, Reply, StreamPosition } from "../protocol/messages.ts";
 
 /**
  * How long a producer waits for its own replica to receive its jobs. It then resends them, so that any follower can

@@ -1,8 +1,8 @@
 /** The listeners of one process, which share one stream from the leader. */
 
-import type { Group } from "../group/group.js";
-import type { EventRecord } from "../model/records.js";
-import type { Reply, Request } from "../protocol/messages.js";
+import type { Group } from "../group/group.ts";
+import type { EventRecord } from "../model/records.ts";
+import type { Reply, Request } from "../protocol/messages.ts";
 
 /**
  * Takes the next events, and never rejects. The stream waits for it, so a slow listener needs no buffer.

@@ -5,9 +5,9 @@
  * an event's ID among those that `add` has returned would then miss the event, so listeners wait for these calls.
  */
 
-import type { EventHead } from "../model/event-log.js";
-import { MultiMap } from "../model/multi-map.js";
-import { type JobRecord, keyOf } from "../model/records.js";
+import type { EventHead } from "../model/event-log.ts";
+import { MultiMap } from "../model/multi-map.ts";
+import { type JobRecord, keyOf } from "../model/records.ts";
 
 /** One call. */
 export interface OpenAdd {

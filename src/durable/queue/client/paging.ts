@@ -1,8 +1,8 @@
 /** The caller's side of the commands that take several pages. */
 
-import type { AttributeRecord, EntryRecord, QueueRecord } from "../model/records.js";
-import type { ScheduleEntry } from "../model/schedule-entry.js";
-import type { ArgsOf, CommandName, OfJob, Range, RangePage, ResultOf, Selection } from "../protocol/commands.js";
+import type { AttributeRecord, EntryRecord, QueueRecord } from "../model/records.ts";
+import type { ScheduleEntry } from "../model/schedule-entry.ts";
+import type { ArgsOf, CommandName, OfJob, Range, RangePage, ResultOf, Selection } from "../protocol/commands.ts";
 
 /** Sends one command to the leader. */
 export type Send = <Name extends CommandName>(

@@ -4,11 +4,11 @@
  * lines. So a new note supersedes the oldest ones of its job, whose calls resolve.
  */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { attributeOverheadBytes, logMaxBytes } from "../model/attributes.js";
-import { recordOverheadBytes } from "../model/records.js";
-import { heapBudget } from "./heap-budget.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { attributeOverheadBytes, logMaxBytes } from "../model/attributes.ts";
+import { recordOverheadBytes } from "../model/records.ts";
+import { heapBudget } from "./heap-budget.ts";
 
 /** The limit for the pending progress calls of one job. A burst from 0 to 100 percent still reaches listeners whole. */
 const progressCallsMax = 128;

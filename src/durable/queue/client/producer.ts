@@ -1,15 +1,15 @@
 /** Collects the jobs that a process adds into commands, in the order of the calls, and gives each its number. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Wait } from "../../../peer/api/scheduling/waiting.js";
-import type { Group } from "../group/group.js";
-import { idOf, type JobRecord, nameOf } from "../model/records.js";
-import type { AddVerdicts } from "../protocol/commands.js";
-import { Bulk } from "./bulk.js";
-import { errorOf } from "./errors.js";
-import { heapBudget } from "./heap-budget.js";
-import type { JobNumbers } from "./job-numbers.js";
-import type { Lane } from "./lane.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Wait } from "../../../peer/api/scheduling/waiting.ts";
+import type { Group } from "../group/group.ts";
+import { idOf, type JobRecord, nameOf } from "../model/records.ts";
+import type { AddVerdicts } from "../protocol/commands.ts";
+import { Bulk } from "./bulk.ts";
+import { errorOf } from "./errors.ts";
+import { heapBudget } from "./heap-budget.ts";
+import type { JobNumbers } from "./job-numbers.ts";
+import type { Lane } from "./lane.ts";
 
 /** Limits for the jobs of one queue and process that wait for the leader. See also {@link heapBudget}. */
 const pendingMax = 100_000;

@@ -1,12 +1,12 @@
 /** Events as the listeners of `Queue.listen` get them. */
 
-import type { Group } from "../group/group.js";
-import type { EventHead } from "../model/event-log.js";
-import { lostResultPrefix } from "../model/job-ending.js";
-import { processOf } from "../model/records.js";
-import type { QueueEvent } from "../types.js";
-import type { Deliver } from "./listeners.js";
-import type { OpenAdd, OpenAdds } from "./open-adds.js";
+import type { Group } from "../group/group.ts";
+import type { EventHead } from "../model/event-log.ts";
+import { lostResultPrefix } from "../model/job-ending.ts";
+import { processOf } from "../model/records.ts";
+import type { QueueEvent } from "../types.ts";
+import type { Deliver } from "./listeners.ts";
+import type { OpenAdd, OpenAdds } from "./open-adds.ts";
 
 /** For this long after an `add` was sent, all events wait for it, so that they keep their order. */
 const orderedMs = 100;

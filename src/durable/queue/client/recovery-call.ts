@@ -1,8 +1,8 @@
 /** Sends `recoverQueue` to the leader. It is not a command, because those need the majority that is missing. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Group } from "../group/group.js";
-import { titleOf } from "../model/store-name.js";
-import type { RecoveryResult } from "../types.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Group } from "../group/group.ts";
+import { titleOf } from "../model/store-name.ts";
+import type { RecoveryResult } from "../types.ts";
 
 /**
  * Repeats the request until a leader answers it.

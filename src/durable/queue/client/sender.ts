@@ -7,10 +7,10 @@
  *
  * A name is not reused if its process was a member of the queue, or while one of its changes is unanswered.
  */
-import type { Peer } from "../../../peer/api/peer.js";
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import type { LaneName } from "../protocol/commands.js";
-import { JobNumbers } from "./job-numbers.js";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import type { LaneName } from "../protocol/commands.ts";
+import { JobNumbers } from "./job-numbers.ts";
 
 /** A peer remembers the senders of this many closed queues. */
 const closedMax = 1_000;

@@ -1,18 +1,18 @@
 /** Reads and writes the items of an export from any process. Their times are on this machine's clock, not on the queue's. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { Group } from "../group/group.js";
-import { registryOf } from "../local-queues.js";
-import { type Item, shifted } from "../model/export-items.js";
-import type { MissingJobs } from "../model/missing-jobs.js";
-import type { QueueRecord } from "../model/records.js";
-import { type ExportCursor, emptyImportCounts, type ImportCounts } from "../protocol/commands.js";
-import type { LocalQueue, QueueStatus } from "../types.js";
-import type { Client } from "./client.js";
-import { ExportAssembler } from "./export-assembler.js";
-import { importPages } from "./import-pages.js";
-import type { Send } from "./paging.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { Group } from "../group/group.ts";
+import { registryOf } from "../local-queues.ts";
+import { type Item, shifted } from "../model/export-items.ts";
+import type { MissingJobs } from "../model/missing-jobs.ts";
+import type { QueueRecord } from "../model/records.ts";
+import { type ExportCursor, emptyImportCounts, type ImportCounts } from "../protocol/commands.ts";
+import type { LocalQueue, QueueStatus } from "../types.ts";
+import type { Client } from "./client.ts";
+import { ExportAssembler } from "./export-assembler.ts";
+import { importPages } from "./import-pages.ts";
+import type { Send } from "./paging.ts";
 
 /** A smaller difference between the clocks is mostly latency, and would only blur the times of the jobs. */
 const skewMinMs = 1_000;

@@ -1,7 +1,7 @@
 /** What is known about the code that has begun to wait for a job. A drain decides by it whether to start that job. */
-import type { Group } from "../group/group.js";
-import { currentJobContext, type JobContext } from "./job-context.js";
-import type { JobNumbers } from "./job-numbers.js";
+import type { Group } from "../group/group.ts";
+import { currentJobContext, type JobContext } from "./job-context.ts";
+import type { JobNumbers } from "./job-numbers.ts";
 
 /** The circumstances in which a wait has begun. */
 export interface WaitOrigin {

@@ -16,12 +16,12 @@
  * 5. A new leader confirms its list before it changes it, which outranks the unconfirmed changes of earlier leaders.
  * 6. A candidate counts its votes against the latest list that it has read.
  */
-import { broken } from "../../../protocol/core/invariant.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import { leaseMs, type OpenLease } from "./leases.js";
-import type { Effect, Input } from "./messages.js";
-import { newProgress, nextState, type Progress } from "./progress.js";
-import { majorityQuorum, openQuorum, type Quorum } from "./quorum.js";
+import { broken } from "../../../protocol/core/invariant.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { leaseMs, type OpenLease } from "./leases.ts";
+import type { Effect, Input } from "./messages.ts";
+import { newProgress, nextState, type Progress } from "./progress.ts";
+import { majorityQuorum, openQuorum, type Quorum } from "./quorum.ts";
 import {
   isBinding,
   type KnownList,
@@ -31,7 +31,7 @@ import {
   overruled,
   supersedes,
   type VoterList,
-} from "./voter-list.js";
+} from "./voter-list.ts";
 
 /**
  * - `voting`: votes or copies are missing.

@@ -1,7 +1,7 @@
 /** What goes into `Consensus.step`, and what comes out. `from` and `replica` name another replica. */
-import type { Grant, OpenLease } from "./leases.js";
-import type { LinkState } from "./progress.js";
-import type { KnownList, Membership, Voter, VoterList } from "./voter-list.js";
+import type { Grant, OpenLease } from "./leases.ts";
+import type { LinkState } from "./progress.ts";
+import type { KnownList, Membership, Voter, VoterList } from "./voter-list.ts";
 
 /** What a replica says of itself with each answer. */
 interface Answer {

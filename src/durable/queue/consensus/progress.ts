@@ -1,6 +1,6 @@
 /** What a leader knows of each replica, including its own. */
-import { broken } from "../../../protocol/core/invariant.js";
-import type { Grant } from "./leases.js";
+import { broken } from "../../../protocol/core/invariant.ts";
+import type { Grant } from "./leases.ts";
 
 /** The states of a session, and those that may follow each. Any state can lead to `voting` or `unfit`. */
 const successors = {

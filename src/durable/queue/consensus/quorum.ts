@@ -1,6 +1,6 @@
 /** Which replicas are enough to elect a leader, to confirm a change, and to grant a lease. */
-import type { Progress } from "./progress.js";
-import { type Membership, majorityOf } from "./voter-list.js";
+import type { Progress } from "./progress.ts";
+import { type Membership, majorityOf } from "./voter-list.ts";
 
 /**
  * One rule for a quorum. It reads the replicas' progress live, and is made anew when the replicas or their IDs change.

@@ -1,5 +1,5 @@
 /** A follower's part in an election. */
-import type { VoterList } from "./voter-list.js";
+import type { VoterList } from "./voter-list.ts";
 
 /** A candidate and its term. */
 export interface Candidacy {

@@ -1,29 +1,29 @@
 /** Everything that one peer has for one queue: the client, the replica and the worker, which all its handles share. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { Client } from "../client/client.js";
-import { runInJobContext } from "../client/job-context.js";
-import { JobWaits } from "../client/job-waits.js";
-import { Listeners } from "../client/listeners.js";
-import { OpenAdds } from "../client/open-adds.js";
-import { keepSender, takeSender } from "../client/sender.js";
-import { Group, type GroupListener } from "../group/group.js";
-import { Requests } from "../group/storage-requests.js";
-import { TroubleWatch } from "../health/trouble-watch.js";
-import { noteWorker, registryOf } from "../local-queues.js";
-import { idOf } from "../model/records.js";
-import { titleOf } from "../model/store-name.js";
-import { type Reply, type Request, refusal } from "../protocol/messages.js";
-import { type HostedReplica, ReplicaSlot } from "../replica/replica-slot.js";
-import type { Totals } from "../replication/term.js";
-import type { JobHandler, LocalQueue } from "../types.js";
-import { AwaitedWork } from "../worker/awaited-work.js";
-import { JobStarter, type LocalReplica } from "../worker/job-starter.js";
-import { Worker } from "../worker/worker.js";
-import { reportLostMajority } from "./lost-majority.js";
-import { describeOpenWork } from "./open-work.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { Client } from "../client/client.ts";
+import { runInJobContext } from "../client/job-context.ts";
+import { JobWaits } from "../client/job-waits.ts";
+import { Listeners } from "../client/listeners.ts";
+import { OpenAdds } from "../client/open-adds.ts";
+import { keepSender, takeSender } from "../client/sender.ts";
+import { Group, type GroupListener } from "../group/group.ts";
+import { Requests } from "../group/storage-requests.ts";
+import { TroubleWatch } from "../health/trouble-watch.ts";
+import { noteWorker, registryOf } from "../local-queues.ts";
+import { idOf } from "../model/records.ts";
+import { titleOf } from "../model/store-name.ts";
+import { type Reply, type Request, refusal } from "../protocol/messages.ts";
+import { type HostedReplica, ReplicaSlot } from "../replica/replica-slot.ts";
+import type { Totals } from "../replication/term.ts";
+import type { JobHandler, LocalQueue } from "../types.ts";
+import { AwaitedWork } from "../worker/awaited-work.ts";
+import { JobStarter, type LocalReplica } from "../worker/job-starter.ts";
+import { Worker } from "../worker/worker.ts";
+import { reportLostMajority } from "./lost-majority.ts";
+import { describeOpenWork } from "./open-work.ts";
 
 /** The queues of a peer share its event loop, so they share one {@link JobStarter}. */
 const starters = new WeakMap<Peer, JobStarter>();

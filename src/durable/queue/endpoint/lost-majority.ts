@@ -1,9 +1,9 @@
 /** Reports a drain that stops a queue for the processes that keep running. They would only see their calls time out. */
-import type { Group } from "../group/group.js";
-import type { Requests } from "../group/storage-requests.js";
-import { runningReplicasOf, undoAdvice } from "../group/voter-shortage.js";
-import { commandFor, titleOf } from "../model/store-name.js";
-import type { HostedReplica } from "../replica/replica-slot.js";
+import type { Group } from "../group/group.ts";
+import type { Requests } from "../group/storage-requests.ts";
+import { runningReplicasOf, undoAdvice } from "../group/voter-shortage.ts";
+import { commandFor, titleOf } from "../model/store-name.ts";
+import type { HostedReplica } from "../replica/replica-slot.ts";
 
 /** Emits `storage` if a voter has drained, the majority leaves with it, and another process has the queue open. */
 export function reportLostMajority(replica: HostedReplica, group: Group, requests: Requests, peerId: string): void {

@@ -1,9 +1,9 @@
 /** Says what keeps a queue from shutting down, for the messages of a slow or failed shutdown. */
-import type { Client } from "../client/client.js";
-import type { JobWaits } from "../client/job-waits.js";
-import { jobNamesText } from "../model/job-names.js";
-import type { ReplicaSlot } from "../replica/replica-slot.js";
-import type { Worker } from "../worker/worker.js";
+import type { Client } from "../client/client.ts";
+import type { JobWaits } from "../client/job-waits.ts";
+import { jobNamesText } from "../model/job-names.ts";
+import type { ReplicaSlot } from "../replica/replica-slot.ts";
+import type { Worker } from "../worker/worker.ts";
 
 /** The parts of an endpoint that a shutdown waits for. */
 interface Roles {

@@ -1,15 +1,15 @@
 /** Deletes a whole queue, for applications, the command line and the admin endpoint. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import { checkNames } from "../../../peer/api/options/option-names.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { abortable } from "../../../peer/api/scheduling/waiting.js";
-import type { Endpoint } from "../endpoint/endpoint.js";
-import { Requests } from "../group/storage-requests.js";
-import { registryOf } from "../local-queues.js";
-import { isStore, titleOf } from "../model/store-name.js";
-import { checkName, optionsOf, waitMsOf } from "../options.js";
-import type { Queue, QueueCallOptions, QueueStatus } from "../types.js";
-import { visitQueue } from "./visit-queue.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { checkNames } from "../../../peer/api/options/option-names.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { abortable } from "../../../peer/api/scheduling/waiting.ts";
+import type { Endpoint } from "../endpoint/endpoint.ts";
+import { Requests } from "../group/storage-requests.ts";
+import { registryOf } from "../local-queues.ts";
+import { isStore, titleOf } from "../model/store-name.ts";
+import { checkName, optionsOf, waitMsOf } from "../options.ts";
+import type { Queue, QueueCallOptions, QueueStatus } from "../types.ts";
+import { visitQueue } from "./visit-queue.ts";
 
 /** What `deleteQueue` or `deleteStore` has done. */
 export interface DeletionResult {

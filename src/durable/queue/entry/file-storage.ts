@@ -1,16 +1,16 @@
 /** Connects the queues with the real disk. */
 
-import { queueStorage } from "../../../peer/api/data-directory.js";
-import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { heapBudget } from "../client/heap-budget.js";
-import { DiskFolder } from "../file/disk-folder.js";
-import { DirectoryStorage } from "../host/directory-storage.js";
-import { HeapShare } from "../model/heap-share.js";
-import type { Queue, QueueOptions } from "../types.js";
-import { heapLimitOf, memoryFacts } from "./heap-limit.js";
-import { type OpenOptions, openQueue } from "./open-queue.js";
-import { refuseFile } from "./removed-options.js";
+import { queueStorage } from "../../../peer/api/data-directory.ts";
+import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { heapBudget } from "../client/heap-budget.ts";
+import { DiskFolder } from "../file/disk-folder.ts";
+import { DirectoryStorage } from "../host/directory-storage.ts";
+import { HeapShare } from "../model/heap-share.ts";
+import type { Queue, QueueOptions } from "../types.ts";
+import { heapLimitOf, memoryFacts } from "./heap-limit.ts";
+import { type OpenOptions, openQueue } from "./open-queue.ts";
+import { refuseFile } from "./removed-options.ts";
 
 /** `openQueue` with real files. */
 export async function openOnDisk<Value, Result = unknown>(

@@ -1,22 +1,22 @@
 /** What `openQueue` returns. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import { checkedCount, limit } from "../../../peer/api/options/limits.js";
-import { checkNames, choice } from "../../../peer/api/options/option-names.js";
-import type { PayloadOf } from "../../../peer/api/topics/topic-types.js";
-import type { CommandOptions } from "../client/client.js";
-import { DeclaredSchedules } from "../client/declared-schedules.js";
-import { queueClosedError } from "../client/errors.js";
-import { extraRunOf } from "../client/extra-run.js";
-import { readLog, readSchedules, type Send, sweep } from "../client/paging.js";
-import { deliverTo } from "../client/queue-events.js";
-import type { Endpoint } from "../endpoint/endpoint.js";
-import { describeOpenWork } from "../endpoint/open-work.js";
-import { attributeRecords } from "../model/attributes.js";
-import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "../model/records.js";
-import type { ScheduleEntry } from "../model/schedule-entry.js";
-import { titleOf } from "../model/store-name.js";
-import { viewsOf } from "../model/views.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { checkedCount, limit } from "../../../peer/api/options/limits.ts";
+import { checkNames, choice } from "../../../peer/api/options/option-names.ts";
+import type { PayloadOf } from "../../../peer/api/topics/topic-types.ts";
+import type { CommandOptions } from "../client/client.ts";
+import { DeclaredSchedules } from "../client/declared-schedules.ts";
+import { queueClosedError } from "../client/errors.ts";
+import { extraRunOf } from "../client/extra-run.ts";
+import { readLog, readSchedules, type Send, sweep } from "../client/paging.ts";
+import { deliverTo } from "../client/queue-events.ts";
+import type { Endpoint } from "../endpoint/endpoint.ts";
+import { describeOpenWork } from "../endpoint/open-work.ts";
+import { attributeRecords } from "../model/attributes.ts";
+import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "../model/records.ts";
+import type { ScheduleEntry } from "../model/schedule-entry.ts";
+import { titleOf } from "../model/store-name.ts";
+import { viewsOf } from "../model/views.ts";
 import {
   badOption,
   checkedPriority,
@@ -28,9 +28,9 @@ import {
   payloadOfData,
   waitMsOf,
   withDefaults,
-} from "../options.js";
-import type { Cursor, FailedCursor, OfJob } from "../protocol/commands.js";
-import type { ReplicaHold } from "../replica/replica-slot.js";
+} from "../options.ts";
+import type { Cursor, FailedCursor, OfJob } from "../protocol/commands.ts";
+import type { ReplicaHold } from "../replica/replica-slot.ts";
 import type {
   AddDefaults,
   AddOptions,
@@ -54,10 +54,10 @@ import type {
   ScheduleDefinition,
   ScheduleInfo,
   ScheduleOptions,
-} from "../types.js";
-import { DeadLetter, JobSnapshot } from "../worker/jobs.js";
-import { recoverKey } from "./recover-queue.js";
-import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
+} from "../types.ts";
+import { DeadLetter, JobSnapshot } from "../worker/jobs.ts";
+import { recoverKey } from "./recover-queue.ts";
+import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.ts";
 
 /**
  * Job names are truncated to this length, so that they fit into a request. It is longer than any key or ID, so a

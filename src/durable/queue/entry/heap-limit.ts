@@ -3,10 +3,10 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { resourceLimits } from "node:worker_threads";
-import { runtimeName as runtime } from "../../../peer/api/js-runtime.js";
-import { cgroupMemory, type ReadFile } from "../../../peer/net/platform/cgroup-memory.js";
-import { mayReadMemoryLimit } from "../../../peer/net/platform/permissions.js";
-import type { MemoryLimit } from "../model/memory-limit.js";
+import { runtimeName as runtime } from "../../../peer/api/js-runtime.ts";
+import { cgroupMemory, type ReadFile } from "../../../peer/net/platform/cgroup-memory.ts";
+import { mayReadMemoryLimit } from "../../../peer/net/platform/permissions.ts";
+import type { MemoryLimit } from "../model/memory-limit.ts";
 
 const mebibyte = 1_048_576;
 /** The largest young generation that Node.js chooses. */

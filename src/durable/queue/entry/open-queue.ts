@@ -1,19 +1,19 @@
 /** Opens and finds queues. It imports nothing from Node.js, so the simulator can use it. */
 
-import { closedError, HearsayError } from "../../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.js";
-import { checkNames } from "../../../peer/api/options/option-names.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { abortable } from "../../../peer/api/scheduling/waiting.js";
-import { Endpoint } from "../endpoint/endpoint.js";
-import { memberOf, queuePrefix } from "../group/members.js";
-import { Requests } from "../group/storage-requests.js";
-import { DirectoryStorage } from "../host/directory-storage.js";
-import { isCatalog } from "../model/catalog-entry.js";
-import { isStore } from "../model/store-name.js";
-import { checkName, defaultsOf, replicaSettingsOf } from "../options.js";
-import type { Queue, QueueCallOptions, QueueListing, QueueOptions } from "../types.js";
-import { QueueHandle } from "./handle.js";
+import { closedError, HearsayError } from "../../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
+import { checkNames } from "../../../peer/api/options/option-names.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { abortable } from "../../../peer/api/scheduling/waiting.ts";
+import { Endpoint } from "../endpoint/endpoint.ts";
+import { memberOf, queuePrefix } from "../group/members.ts";
+import { Requests } from "../group/storage-requests.ts";
+import { DirectoryStorage } from "../host/directory-storage.ts";
+import { isCatalog } from "../model/catalog-entry.ts";
+import { isStore } from "../model/store-name.ts";
+import { checkName, defaultsOf, replicaSettingsOf } from "../options.ts";
+import type { Queue, QueueCallOptions, QueueListing, QueueOptions } from "../types.ts";
+import { QueueHandle } from "./handle.ts";
 
 /** The least `maxPayloadBytes` with which a queue's message has room for its head and a page of records. */
 const payloadMinBytes = 16_384;

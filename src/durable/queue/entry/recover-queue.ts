@@ -1,6 +1,6 @@
 /** `recoverQueue`, with which an operator continues a queue whose voters will not return. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Queue, RecoveryOptions, RecoveryResult } from "../types.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Queue, RecoveryOptions, RecoveryResult } from "../types.ts";
 
 /** The handle's method. The symbol is global, because a process may load several copies of this module. */
 export const recoverKey: unique symbol = Symbol.for("hearsay.queues.recover");

@@ -3,10 +3,10 @@
  * suggest deleting it, and the queue would then start empty. So these errors say how to take the files along.
  */
 import { join } from "node:path";
-import { HearsayError } from "../../../peer/api/errors.js";
-import { realPathOf } from "../../../peer/storage/real-path.js";
-import { fileNameOf } from "../file/file-names.js";
-import { checkName } from "../options.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { realPathOf } from "../../../peer/storage/real-path.ts";
+import { fileNameOf } from "../file/file-names.ts";
+import { checkName } from "../options.ts";
 
 /**
  * @param options - those of `openQueue`

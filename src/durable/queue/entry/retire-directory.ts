@@ -1,13 +1,13 @@
 /** `retireDirectory`, with which an operator says that a machine is going away. */
-import { closedError, HearsayError } from "../../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.js";
-import { checkNames } from "../../../peer/api/options/option-names.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { DirectoryStorage } from "../host/directory-storage.js";
-import type { Retirement, RetirementResult } from "../host/retirement.js";
-import { optionsOf, waitMsOf } from "../options.js";
-import type { QueueCallOptions } from "../types.js";
-import { storeDirectory } from "./file-storage.js";
+import { closedError, HearsayError } from "../../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
+import { checkNames } from "../../../peer/api/options/option-names.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { DirectoryStorage } from "../host/directory-storage.ts";
+import type { Retirement, RetirementResult } from "../host/retirement.ts";
+import { optionsOf, waitMsOf } from "../options.ts";
+import type { QueueCallOptions } from "../types.ts";
+import { storeDirectory } from "./file-storage.ts";
 
 export type { RetirementResult };
 

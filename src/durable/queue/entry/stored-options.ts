@@ -1,12 +1,12 @@
 /** Checks the settings and schedules that a queue stores. All functions throw `HearsayError`. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import { checkNames } from "../../../peer/api/options/option-names.js";
-import { durationMaxMs } from "../model/records.js";
-import type { Timing } from "../model/schedule-entry.js";
-import { badOption, checkedKey, integer } from "../options.js";
-import { offsetMsAt } from "../schedules/time-zone.js";
-import { nextDueAt } from "../schedules/timing.js";
-import type { QueueSettings, QueueSettingsChanges, RateLimit, Retention, ScheduleOptions } from "../types.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { checkNames } from "../../../peer/api/options/option-names.ts";
+import { durationMaxMs } from "../model/records.ts";
+import type { Timing } from "../model/schedule-entry.ts";
+import { badOption, checkedKey, integer } from "../options.ts";
+import { offsetMsAt } from "../schedules/time-zone.ts";
+import { nextDueAt } from "../schedules/timing.ts";
+import type { QueueSettings, QueueSettingsChanges, RateLimit, Retention, ScheduleOptions } from "../types.ts";
 
 /** The key of a run contains the schedule's name, and a key has at most 1,024 bytes. */
 const scheduleNameMaxBytes = 1_000;

@@ -1,14 +1,14 @@
 /** Uses an existing queue for a moment, without creating it or asking for a replica. */
-import { closedError, HearsayError } from "../../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { abortable } from "../../../peer/api/scheduling/waiting.js";
-import { DirectoryStorage } from "../host/directory-storage.js";
-import { isStore, titleOf } from "../model/store-name.js";
-import { waitMsOf } from "../options.js";
-import type { Queue, QueueCallOptions, QueueListing } from "../types.js";
-import { openOnDisk } from "./file-storage.js";
-import { checkNotStore, listQueuesAndStores } from "./open-queue.js";
+import { closedError, HearsayError } from "../../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { abortable } from "../../../peer/api/scheduling/waiting.ts";
+import { DirectoryStorage } from "../host/directory-storage.ts";
+import { isStore, titleOf } from "../model/store-name.ts";
+import { waitMsOf } from "../options.ts";
+import type { Queue, QueueCallOptions, QueueListing } from "../types.ts";
+import { openOnDisk } from "./file-storage.ts";
+import { checkNotStore, listQueuesAndStores } from "./open-queue.ts";
 
 /**
  * Like `listQueues`, with a timeout.

@@ -3,11 +3,11 @@
  * missed. So the damaged copy that was set aside is reported until an operator has moved or deleted it.
  */
 
-import type { StorageReport } from "../../../peer/api/events/storage-event.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import type { Store } from "../model/store.js";
-import type { OwnStorage } from "./locked-storage.js";
-import type { FileHead } from "./read-head.js";
+import type { StorageReport } from "../../../peer/api/events/storage-event.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import type { Store } from "../model/store.ts";
+import type { OwnStorage } from "./locked-storage.ts";
+import type { FileHead } from "./read-head.ts";
 
 /**
  * The number of reported paths is limited, because they are sent to all members, and a failing disk may add one at each

@@ -4,12 +4,12 @@
  */
 import { readdirSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { fileTrouble } from "../../../peer/storage/file-trouble.js";
-import { removeFile } from "../../../peer/storage/remove-file.js";
-import { unusedPathOf } from "../../../peer/storage/whole-file.js";
-import { shellWord } from "../model/shell-word.js";
-import { isStore, storeOfQueue, titleOf } from "../model/store-name.js";
-import { fileNameOf } from "./file-names.js";
+import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
+import { removeFile } from "../../../peer/storage/remove-file.ts";
+import { unusedPathOf } from "../../../peer/storage/whole-file.ts";
+import { shellWord } from "../model/shell-word.ts";
+import { isStore, storeOfQueue, titleOf } from "../model/store-name.ts";
+import { fileNameOf } from "./file-names.ts";
 
 /**
  * How the file of a deleted queue has come to be in its folder. It is also the suffix of the kept file.

@@ -1,8 +1,8 @@
 /** Reads a file on a real disk through one small buffer. */
 import { type FileHandle, open } from "node:fs/promises";
-import { whenUnlocked } from "../../../peer/net/platform/file-locks.js";
-import { type FileBytes, pieceBytes } from "./file-bytes.js";
-import { sectorBytes } from "./format.js";
+import { whenUnlocked } from "../../../peer/net/platform/file-locks.ts";
+import { type FileBytes, pieceBytes } from "./file-bytes.ts";
+import { sectorBytes } from "./format.ts";
 
 /** A file with more unreadable sectors is refused, because then the disk or its connection has probably failed. */
 const badSectorsMax = 64;

@@ -3,8 +3,8 @@
 import { closeSync, constants, existsSync, fstatSync, openSync, statSync, writeSync } from "node:fs";
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
-import { obeysSyncFlag } from "../../../peer/api/js-runtime.js";
-import { removeFile } from "../../../peer/storage/remove-file.js";
+import { obeysSyncFlag } from "../../../peer/api/js-runtime.ts";
+import { removeFile } from "../../../peer/storage/remove-file.ts";
 import {
   createFolder,
   damagedCopiesOf,
@@ -16,15 +16,15 @@ import {
   unusedPathOf,
   writeAll,
   writeWhole,
-} from "../../../peer/storage/whole-file.js";
-import { type DeletedFileKind, makePlaceFor } from "./deleted-files.js";
-import { DiskBytes } from "./disk-bytes.js";
-import { asFileBytes, type FileBytes, wholeOf } from "./file-bytes.js";
-import { type Found, KnownFile } from "./known-file.js";
-import { FileLock, isShared, LockWatch } from "./lock.js";
-import { type FileListener, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
-import { explainOpenElsewhere } from "./open-elsewhere.js";
-import type { StoredFile } from "./queue-folder.js";
+} from "../../../peer/storage/whole-file.ts";
+import { type DeletedFileKind, makePlaceFor } from "./deleted-files.ts";
+import { DiskBytes } from "./disk-bytes.ts";
+import { asFileBytes, type FileBytes, wholeOf } from "./file-bytes.ts";
+import { type Found, KnownFile } from "./known-file.ts";
+import { FileLock, isShared, LockWatch } from "./lock.ts";
+import { type FileListener, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.ts";
+import { explainOpenElsewhere } from "./open-elsewhere.ts";
+import type { StoredFile } from "./queue-folder.ts";
 
 /**
  * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal

@@ -10,14 +10,14 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
-import { shellWord } from "../model/shell-word.js";
-import { DiskBytes } from "./disk-bytes.js";
-import { DiskFile } from "./disk-file.js";
-import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.js";
-import { headBytes, queueNameOf } from "./format.js";
-import { nameListAt } from "./name-list.js";
-import type { NameList, QueueFolder, StoredFile } from "./queue-folder.js";
-import { readHead } from "./read-head.js";
+import { shellWord } from "../model/shell-word.ts";
+import { DiskBytes } from "./disk-bytes.ts";
+import { DiskFile } from "./disk-file.ts";
+import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.ts";
+import { headBytes, queueNameOf } from "./format.ts";
+import { nameListAt } from "./name-list.ts";
+import type { NameList, QueueFolder, StoredFile } from "./queue-folder.ts";
+import { readHead } from "./read-head.ts";
 
 const copiesFile = "hearsay.copies";
 

@@ -2,7 +2,7 @@
  * Reads a file in pieces. A file can be twice as large as its jobs, so it must not be held in memory as a whole in
  * addition to them.
  */
-import { asBuffer } from "../protocol/codec.js";
+import { asBuffer } from "../protocol/codec.ts";
 
 /** How much is read at a time. The records of one piece take a few milliseconds to apply. */
 export const pieceBytes = 262_144;

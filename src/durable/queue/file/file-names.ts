@@ -1,6 +1,6 @@
 /** The name of a queue's file in a directory. */
 import { createHash } from "node:crypto";
-import { queueOfStore, storeOfQueue } from "../model/store-name.js";
+import { queueOfStore, storeOfQueue } from "../model/store-name.ts";
 
 const queueSuffix = ".queue";
 /** Release 1.2 takes the records of keys for damage, and opens no file with this suffix. */

@@ -1,12 +1,12 @@
 /** Takes a replica's file, checks that it may be used, and restores its state. */
-import { latestFormat } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import { asFileBytes, type FileBytes } from "./file-bytes.js";
-import { type Loaded, load } from "./load.js";
-import { asLocked, type OwnStorage } from "./locked-storage.js";
-import { type FileHead, readHead } from "./read-head.js";
-import { inTurn, type Reader } from "./read-turns.js";
-import { type FileOwner, mustFit, mustOwn, validate } from "./validate.js";
+import { latestFormat } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import { asFileBytes, type FileBytes } from "./file-bytes.ts";
+import { type Loaded, load } from "./load.ts";
+import { asLocked, type OwnStorage } from "./locked-storage.ts";
+import { type FileHead, readHead } from "./read-head.ts";
+import { inTurn, type Reader } from "./read-turns.ts";
+import { type FileOwner, mustFit, mustOwn, validate } from "./validate.ts";
 
 /** Reading counts as hung if no piece of the file has arrived for this long. */
 const stallMs = 10_000;

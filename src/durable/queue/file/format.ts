@@ -8,10 +8,10 @@
  */
 
 import { crc32 } from "node:zlib";
-import { pageMaxBytes, type RecordSource } from "../model/pages.js";
-import { latestFormat, type QueueRecord, recordBytes } from "../model/records.js";
-import { titleOf } from "../model/store-name.js";
-import { encodeInto } from "../protocol/codec.js";
+import { pageMaxBytes, type RecordSource } from "../model/pages.ts";
+import { latestFormat, type QueueRecord, recordBytes } from "../model/records.ts";
+import { titleOf } from "../model/store-name.ts";
+import { encodeInto } from "../protocol/codec.ts";
 
 const magic = "hearsayq";
 /** The version is followed by its complement, so that damage is not taken for a later release. */

@@ -1,29 +1,29 @@
 /** Keeps a replica's state in an append-only log, with group commit and compaction. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { StorageReport } from "../../../peer/api/events/storage-event.js";
-import { fileTrouble } from "../../../peer/storage/file-trouble.js";
-import { backoffMs } from "../../../protocol/core/timing/backoff.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import { Backlog, type Change } from "../model/backlog.js";
-import { compareHistories, type History } from "../model/history.js";
-import { pageMaxBytes, sourceOf } from "../model/pages.js";
-import type { QueueRecord } from "../model/records.js";
-import { Store } from "../model/store.js";
-import { contentOf, isStore } from "../model/store-name.js";
-import { Damage } from "./damage.js";
-import { type DeletedFile, isDispensable, keptFileMessage, unkeptFileMessage } from "./deleted-files.js";
-import { type FileBytes, inPieces } from "./file-bytes.js";
-import { FileReading, type Restored } from "./file-reading.js";
-import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.js";
-import { asLocked, goneMessage, type LockedStorage, lockLostMessage, type OwnStorage } from "./locked-storage.js";
-import { orderedSnapshot } from "./ordered-snapshot.js";
-import type { QueueStorage } from "./queue-folder.js";
-import type { Reader } from "./read-turns.js";
-import { type Compactable, SharedSlack, slackMaxBytes, slackMinBytes } from "./slack.js";
-import { UnsavedResults } from "./unsaved-results.js";
-import type { FileOwner } from "./validate.js";
-import { Watchdog } from "./watchdog.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { StorageReport } from "../../../peer/api/events/storage-event.ts";
+import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { Backlog, type Change } from "../model/backlog.ts";
+import { compareHistories, type History } from "../model/history.ts";
+import { pageMaxBytes, sourceOf } from "../model/pages.ts";
+import type { QueueRecord } from "../model/records.ts";
+import { Store } from "../model/store.ts";
+import { contentOf, isStore } from "../model/store-name.ts";
+import { Damage } from "./damage.ts";
+import { type DeletedFile, isDispensable, keptFileMessage, unkeptFileMessage } from "./deleted-files.ts";
+import { type FileBytes, inPieces } from "./file-bytes.ts";
+import { FileReading, type Restored } from "./file-reading.ts";
+import { blockOf, headOf, needsStamp, networkBlockOf, newMarker, stampOf, takeBlocks } from "./format.ts";
+import { asLocked, goneMessage, type LockedStorage, lockLostMessage, type OwnStorage } from "./locked-storage.ts";
+import { orderedSnapshot } from "./ordered-snapshot.ts";
+import type { QueueStorage } from "./queue-folder.ts";
+import type { Reader } from "./read-turns.ts";
+import { type Compactable, SharedSlack, slackMaxBytes, slackMinBytes } from "./slack.ts";
+import { UnsavedResults } from "./unsaved-results.ts";
+import type { FileOwner } from "./validate.ts";
+import { Watchdog } from "./watchdog.ts";
 
 /** The limit for the pages of one write, because they are all encoded in one turn of the event loop. */
 const writePagesMax = 8;

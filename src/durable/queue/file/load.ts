@@ -1,12 +1,12 @@
 /** Restores a store from a queue file. */
-import { latestFormat, type QueueRecord } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import { decodePage } from "../protocol/codec.js";
-import type { FileBytes } from "./file-bytes.js";
-import { sectionMaxBytes, sectionsOf } from "./format.js";
-import { fromOlder } from "./older-records.js";
-import type { FileHead } from "./read-head.js";
-import { type FileCondition, readPages } from "./read-pages.js";
+import { latestFormat, type QueueRecord } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import { decodePage } from "../protocol/codec.ts";
+import type { FileBytes } from "./file-bytes.ts";
+import { sectionMaxBytes, sectionsOf } from "./format.ts";
+import { fromOlder } from "./older-records.ts";
+import type { FileHead } from "./read-head.ts";
+import { type FileCondition, readPages } from "./read-pages.ts";
 
 /** What a file has apart from the state. */
 export interface Loaded {

@@ -8,10 +8,10 @@
 
 import { close, closeSync, fstatSync, futimes, openSync, readFileSync, statSync, writeSync } from "node:fs";
 import { uptime } from "node:os";
-import { closesDescriptorsOfThreads } from "../../../peer/api/js-runtime.js";
-import { hostName } from "../../../peer/net/platform/machine.js";
-import { removeFile } from "../../../peer/storage/remove-file.js";
-import { lockLostMessage } from "./locked-storage.js";
+import { closesDescriptorsOfThreads } from "../../../peer/api/js-runtime.ts";
+import { hostName } from "../../../peer/net/platform/machine.ts";
+import { removeFile } from "../../../peer/storage/remove-file.ts";
+import { lockLostMessage } from "./locked-storage.ts";
 
 const renewalMs = 2_000;
 /** A lock that has not been renewed for this long is abandoned. */

@@ -1,8 +1,8 @@
 /** A file whose lock another process can take away. */
 
-import type { DeletedFileKind } from "./deleted-files.js";
-import type { FileBytes } from "./file-bytes.js";
-import type { QueueStorage } from "./queue-folder.js";
+import type { DeletedFileKind } from "./deleted-files.ts";
+import type { FileBytes } from "./file-bytes.ts";
+import type { QueueStorage } from "./queue-folder.ts";
 
 /** What a storage may add to {@link QueueStorage}. */
 export interface OwnStorage extends QueueStorage {

@@ -1,8 +1,8 @@
 /** A list of queue names in a JSON file. It holds no jobs, so it is not synced, and its errors are not fatal. */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { fileTrouble } from "../../../peer/storage/file-trouble.js";
-import { draftOf } from "../../../peer/storage/whole-file.js";
-import type { NameList } from "./queue-folder.js";
+import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
+import { draftOf } from "../../../peer/storage/whole-file.ts";
+import type { NameList } from "./queue-folder.ts";
 
 /** The list at a path. A missing or unreadable file is an empty list. @param report - gets the errors of writing */
 export function nameListAt(path: string, report: (path: string, message: string) => void): NameList {

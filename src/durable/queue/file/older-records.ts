@@ -2,7 +2,7 @@
  * Translates the records in files of releases 0.5 (format 1) and 0.6 (format 2). Those keep some states in strings, and
  * mark a retry by a jump of the version.
  */
-import { doubtfulError, type QueueRecord } from "../model/records.js";
+import { doubtfulError, type QueueRecord } from "../model/records.ts";
 
 /** Follows the worker's name in the state of a detached job. */
 const detachedSuffix = " detached";

@@ -1,7 +1,7 @@
 /** The records of a compacted file. */
-import type { StoredJob } from "../model/job-index.js";
-import type { QueueRecord } from "../model/records.js";
-import { recordsOf, type Store } from "../model/store.js";
+import type { StoredJob } from "../model/job-index.ts";
+import type { QueueRecord } from "../model/records.ts";
+import { recordsOf, type Store } from "../model/store.ts";
 
 /**
  * Like `Store.snapshot`, with the keys. Jobs that were promoted or requeued in the same millisecond start in the order

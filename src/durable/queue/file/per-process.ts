@@ -1,5 +1,5 @@
 /** State that all queue files of a process share. */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
 
 /** Makes a getter for one value per process. Each virtual peer stands for a process of its own. */
 export function perProcess<Value>(create: (schedule: Schedule) => Value): (schedule: Schedule) => Value {

@@ -1,7 +1,7 @@
 /** Learns a file's marker, format, queue and network: from its start, or from the rest if that is damaged. */
-import { latestFormat } from "../model/records.js";
-import { decodePage } from "../protocol/codec.js";
-import { type FileBytes, pieceBytes } from "./file-bytes.js";
+import { latestFormat } from "../model/records.ts";
+import { decodePage } from "../protocol/codec.ts";
+import { type FileBytes, pieceBytes } from "./file-bytes.ts";
 import {
   at,
   bodyAt,
@@ -15,8 +15,8 @@ import {
   networkOf,
   preambleBytes,
   queueNameOf,
-} from "./format.js";
-import { isIntactBlock, nextBlock, readPages } from "./read-pages.js";
+} from "./format.ts";
+import { isIntactBlock, nextBlock, readPages } from "./read-pages.ts";
 
 /** What is needed to read a file, and to decide whether it may be used. */
 export interface FileHead extends FileIdentity {

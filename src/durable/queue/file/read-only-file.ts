@@ -1,9 +1,9 @@
 /** A queue file that is only looked at. */
-import { damagedCopiesOf, siblingsOf, targetOf } from "../../../peer/storage/whole-file.js";
-import { DiskBytes } from "./disk-bytes.js";
-import { wholeOf } from "./file-bytes.js";
-import type { OwnStorage } from "./locked-storage.js";
-import type { StoredFile } from "./queue-folder.js";
+import { damagedCopiesOf, siblingsOf, targetOf } from "../../../peer/storage/whole-file.ts";
+import { DiskBytes } from "./disk-bytes.ts";
+import { wholeOf } from "./file-bytes.ts";
+import type { OwnStorage } from "./locked-storage.ts";
+import type { StoredFile } from "./queue-folder.ts";
 
 /** Takes no lock, and discards all writes. */
 export function readOnlyFile(path: string): StoredFile & OwnStorage {

@@ -1,7 +1,7 @@
 /** Finds the intact parts of a queue file, with one piece of it in memory at a time. */
 import { crc32 } from "node:zlib";
-import { type FileBytes, pieceBytes } from "./file-bytes.js";
-import { at, bodyAt, endOfBlock, formatOf, hasAt, inSection, preambleBytes, sectionTagOf } from "./format.js";
+import { type FileBytes, pieceBytes } from "./file-bytes.ts";
+import { at, bodyAt, endOfBlock, formatOf, hasAt, inSection, preambleBytes, sectionTagOf } from "./format.ts";
 
 /** What reading a file has found. `torn`: only the last write is incomplete. */
 export type FileCondition = "intact" | "torn" | "damaged";

@@ -2,8 +2,8 @@
  * Lets a process read only a few files at a time. Each read needs a buffer, and briefly holds jobs that later records
  * remove. So reading hundreds of files at once would take more memory than the process needed before its restart.
  */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import { perProcess } from "./per-process.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { perProcess } from "./per-process.ts";
 
 /** The limit for concurrent reads, which is the size of the thread pool of Node.js. */
 const readersMax = 4;

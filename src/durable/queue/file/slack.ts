@@ -4,9 +4,9 @@
  * jobs would otherwise be compacted constantly. A restart reads the slack of all files, so they also have a common
  * limit.
  */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import { HeapShare } from "../model/heap-share.js";
-import { perProcess } from "./per-process.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { HeapShare } from "../model/heap-share.ts";
+import { perProcess } from "./per-process.ts";
 
 /** Slack up to this size is not worth the syncs of a compaction. */
 export const slackMinBytes = 16_384;

@@ -1,6 +1,6 @@
 /** Finds the jobs that have ended while a file could not be written. A restart from that file runs them again. */
-import { idOf, isFinished, type JobKey, type QueueRecord } from "../model/records.js";
-import type { Store } from "../model/store.js";
+import { idOf, isFinished, type JobKey, type QueueRecord } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
 
 /**
  * The limit for the jobs that are tracked per completion record. A record from another replica can cover every job that

@@ -1,15 +1,15 @@
 /** Which files a replica refuses. All functions throw an `Error` that says why. */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import { isCatalog } from "../model/catalog-entry.js";
-import { contentBytes } from "../model/records.js";
-import { shellWord } from "../model/shell-word.js";
-import { largePartsOf, Store } from "../model/store.js";
-import { storeOfQueue } from "../model/store-name.js";
-import type { FileBytes } from "./file-bytes.js";
-import { type FileIdentity, whyForeign } from "./format.js";
-import { recordsInPage } from "./load.js";
-import { readHead } from "./read-head.js";
-import { readPages } from "./read-pages.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { isCatalog } from "../model/catalog-entry.ts";
+import { contentBytes } from "../model/records.ts";
+import { shellWord } from "../model/shell-word.ts";
+import { largePartsOf, Store } from "../model/store.ts";
+import { storeOfQueue } from "../model/store-name.ts";
+import type { FileBytes } from "./file-bytes.ts";
+import { type FileIdentity, whyForeign } from "./format.ts";
+import { recordsInPage } from "./load.ts";
+import { readHead } from "./read-head.ts";
+import { readPages } from "./read-pages.ts";
 
 /** The replica that wants to use a file. */
 export interface FileOwner {

@@ -1,6 +1,6 @@
 /** Turns a disk that hangs into one that fails, so that the queue continues with its other replicas. */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import type { QueueStorage } from "./queue-folder.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import type { QueueStorage } from "./queue-folder.ts";
 
 /** A write may take this many seconds, and one more for each megabyte that it syncs. */
 const stallMaxS = 10;

@@ -1,8 +1,8 @@
 /** A condition variable: loops sleep on it until something changes, so an idle queue needs no timer. */
 
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import { backoffMs } from "../../../protocol/core/timing/backoff.js";
-import type { Writable } from "../../../protocol/core/writable.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
 
 /** The pause before a call to another member is repeated, unless the membership changes first. */
 export function repeatDelayMs(earlierFailures: number): number {

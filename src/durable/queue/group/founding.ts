@@ -1,12 +1,12 @@
 /** What a queue without voters asks of its deployment, and the messages for the wait. */
-import type { Voter, VoterList } from "../consensus/voter-list.js";
-import type { Deletion } from "../model/deletion.js";
-import type { QueueRecord } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import { commandFor, contentOf } from "../model/store-name.js";
-import type { FoundingWait } from "../types.js";
-import type { Condition } from "./condition.js";
-import type { ReplicaMember } from "./members.js";
+import type { Voter, VoterList } from "../consensus/voter-list.ts";
+import type { Deletion } from "../model/deletion.ts";
+import type { QueueRecord } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import { commandFor, contentOf } from "../model/store-name.ts";
+import type { FoundingWait } from "../types.ts";
+import type { Condition } from "./condition.ts";
+import type { ReplicaMember } from "./members.ts";
 
 /** A candidate that has found no voter list in any replica. Its properties follow the election. */
 export interface Founder {

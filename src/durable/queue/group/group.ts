@@ -1,15 +1,15 @@
 /** One process's view of a queue's members, and its calls to them. */
-import { unconfiguredText } from "../../../peer/api/errors.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Presence } from "../../../peer/api/maps/shared-maps.js";
-import { type Bytes, json } from "../../../peer/api/messages/payload.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import { pageMaxBytes } from "../model/pages.js";
-import { latestFormat, processOf } from "../model/records.js";
-import { commandFor, contentOf, isStore, titleOf } from "../model/store-name.js";
+import { unconfiguredText } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Presence } from "../../../peer/api/maps/shared-maps.ts";
+import { type Bytes, json } from "../../../peer/api/messages/payload.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { pageMaxBytes } from "../model/pages.ts";
+import { latestFormat, processOf } from "../model/records.ts";
+import { commandFor, contentOf, isStore, titleOf } from "../model/store-name.ts";
 import {
   decodeMessage,
   encodeMessage,
@@ -19,9 +19,9 @@ import {
   type Request,
   refusal,
   type StallRequest,
-} from "../protocol/messages.js";
-import { Condition, repeatDelayMs } from "./condition.js";
-import { describeFoundingWait } from "./founding.js";
+} from "../protocol/messages.ts";
+import { Condition, repeatDelayMs } from "./condition.ts";
+import { describeFoundingWait } from "./founding.ts";
 import {
   type Announcement,
   entryValueOf,
@@ -33,10 +33,10 @@ import {
   replicasOf,
   reservedBytes,
   rulesVersion,
-} from "./members.js";
-import { StallDetector } from "./stall-detector.js";
-import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
-import { describeShortage, ownServicesOf, runningReplicasOf } from "./voter-shortage.js";
+} from "./members.ts";
+import { StallDetector } from "./stall-detector.ts";
+import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.ts";
+import { describeShortage, ownServicesOf, runningReplicasOf } from "./voter-shortage.ts";
 
 /** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;

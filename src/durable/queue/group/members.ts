@@ -1,14 +1,14 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
 
-import type { Present } from "../../../peer/api/maps/shared-maps.js";
-import { queuePrefix } from "../../../peer/api/outbound/queue-name-hints.js";
-import { isServiceName, servicesMax } from "../../../peer/api/service.js";
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
-import type { CopyKind } from "../consensus/voter-list.js";
-import type { Deletion } from "../model/deletion.js";
-import { contentBytes, idOf, type QueueRecord } from "../model/records.js";
-import { isStore } from "../model/store-name.js";
-import type { FoundingWait } from "../types.js";
+import type { Present } from "../../../peer/api/maps/shared-maps.ts";
+import { queuePrefix } from "../../../peer/api/outbound/queue-name-hints.ts";
+import { isServiceName, servicesMax } from "../../../peer/api/service.ts";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
+import type { CopyKind } from "../consensus/voter-list.ts";
+import type { Deletion } from "../model/deletion.ts";
+import { contentBytes, idOf, type QueueRecord } from "../model/records.ts";
+import { isStore } from "../model/store-name.ts";
+import type { FoundingWait } from "../types.ts";
 
 export { queuePrefix };
 

@@ -5,12 +5,12 @@
  * long, and a busy one is late all the time. So a replica pings the others itself, when a call has waited or a peer is
  * suspect. An idle queue still sends nothing.
  */
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { processOf } from "../model/records.js";
-import type { StallRequest } from "../protocol/messages.js";
-import { type Member, type ReplicaMember, replicasOf, type StallReports } from "./members.js";
-import { canContinueWithout, isReportedStalled } from "./stalled-replicas.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { processOf } from "../model/records.ts";
+import type { StallRequest } from "../protocol/messages.ts";
+import { type Member, type ReplicaMember, replicasOf, type StallReports } from "./members.ts";
+import { canContinueWithout, isReportedStalled } from "./stalled-replicas.ts";
 
 /**
  * Waits are counted in ticks. A stall of this process then counts as one tick, and the process reads its replies before

@@ -9,7 +9,7 @@
  * All of this follows from the presence list. So a process that joins later agrees with the others, and the stalled one
  * learns of the reports when it resumes.
  */
-import { type Member, type ReplicaMember, replicasOf } from "./members.js";
+import { type Member, type ReplicaMember, replicasOf } from "./members.ts";
 
 /** Whether a replica has been reported as stalled, and has not taken a new rank since. */
 export function isReportedStalled(

@@ -5,7 +5,7 @@
  * belong to an unrelated service, which stops, moves or is deleted without regard to the queue. So it may add to the
  * copies, but the queue's own files must never depend on it.
  */
-import type { ReplicaMember } from "./members.js";
+import type { ReplicaMember } from "./members.ts";
 
 /**
  * Whether the replica `other` can take the place of the draining replica `leaver`, so that the file of `leaver` may be

@@ -3,16 +3,16 @@
  * directories, and BullMQ's factories with `store: true`. Their own code may never open a queue that needs their copy.
  */
 
-import { processName } from "../../../peer/api/data-directory.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Change } from "../../../peer/api/maps/changes.js";
-import type { Presence, Present } from "../../../peer/api/maps/shared-maps.js";
-import { json } from "../../../peer/api/messages/payload.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import { isStore } from "../model/store-name.js";
-import type { QueueOptions } from "../types.js";
-import { repeatDelayMs } from "./condition.js";
+import { processName } from "../../../peer/api/data-directory.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Change } from "../../../peer/api/maps/changes.ts";
+import type { Presence, Present } from "../../../peer/api/maps/shared-maps.ts";
+import { json } from "../../../peer/api/messages/payload.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { isStore } from "../model/store-name.ts";
+import type { QueueOptions } from "../types.ts";
+import { repeatDelayMs } from "./condition.ts";
 
 const listName = "\u0001hearsay/storage";
 const processKey = "process";

@@ -1,7 +1,7 @@
 /** Warns about failing jobs that nothing listens for. Without this, a bug in a handler would print nothing at all. */
-import { WarningLimit } from "../../../peer/api/events/warning-limit.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Group } from "./group.js";
+import { WarningLimit } from "../../../peer/api/events/warning-limit.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Group } from "./group.ts";
 
 /** A single crash may be a deployment or a lost machine. From this many on, the job itself is the likely cause. */
 export const repeatedCrashes = 2;

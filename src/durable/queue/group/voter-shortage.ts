@@ -1,8 +1,8 @@
 /** The messages for a queue that lacks a majority of its voters. Errors, warnings and `hearsay doctor` share them. */
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import { commandFor, contentOf } from "../model/store-name.js";
-import type { QueueStatus, VotingStatus } from "../types.js";
-import type { ReplicaMember, ReplicaTraits, VoterShortage } from "./members.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import { commandFor, contentOf } from "../model/store-name.ts";
+import type { QueueStatus, VotingStatus } from "../types.ts";
+import type { ReplicaMember, ReplicaTraits, VoterShortage } from "./members.ts";
 
 /** A running replica, as far as the advice about retired directories depends on it. */
 export type RunningReplica = Pick<ReplicaTraits, "isRetiring" | "isDraining" | "isVoter" | "services"> & {

@@ -2,7 +2,7 @@
  * Separates lasting troubles from passing ones. Every rollout leaves a queue without a copy or a worker for a moment,
  * and a queue near a threshold crosses it all the time. So a trouble begins and ends only after a grace period.
  */
-import type { Trouble } from "./troubles.js";
+import type { Trouble } from "./troubles.ts";
 
 interface Episode<Cause extends string> {
   trouble: Trouble<Cause>;

@@ -3,18 +3,18 @@
  * unread. So it publishes its findings in the queue's presence list.
  */
 
-import type { QueueTroubleCause } from "../../../peer/api/events/queue-trouble-event.js";
-import type { Presence } from "../../../peer/api/maps/shared-maps.js";
-import { json } from "../../../peer/api/messages/payload.js";
-import { queuePrefix } from "../../../peer/api/outbound/queue-name-hints.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { Group } from "../group/group.js";
-import { describeShortage, ownServicesOf, runningReplicasOf } from "../group/voter-shortage.js";
-import { isCatalog } from "../model/catalog-entry.js";
-import { contentOf, storeOfQueue, titleOf } from "../model/store-name.js";
-import type { QueueStatus } from "../types.js";
-import { LastingTroubles } from "./lasting-troubles.js";
-import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.js";
+import type { QueueTroubleCause } from "../../../peer/api/events/queue-trouble-event.ts";
+import type { Presence } from "../../../peer/api/maps/shared-maps.ts";
+import { json } from "../../../peer/api/messages/payload.ts";
+import { queuePrefix } from "../../../peer/api/outbound/queue-name-hints.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { Group } from "../group/group.ts";
+import { describeShortage, ownServicesOf, runningReplicasOf } from "../group/voter-shortage.ts";
+import { isCatalog } from "../model/catalog-entry.ts";
+import { contentOf, storeOfQueue, titleOf } from "../model/store-name.ts";
+import type { QueueStatus } from "../types.ts";
+import { LastingTroubles } from "./lasting-troubles.ts";
+import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.ts";
 
 /**
  * The delay between a change and the next sample. A process reports a trouble after at most two such delays (the

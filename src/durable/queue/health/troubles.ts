@@ -1,12 +1,12 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
-import type { QueueTroubleCause } from "../../../peer/api/events/queue-trouble-event.js";
-import { describeFoundingWait } from "../group/founding.js";
-import type { ReplicaMember } from "../group/members.js";
-import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.js";
-import { settingOf } from "../model/memory-limit.js";
-import { shellWord } from "../model/shell-word.js";
-import { commandFor, isStore } from "../model/store-name.js";
-import type { QueueStatus } from "../types.js";
+import type { QueueTroubleCause } from "../../../peer/api/events/queue-trouble-event.ts";
+import { describeFoundingWait } from "../group/founding.ts";
+import type { ReplicaMember } from "../group/members.ts";
+import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.ts";
+import { settingOf } from "../model/memory-limit.ts";
+import { shellWord } from "../model/shell-word.ts";
+import { commandFor, isStore } from "../model/store-name.ts";
+import type { QueueStatus } from "../types.ts";
 
 /** The same threshold as in the alert HearsayQueueAlmostFull. */
 const nearlyFull = 0.8;

@@ -5,14 +5,14 @@
  * earlier release, from a recovery or from a backup. And the entry of a deleted queue must go, or its name could not be
  * used again once the tombstone has expired.
  */
-import { noVoters } from "../consensus/voter-list.js";
-import type { Requests } from "../group/storage-requests.js";
-import { entriesIn, entryIn, entryText, isCatalog, labelOf, parseEntry } from "../model/catalog-entry.js";
-import { type CopyLog, covers, lastDeletion } from "../model/deletion.js";
-import type { QueueRecord } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import type { Catalog } from "./catalog.js";
-import type { StoredQueues } from "./stored-queues.js";
+import { noVoters } from "../consensus/voter-list.ts";
+import type { Requests } from "../group/storage-requests.ts";
+import { entriesIn, entryIn, entryText, isCatalog, labelOf, parseEntry } from "../model/catalog-entry.ts";
+import { type CopyLog, covers, lastDeletion } from "../model/deletion.ts";
+import type { QueueRecord } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import type { Catalog } from "./catalog.ts";
+import type { StoredQueues } from "./stored-queues.ts";
 
 /** What is entered for a file that can't be read. It may have jobs, so its queue must not be founded again. */
 const unknownLog: CopyLog = { voters: noVoters, history: [] };

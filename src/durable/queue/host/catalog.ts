@@ -6,14 +6,14 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Founding".
  */
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { Endpoint } from "../endpoint/endpoint.js";
-import type { Group } from "../group/group.js";
-import { labelOf } from "../model/catalog-entry.js";
-import type { Store } from "../model/store.js";
-import type { StoredQueues } from "./stored-queues.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { Endpoint } from "../endpoint/endpoint.ts";
+import type { Group } from "../group/group.ts";
+import { labelOf } from "../model/catalog-entry.ts";
+import type { Store } from "../model/store.ts";
+import type { StoredQueues } from "./stored-queues.ts";
 
 /** The timeout of a call to a catalog. A failover is over sooner, and the caller then tries again. */
 const callMs = 5_000;

@@ -2,8 +2,8 @@
  * Hands a queue over before a data directory or a factory stops its replica. The process itself may keep running, so
  * these waits have their own timeouts.
  */
-import { isBinding } from "../consensus/voter-list.js";
-import type { StorageContext, StoredQueue } from "./stored-queue.js";
+import { isBinding } from "../consensus/voter-list.ts";
+import type { StorageContext, StoredQueue } from "./stored-queue.ts";
 
 /** A pause that is long enough for the other replicas to get the last changes, and this process's storage requests. */
 export const settleMs = 1_000;

@@ -4,22 +4,22 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Founding".
  */
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { majorityOf, type Voter } from "../consensus/voter-list.js";
-import type { Condition } from "../group/condition.js";
-import type { Consent, Deployment, Founder } from "../group/founding.js";
-import type { ReplicaMember } from "../group/members.js";
-import type { QueueRequest, ReplicaOptions, Requests } from "../group/storage-requests.js";
-import { catalogNameOf, entriesIn, entryIn, entryText, isCatalog, parseEntry } from "../model/catalog-entry.js";
-import { covers } from "../model/deletion.js";
-import type { QueueRecord } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import type { FoundingWait } from "../types.js";
-import { Catalog } from "./catalog.js";
-import { CatalogUpkeep } from "./catalog-upkeep.js";
-import { FirstStart } from "./first-start.js";
-import type { StoredQueues } from "./stored-queues.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { majorityOf, type Voter } from "../consensus/voter-list.ts";
+import type { Condition } from "../group/condition.ts";
+import type { Consent, Deployment, Founder } from "../group/founding.ts";
+import type { ReplicaMember } from "../group/members.ts";
+import type { QueueRequest, ReplicaOptions, Requests } from "../group/storage-requests.ts";
+import { catalogNameOf, entriesIn, entryIn, entryText, isCatalog, parseEntry } from "../model/catalog-entry.ts";
+import { covers } from "../model/deletion.ts";
+import type { QueueRecord } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import type { FoundingWait } from "../types.ts";
+import { Catalog } from "./catalog.ts";
+import { CatalogUpkeep } from "./catalog-upkeep.ts";
+import { FirstStart } from "./first-start.ts";
+import type { StoredQueues } from "./stored-queues.ts";
 
 /**
  * How long a founder waits for the other directories to open the new queue. If the first two founded it, the crash of

@@ -3,14 +3,14 @@
  * after a restart without seeds or peers would take this machine for the only one.
  */
 
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import { fileTrouble } from "../../../peer/storage/file-trouble.js";
-import { isBinding, type VoterList } from "../consensus/voter-list.js";
-import type { QueueFolder } from "../file/queue-folder.js";
-import { recoverAloneRemedy } from "../group/voter-shortage.js";
-import { catalogNameOf, isCatalog } from "../model/catalog-entry.js";
-import { titleOf } from "../model/store-name.js";
-import type { ReplicaDirectory } from "../options.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
+import { isBinding, type VoterList } from "../consensus/voter-list.ts";
+import type { QueueFolder } from "../file/queue-folder.ts";
+import { recoverAloneRemedy } from "../group/voter-shortage.ts";
+import { catalogNameOf, isCatalog } from "../model/catalog-entry.ts";
+import { titleOf } from "../model/store-name.ts";
+import type { ReplicaDirectory } from "../options.ts";
 
 /** What {@link DirectoryCopies} needs of its directory. */
 export interface DirectoryView {

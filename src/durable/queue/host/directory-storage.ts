@@ -1,12 +1,12 @@
 /** The queues of a peer's data directory: which ones it stores, with which options, and who holds their files. */
 
-import { type DataDirectory, optOutKey, processName } from "../../../peer/api/data-directory.js";
-import { closedError, HearsayError } from "../../../peer/api/errors.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { QueueFolder } from "../file/queue-folder.js";
-import { memberOf, queuePrefix } from "../group/members.js";
+import { type DataDirectory, optOutKey, processName } from "../../../peer/api/data-directory.ts";
+import { closedError, HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { QueueFolder } from "../file/queue-folder.ts";
+import { memberOf, queuePrefix } from "../group/members.ts";
 import {
   mergedOptions,
   type ProcessTraits,
@@ -14,21 +14,21 @@ import {
   type QueueRequest,
   type ReplicaOptions,
   Requests,
-} from "../group/storage-requests.js";
-import { registryOf } from "../local-queues.js";
-import { isCatalog } from "../model/catalog-entry.js";
-import { HeapShare } from "../model/heap-share.js";
-import { titleOf } from "../model/store-name.js";
-import { defaultLimits } from "../options.js";
-import { DirectoryDeployment } from "./deployment.js";
-import { DirectoryCopies } from "./directory-copies.js";
-import { explainFirstStart } from "./first-start.js";
-import { Holder } from "./holder.js";
-import { watchSeats } from "./kept-seats.js";
-import { Retirement } from "./retirement.js";
-import { awaitSeat } from "./seat-wait.js";
-import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy } from "./storage-policy.js";
-import { StoredQueues } from "./stored-queues.js";
+} from "../group/storage-requests.ts";
+import { registryOf } from "../local-queues.ts";
+import { isCatalog } from "../model/catalog-entry.ts";
+import { HeapShare } from "../model/heap-share.ts";
+import { titleOf } from "../model/store-name.ts";
+import { defaultLimits } from "../options.ts";
+import { DirectoryDeployment } from "./deployment.ts";
+import { DirectoryCopies } from "./directory-copies.ts";
+import { explainFirstStart } from "./first-start.ts";
+import { Holder } from "./holder.ts";
+import { watchSeats } from "./kept-seats.ts";
+import { Retirement } from "./retirement.ts";
+import { awaitSeat } from "./seat-wait.ts";
+import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy } from "./storage-policy.ts";
+import { StoredQueues } from "./stored-queues.ts";
 
 /** A process that has run for this long is assumed to be a service, and not a short-lived script. */
 const settledMs = 5_000;

@@ -3,12 +3,12 @@
  *
  * Specification: docs/internals/protocol/formats.md, "Deleting files".
  */
-import { type Deletion, deletionOf, markedAtOf } from "../model/deletion.js";
-import { settleMs } from "./departure.js";
-import { Obliterations } from "./obliterations.js";
-import { needsReplicas, type QueueFacts } from "./storage-policy.js";
-import type { KnownDeletions, StorageContext, StoredQueue } from "./stored-queue.js";
-import { TombstoneExchange } from "./tombstone-exchange.js";
+import { type Deletion, deletionOf, markedAtOf } from "../model/deletion.ts";
+import { settleMs } from "./departure.ts";
+import { Obliterations } from "./obliterations.ts";
+import { needsReplicas, type QueueFacts } from "./storage-policy.ts";
+import type { KnownDeletions, StorageContext, StoredQueue } from "./stored-queue.ts";
+import { TombstoneExchange } from "./tombstone-exchange.ts";
 
 /** The deletions of one folder. It runs from {@link start} to {@link stop}, and may then be started again. */
 export class FileDeletions implements KnownDeletions {

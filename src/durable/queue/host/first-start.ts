@@ -11,20 +11,20 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Founding".
  */
-import { type Contacts, type PeerSetup, setupTopic } from "../../../peer/api/contacts.js";
-import { processName } from "../../../peer/api/data-directory.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { Address } from "../../../protocol/core/model/address.js";
-import { Endpoint } from "../endpoint/endpoint.js";
-import { type Consent, describeFoundingWait, type Founder } from "../group/founding.js";
-import type { Requests } from "../group/storage-requests.js";
-import { registryOf } from "../local-queues.js";
-import { isCatalog } from "../model/catalog-entry.js";
-import { processOf } from "../model/records.js";
-import { titleOf } from "../model/store-name.js";
-import type { FoundingWait } from "../types.js";
-import { statusOf } from "./seat-wait.js";
+import { type Contacts, type PeerSetup, setupTopic } from "../../../peer/api/contacts.ts";
+import { processName } from "../../../peer/api/data-directory.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import { Endpoint } from "../endpoint/endpoint.ts";
+import { type Consent, describeFoundingWait, type Founder } from "../group/founding.ts";
+import type { Requests } from "../group/storage-requests.ts";
+import { registryOf } from "../local-queues.ts";
+import { isCatalog } from "../model/catalog-entry.ts";
+import { processOf } from "../model/records.ts";
+import { titleOf } from "../model/store-name.ts";
+import type { FoundingWait } from "../types.ts";
+import { statusOf } from "./seat-wait.ts";
 
 /** How many directories found a deployment that has seeds or DNS. */
 const foundersMin = 3;

@@ -9,14 +9,14 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The directory's lock".
  */
-import type { DataDirectory, DirectoryLock } from "../../../peer/api/data-directory.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { fileTrouble } from "../../../peer/storage/file-trouble.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import { Condition, repeatDelayMs } from "../group/condition.js";
-import type { ProcessTraits, Published, Requests } from "../group/storage-requests.js";
-import type { StoredQueues } from "./stored-queues.js";
+import type { DataDirectory, DirectoryLock } from "../../../peer/api/data-directory.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { Condition, repeatDelayMs } from "../group/condition.ts";
+import type { ProcessTraits, Published, Requests } from "../group/storage-requests.ts";
+import type { StoredQueues } from "./stored-queues.ts";
 
 /**
  * How long a process waits for a more suitable process to take a free lock. The wait is short, because that process may

@@ -2,15 +2,15 @@
  * Reports a drain that ends a data directory's last process while the directory still votes. Only a holder passes seats
  * on, so that happens if the holder has just closed or crashed. A holder that ends after the drain can't be foreseen.
  */
-import { processName } from "../../../peer/api/data-directory.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Present } from "../../../peer/api/maps/shared-maps.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { isStandby, memberOf, queuePrefix } from "../group/members.js";
-import type { ProcessTraits, Published } from "../group/storage-requests.js";
-import { isCatalog } from "../model/catalog-entry.js";
-import { commandFor, titleOf } from "../model/store-name.js";
-import { kinshipOf } from "./kinship.js";
+import { processName } from "../../../peer/api/data-directory.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Present } from "../../../peer/api/maps/shared-maps.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { isStandby, memberOf, queuePrefix } from "../group/members.ts";
+import type { ProcessTraits, Published } from "../group/storage-requests.ts";
+import { isCatalog } from "../model/catalog-entry.ts";
+import { commandFor, titleOf } from "../model/store-name.ts";
+import { kinshipOf } from "./kinship.ts";
 
 /** What the report needs of its directory. */
 export interface VotingDirectory {

@@ -11,13 +11,13 @@
  * - A process of another service may stop at any time, so it only makes up the missing copies of a replica that stays.
  */
 
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { memberOf, queuePrefix, type ReplicaMember, replicasOf } from "../group/members.js";
-import { isBullmqName, type ReplicaOptions, Requests } from "../group/storage-requests.js";
-import { kinshipOf } from "./kinship.js";
-import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy } from "./storage-policy.js";
-import { StoredQueues } from "./stored-queues.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { memberOf, queuePrefix, type ReplicaMember, replicasOf } from "../group/members.ts";
+import { isBullmqName, type ReplicaOptions, Requests } from "../group/storage-requests.ts";
+import { kinshipOf } from "./kinship.ts";
+import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy } from "./storage-policy.ts";
+import { StoredQueues } from "./stored-queues.ts";
 
 /** Begins to store BullMQ's queues. The replicas of native queues stay where the application has put them. */
 export function storeInMemory(peer: Peer, hooks: ExtensionHooks, options: ReplicaOptions): StoredQueues {

@@ -5,8 +5,8 @@
  * - A replica that was away while the others deleted their files. It would wait for them for ever.
  * - A new holder, which may still see an old request for the queue, and creates an empty file for it.
  */
-import type { NameList } from "../file/queue-folder.js";
-import { Tombstones } from "./tombstones.js";
+import type { NameList } from "../file/queue-folder.ts";
+import { Tombstones } from "./tombstones.ts";
 
 /** The limit for the remembered names. Forgetting one leaves at most a file without jobs behind. */
 const namesMax = 1_000;

@@ -3,18 +3,18 @@
  * The leaders then move the seats by their usual rules, and any process of the directory can wait for that.
  */
 
-import type { DataDirectory } from "../../../peer/api/data-directory.js";
-import { closedError, HearsayError } from "../../../peer/api/errors.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { abortable } from "../../../peer/api/scheduling/waiting.js";
-import { fileTrouble } from "../../../peer/storage/file-trouble.js";
-import { type Condition, repeatDelayMs } from "../group/condition.js";
-import { memberOf, queuePrefix } from "../group/members.js";
-import { isCatalog } from "../model/catalog-entry.js";
-import { isStore, storeOfQueue } from "../model/store-name.js";
-import type { VoterStatus } from "../types.js";
-import { type LeavingDirectory, SeatMove } from "./seat-move.js";
+import type { DataDirectory } from "../../../peer/api/data-directory.ts";
+import { closedError, HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { abortable } from "../../../peer/api/scheduling/waiting.ts";
+import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
+import { type Condition, repeatDelayMs } from "../group/condition.ts";
+import { memberOf, queuePrefix } from "../group/members.ts";
+import { isCatalog } from "../model/catalog-entry.ts";
+import { isStore, storeOfQueue } from "../model/store-name.ts";
+import type { VoterStatus } from "../types.ts";
+import { type LeavingDirectory, SeatMove } from "./seat-move.ts";
 
 /** How long an undo waits for the holder to announce it. A busy holder notices the change later by itself. */
 const undoMaxMs = 5_000;

@@ -2,17 +2,17 @@
  * Waits until one queue can do without a retiring directory. Any process of that directory can wait: it sends `offer` in
  * the holder's name, and then reads the queue's status.
  */
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { Endpoint } from "../endpoint/endpoint.js";
-import { repeatDelayMs } from "../group/condition.js";
-import type { Group } from "../group/group.js";
-import { isLasting, type ReplicaMember } from "../group/members.js";
-import { Requests } from "../group/storage-requests.js";
-import { isStore, titleOf } from "../model/store-name.js";
-import type { QueueStatus, VoterStatus } from "../types.js";
-import { statusOf } from "./seat-wait.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { Endpoint } from "../endpoint/endpoint.ts";
+import { repeatDelayMs } from "../group/condition.ts";
+import type { Group } from "../group/group.ts";
+import { isLasting, type ReplicaMember } from "../group/members.ts";
+import { Requests } from "../group/storage-requests.ts";
+import { isStore, titleOf } from "../model/store-name.ts";
+import type { QueueStatus, VoterStatus } from "../types.ts";
+import { statusOf } from "./seat-wait.ts";
 
 /** How long a queue may have no machine to take a seat before the retirement fails. New ones may still be starting. */
 const searchMs = 10_000;

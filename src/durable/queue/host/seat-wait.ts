@@ -4,12 +4,12 @@
  * An orchestrator stops the next machine as soon as this one is ready, and the majority would end with that machine. But
  * a queue that does not work may need machines that start only after this one is ready, so it is not awaited.
  */
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { Endpoint } from "../endpoint/endpoint.js";
-import { repeatDelayMs } from "../group/condition.js";
-import { commandFor, titleOf } from "../model/store-name.js";
-import type { QueueStatus } from "../types.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { Endpoint } from "../endpoint/endpoint.ts";
+import { repeatDelayMs } from "../group/condition.ts";
+import { commandFor, titleOf } from "../model/store-name.ts";
+import type { QueueStatus } from "../types.ts";
 
 /** How long a queue may be silent or unavailable before it counts as stuck. A failover is over sooner. */
 const stuckMs = 10_000;

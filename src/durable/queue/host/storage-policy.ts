@@ -1,6 +1,6 @@
 /** How a data directory, or a factory of BullMQ, tells `StoredQueues` what to store. */
-import type { Standing } from "../group/members.js";
-import type { Published, QueueRequest, ReplicaOptions } from "../group/storage-requests.js";
+import type { Standing } from "../group/members.ts";
+import type { Published, QueueRequest, ReplicaOptions } from "../group/storage-requests.ts";
 
 /** What a policy knows of one queue. */
 export interface QueueFacts {

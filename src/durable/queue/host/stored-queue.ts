@@ -1,20 +1,20 @@
 /** A replica that no handle owns: this process runs it for a data directory, or for a factory of BullMQ. */
 
-import type { ExtensionHooks } from "../../../peer/api/extension.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { backoffMs } from "../../../protocol/core/timing/backoff.js";
-import { isBinding, majorityOf } from "../consensus/voter-list.js";
-import { Endpoint } from "../endpoint/endpoint.js";
-import type { QueueFolder, StoredFile } from "../file/queue-folder.js";
-import type { Group } from "../group/group.js";
-import type { Standing } from "../group/members.js";
-import type { ReplicaOptions, Requests } from "../group/storage-requests.js";
-import type { Deletion } from "../model/deletion.js";
-import { HeapShare } from "../model/heap-share.js";
-import { titleOf } from "../model/store-name.js";
-import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
-import type { HostedReplica, ReplicaHold } from "../replica/replica-slot.js";
-import type { Obliterations } from "./obliterations.js";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import { isBinding, majorityOf } from "../consensus/voter-list.ts";
+import { Endpoint } from "../endpoint/endpoint.ts";
+import type { QueueFolder, StoredFile } from "../file/queue-folder.ts";
+import type { Group } from "../group/group.ts";
+import type { Standing } from "../group/members.ts";
+import type { ReplicaOptions, Requests } from "../group/storage-requests.ts";
+import type { Deletion } from "../model/deletion.ts";
+import { HeapShare } from "../model/heap-share.ts";
+import { titleOf } from "../model/store-name.ts";
+import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.ts";
+import type { HostedReplica, ReplicaHold } from "../replica/replica-slot.ts";
+import type { Obliterations } from "./obliterations.ts";
 
 /**
  * The backoff after a file could not be opened. The file may be large, and stays unusable until an operator repairs it.

@@ -1,14 +1,14 @@
 /** Keeps the replicas of a data directory, or of a factory of BullMQ, in line with what the network asks for. */
 
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import type { Standing } from "../group/members.js";
-import type { ReplicaOptions } from "../group/storage-requests.js";
-import type { Deletion } from "../model/deletion.js";
-import type { HostedReplica } from "../replica/replica-slot.js";
-import { handOver, passOn, settle, settleMs } from "./departure.js";
-import { FileDeletions } from "./file-deletions.js";
-import type { Interest, QueueFacts, StoragePolicy } from "./storage-policy.js";
-import { type StorageContext, StoredQueue } from "./stored-queue.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import type { Standing } from "../group/members.ts";
+import type { ReplicaOptions } from "../group/storage-requests.ts";
+import type { Deletion } from "../model/deletion.ts";
+import type { HostedReplica } from "../replica/replica-slot.ts";
+import { handOver, passOn, settle, settleMs } from "./departure.ts";
+import { FileDeletions } from "./file-deletions.ts";
+import type { Interest, QueueFacts, StoragePolicy } from "./storage-policy.ts";
+import { type StorageContext, StoredQueue } from "./stored-queue.ts";
 
 const formerlyOpenedMax = 1_000;
 

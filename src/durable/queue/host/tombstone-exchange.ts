@@ -4,12 +4,12 @@
  *
  * Specification: docs/internals/protocol/formats.md, "Tombstones".
  */
-import { json, readJson } from "../../../peer/api/messages/payload.js";
-import { Condition } from "../group/condition.js";
-import { reservedBytes } from "../group/members.js";
-import type { Published, PublishedTombstones } from "../group/storage-requests.js";
-import type { StorageContext } from "./stored-queue.js";
-import type { Tombstones } from "./tombstones.js";
+import { json, readJson } from "../../../peer/api/messages/payload.ts";
+import { Condition } from "../group/condition.ts";
+import { reservedBytes } from "../group/members.ts";
+import type { Published, PublishedTombstones } from "../group/storage-requests.ts";
+import type { StorageContext } from "./stored-queue.ts";
+import type { Tombstones } from "./tombstones.ts";
 
 /** The timeout of a fetch of another folder's list, and the pause before the next attempt. */
 const fetchTimeoutMs = 10_000;

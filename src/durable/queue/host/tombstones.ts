@@ -6,7 +6,7 @@
  * A tombstone is true for every folder, so folders merge their lists: see `tombstone-exchange.ts`.
  */
 import { crc32 } from "node:zlib";
-import type { Deletion } from "../model/deletion.js";
+import type { Deletion } from "../model/deletion.ts";
 
 const tombstonesMax = 1_000;
 

@@ -1,6 +1,6 @@
 /** Samples a queue's counts whenever its leader handles a change, so that an idle queue needs no timer. */
-import { type Activity, type ActivitySample, activityStepsMs, thinned } from "../model/activity.js";
-import type { Term } from "../replication/term.js";
+import { type Activity, type ActivitySample, activityStepsMs, thinned } from "../model/activity.ts";
+import type { Term } from "../replication/term.ts";
 
 /** The samples that a leader has taken in its term, for the `activity` command. */
 export class ActivityLog {

@@ -1,8 +1,8 @@
 /** Decides what becomes of each job that a producer sends: its key or `dedupeKey` may be taken, or the queue full. */
 
-import type { DedupeWindow } from "../model/entries.js";
-import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.js";
-import type { StoredJob } from "../model/job-index.js";
+import type { DedupeWindow } from "../model/entries.ts";
+import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.ts";
+import type { StoredJob } from "../model/job-index.ts";
 import {
   type DedupeMode,
   idOf,
@@ -13,11 +13,11 @@ import {
   nameOf,
   type QueueRecord,
   settingsOf,
-} from "../model/records.js";
-import { amended, keptDelayed, requeued } from "../model/transitions.js";
-import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.js";
-import type { Capacity } from "./capacity.js";
-import type { JobWriter } from "./job-writer.js";
+} from "../model/records.ts";
+import { amended, keptDelayed, requeued } from "../model/transitions.ts";
+import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.ts";
+import type { Capacity } from "./capacity.ts";
+import type { JobWriter } from "./job-writer.ts";
 
 /** The job that holds a `dedupeKey`. If a window holds the key, the job that opened it may be gone. */
 interface Holder extends DedupeWindow {

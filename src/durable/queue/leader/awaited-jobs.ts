@@ -12,13 +12,13 @@
  *
  * A process numbers its jobs, so two numbers describe all siblings, and the process keeps no IDs for them.
  */
-import { fits, type Member } from "../group/members.js";
-import { compareStarts, isSuspect, type StoredJob } from "../model/job-index.js";
-import { idOf, isFinished, nameOf } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import { currentRecordOf } from "../model/views.js";
-import { type AwaitedNames, canBeAwaited } from "../protocol/awaited.js";
-import type { Term } from "../replication/term.js";
+import { fits, type Member } from "../group/members.ts";
+import { compareStarts, isSuspect, type StoredJob } from "../model/job-index.ts";
+import { idOf, isFinished, nameOf } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import { currentRecordOf } from "../model/views.ts";
+import { type AwaitedNames, canBeAwaited } from "../protocol/awaited.ts";
+import type { Term } from "../replication/term.ts";
 
 /**
  * Behind a backlog of other jobs, siblings are searched by their numbers. A search ends after this many due ones, so

@@ -1,14 +1,14 @@
 /** Decides whether something fits into a queue, and evicts its history to make space. */
 
-import { resendMaxMs } from "../model/call-results.js";
-import { addTo, type Footprint, footprintOf, noFootprint, type Tier, tierOf } from "../model/footprint.js";
-import { type Allowance, producersMin } from "../model/heap-share.js";
-import type { StoredJob } from "../model/job-index.js";
-import { settingOf } from "../model/memory-limit.js";
-import { missingJobsOf } from "../model/missing-jobs.js";
-import { completionsMaxAgeMs } from "../model/store.js";
-import type { QueueStatus } from "../types.js";
-import type { JobWriter } from "./job-writer.js";
+import { resendMaxMs } from "../model/call-results.ts";
+import { addTo, type Footprint, footprintOf, noFootprint, type Tier, tierOf } from "../model/footprint.ts";
+import { type Allowance, producersMin } from "../model/heap-share.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { settingOf } from "../model/memory-limit.ts";
+import { missingJobsOf } from "../model/missing-jobs.ts";
+import { completionsMaxAgeMs } from "../model/store.ts";
+import type { QueueStatus } from "../types.ts";
+import type { JobWriter } from "./job-writer.ts";
 
 /**
  * Running jobs may exceed the queue's capacity by this factor. Refusing their progress and log lines would fail the

@@ -1,11 +1,11 @@
 /** The leader's side of events: it logs them while any member listens, and streams the log to each such member. */
 
-import { fits } from "../group/members.js";
-import { type EventHead, idsPerMs } from "../model/event-log.js";
-import { sourceOf, takePage } from "../model/pages.js";
-import { idOf, type JobRecord } from "../model/records.js";
-import { Link } from "../replication/link.js";
-import type { Term } from "../replication/term.js";
+import { fits } from "../group/members.ts";
+import { type EventHead, idsPerMs } from "../model/event-log.ts";
+import { sourceOf, takePage } from "../model/pages.ts";
+import { idOf, type JobRecord } from "../model/records.ts";
+import { Link } from "../replication/link.ts";
+import type { Term } from "../replication/term.ts";
 
 /**
  * A new listener's `subscribe` may overtake its announcement, so events are logged for this long even if no listener is

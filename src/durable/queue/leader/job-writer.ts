@@ -5,11 +5,11 @@
  * but never loses it.
  */
 
-import { broken } from "../../../protocol/core/invariant.js";
-import type { DedupeWindow, EntryKind } from "../model/entries.js";
-import type { EventHead } from "../model/event-log.js";
-import { priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.js";
-import type { JobSettings } from "../model/records.js";
+import { broken } from "../../../protocol/core/invariant.ts";
+import type { DedupeWindow, EntryKind } from "../model/entries.ts";
+import type { EventHead } from "../model/event-log.ts";
+import { priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.ts";
+import type { JobSettings } from "../model/records.ts";
 import {
   idOf,
   isFinished,
@@ -18,12 +18,12 @@ import {
   type JobRecord,
   type StateRecord,
   settingsOf,
-} from "../model/records.js";
-import { amended, done, extensionOf, keptDelayed, next, removal, requeued, versionOf } from "../model/transitions.js";
-import { versionAfter } from "../model/versions.js";
-import type { Term } from "../replication/term.js";
-import type { JobListState } from "../types.js";
-import type { EventSource } from "./event-source.js";
+} from "../model/records.ts";
+import { amended, done, extensionOf, keptDelayed, next, removal, requeued, versionOf } from "../model/transitions.ts";
+import { versionAfter } from "../model/versions.ts";
+import type { Term } from "../replication/term.ts";
+import type { JobListState } from "../types.ts";
+import type { EventSource } from "./event-source.ts";
 
 /**
  * A smaller change of the skew is ignored. Two clocks are never read at the same instant, and equal times must stay

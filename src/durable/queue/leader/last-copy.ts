@@ -3,8 +3,8 @@
  * jobs in the process that has their last copy. If a job crashed that process, the other jobs would be lost, and no
  * drain would report them. So a job whose worker has crashed before waits until there is nothing else to lose.
  */
-import type { StoredJob } from "../model/job-index.js";
-import type { LocalCopy } from "../replication/local-copy.js";
+import type { StoredJob } from "../model/job-index.ts";
+import type { LocalCopy } from "../replication/local-copy.ts";
 
 /** Whether a worker has crashed while it ran this job. */
 export function hasCrashedWorker({ state }: StoredJob): boolean {

@@ -5,15 +5,15 @@
  * queue just when it must buffer new jobs. So they are stored only while the queue has capacity to spare, with a lower
  * limit for stacks than for errors.
  */
-import { attributeRecords } from "../model/attributes.js";
-import { footprintOfText } from "../model/footprint.js";
-import type { StoredJob } from "../model/job-index.js";
-import { type AttributeRecord, isOfBullmq } from "../model/records.js";
-import { traceOf } from "../model/trace.js";
-import type { Failure } from "../model/transitions.js";
-import { whyViewTooLarge } from "../model/views.js";
-import { type Capacity, runningReserve } from "./capacity.js";
-import type { JobWriter } from "./job-writer.js";
+import { attributeRecords } from "../model/attributes.ts";
+import { footprintOfText } from "../model/footprint.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { type AttributeRecord, isOfBullmq } from "../model/records.ts";
+import { traceOf } from "../model/trace.ts";
+import type { Failure } from "../model/transitions.ts";
+import { whyViewTooLarge } from "../model/views.ts";
+import { type Capacity, runningReserve } from "./capacity.ts";
+import type { JobWriter } from "./job-writer.ts";
 
 /**
  * The shares of the capacity up to which errors and stacks are stored. Both stay below the warning for a nearly full

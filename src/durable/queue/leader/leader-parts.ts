@@ -1,15 +1,15 @@
 /** What the handlers of commands work with. */
 
-import type { StoredJob } from "../model/job-index.js";
-import type { Term } from "../replication/term.js";
-import type { Schedules } from "../schedules/schedules.js";
-import type { Admission } from "./admission.js";
-import type { Capacity } from "./capacity.js";
-import type { LeaderClaims } from "./commands/leader-claims.js";
-import type { Ranges } from "./commands/ranges.js";
-import type { JobWriter } from "./job-writer.js";
-import type { KeyWriter } from "./keys/key-writer.js";
-import type { Limits } from "./limits.js";
+import type { StoredJob } from "../model/job-index.ts";
+import type { Term } from "../replication/term.ts";
+import type { Schedules } from "../schedules/schedules.ts";
+import type { Admission } from "./admission.ts";
+import type { Capacity } from "./capacity.ts";
+import type { LeaderClaims } from "./commands/leader-claims.ts";
+import type { Ranges } from "./commands/ranges.ts";
+import type { JobWriter } from "./job-writer.ts";
+import type { KeyWriter } from "./keys/key-writer.ts";
+import type { Limits } from "./limits.ts";
 
 /** The parts of a leader that decide about jobs. They last for one term. */
 export interface LeaderParts {

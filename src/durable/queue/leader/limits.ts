@@ -2,8 +2,8 @@
  * The limits on starts across all workers. A rate limit counts in fixed windows, each of which begins with its first
  * start. The window is an entry, so a new leader continues it.
  */
-import type { RateLimit } from "../types.js";
-import type { JobWriter } from "./job-writer.js";
+import type { RateLimit } from "../types.ts";
+import type { JobWriter } from "./job-writer.ts";
 
 /** The count of starts in a window that {@link Limits.throttle} has opened. It exceeds any limit, so no job starts. */
 const exhausted = Number.MAX_SAFE_INTEGER;

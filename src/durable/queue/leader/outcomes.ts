@@ -1,13 +1,13 @@
 /** Decides what follows an attempt that a worker has reported, or has lost. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import { type Random, seededRandom } from "../../../protocol/core/random.js";
-import { repeatedCrashes, warnOfUnheardAttempt } from "../group/unheard-failures.js";
-import { attributeRecords } from "../model/attributes.js";
-import { failureEventOf } from "../model/failure-event.js";
-import { addTo, footprintOfText, tierOf } from "../model/footprint.js";
-import { lostResultPrefix } from "../model/job-ending.js";
-import type { StoredJob } from "../model/job-index.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { type Random, seededRandom } from "../../../protocol/core/random.ts";
+import { repeatedCrashes, warnOfUnheardAttempt } from "../group/unheard-failures.ts";
+import { attributeRecords } from "../model/attributes.ts";
+import { failureEventOf } from "../model/failure-event.ts";
+import { addTo, footprintOfText, tierOf } from "../model/footprint.ts";
+import { lostResultPrefix } from "../model/job-ending.ts";
+import type { StoredJob } from "../model/job-index.ts";
 import {
   closedWorkerError,
   idOf,
@@ -19,7 +19,7 @@ import {
   type ResultRecord,
   type StateExtension,
   type StateRecord,
-} from "../model/records.js";
+} from "../model/records.ts";
 import {
   adopted,
   attemptFailed,
@@ -35,13 +35,13 @@ import {
   stalled,
   versionOf,
   workerOf,
-} from "../model/transitions.js";
-import { truncate } from "../model/truncate.js";
-import { whyViewTooLarge } from "../model/views.js";
-import type { Capacity } from "./capacity.js";
-import type { JobWriter } from "./job-writer.js";
-import { forgetFailure, noteFailure } from "./last-failure.js";
-import type { ResultListener } from "./worker-link.js";
+} from "../model/transitions.ts";
+import { truncate } from "../model/truncate.ts";
+import { whyViewTooLarge } from "../model/views.ts";
+import type { Capacity } from "./capacity.ts";
+import type { JobWriter } from "./job-writer.ts";
+import { forgetFailure, noteFailure } from "./last-failure.ts";
+import type { ResultListener } from "./worker-link.ts";
 
 /**
  * The limit for the names of stalled jobs that are kept for the next `reclaim`. It is needed because that command may

@@ -1,9 +1,9 @@
 /** What a leader reports about the replicas and the voters. */
-import type { ReplicaMember } from "../group/members.js";
-import type { Voters } from "../placement/voters.js";
-import type { ReplicaLink } from "../replication/replica-link.js";
-import type { Replication } from "../replication/replication.js";
-import type { VotingStatus } from "../types.js";
+import type { ReplicaMember } from "../group/members.ts";
+import type { Voters } from "../placement/voters.ts";
+import type { ReplicaLink } from "../replication/replica-link.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { VotingStatus } from "../types.ts";
 
 /** See `ReplicaStatus.awaitsSeat`. */
 export function awaitsSeat(link: ReplicaLink, replication: Replication, voters: Voters): boolean {

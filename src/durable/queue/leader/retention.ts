@@ -1,10 +1,10 @@
 /** Deletes the finished jobs that the queue is not meant to keep: by age, by count, or because retention has ended. */
 
-import type { StoredJob } from "../model/job-index.js";
-import type { EntryRecord } from "../model/records.js";
-import { isClaimed } from "../model/transitions.js";
-import type { Retention } from "../types.js";
-import type { JobWriter } from "./job-writer.js";
+import type { StoredJob } from "../model/job-index.ts";
+import type { EntryRecord } from "../model/records.ts";
+import { isClaimed } from "../model/transitions.ts";
+import type { Retention } from "../types.ts";
+import type { JobWriter } from "./job-writer.ts";
 
 /** The limit for the jobs that one call deletes, so that lowering a retention limit does not block the event loop. */
 const deletionsMax = 8_192;

@@ -1,23 +1,23 @@
 /** Gives due jobs to free workers, and keeps the stored states in agreement with what the workers run. */
 
-import { fits, whyTooLarge } from "../group/members.js";
-import type { StoredJob } from "../model/job-index.js";
-import { stateOf } from "../model/job-life-cycle.js";
-import { idOf, isDoubtful, type JobKey } from "../model/records.js";
-import { adopted, detached, type Failure, isClaimed, requeued, started, workerOf } from "../model/transitions.js";
-import { currentRecordOf } from "../model/views.js";
-import type { Work } from "../placement/handover.js";
-import type { Reserve } from "../placement/reserve.js";
-import type { AwaitedNames } from "../protocol/awaited.js";
-import type { Replication } from "../replication/replication.js";
-import type { Term } from "../replication/term.js";
-import type { Capacity } from "./capacity.js";
-import type { JobWriter } from "./job-writer.js";
-import { areOnlyCrashedLeft, hasCrashedWorker } from "./last-copy.js";
-import type { Limits } from "./limits.js";
-import { Outcomes } from "./outcomes.js";
-import type { Retainer } from "./retention.js";
-import { WorkerLink } from "./worker-link.js";
+import { fits, whyTooLarge } from "../group/members.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { stateOf } from "../model/job-life-cycle.ts";
+import { idOf, isDoubtful, type JobKey } from "../model/records.ts";
+import { adopted, detached, type Failure, isClaimed, requeued, started, workerOf } from "../model/transitions.ts";
+import { currentRecordOf } from "../model/views.ts";
+import type { Work } from "../placement/handover.ts";
+import type { Reserve } from "../placement/reserve.ts";
+import type { AwaitedNames } from "../protocol/awaited.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Term } from "../replication/term.ts";
+import type { Capacity } from "./capacity.ts";
+import type { JobWriter } from "./job-writer.ts";
+import { areOnlyCrashedLeft, hasCrashedWorker } from "./last-copy.ts";
+import type { Limits } from "./limits.ts";
+import { Outcomes } from "./outcomes.ts";
+import type { Retainer } from "./retention.ts";
+import { WorkerLink } from "./worker-link.ts";
 
 /**
  * How long a running job stays assigned to a worker that this leader has never seen. The worker's announcement may

@@ -1,10 +1,10 @@
 /** Sends jobs to one worker, and takes its results. */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import type { Member } from "../group/members.js";
-import { isSuspect, type StoredJob } from "../model/job-index.js";
-import { takePage } from "../model/pages.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import type { Member } from "../group/members.ts";
+import { isSuspect, type StoredJob } from "../model/job-index.ts";
+import { takePage } from "../model/pages.ts";
 import {
   idOf,
   type JobKey,
@@ -13,14 +13,14 @@ import {
   type ResultRecord,
   resultOf,
   type StateRecord,
-} from "../model/records.js";
-import { currentRecordOf } from "../model/views.js";
-import type { AwaitedJobs } from "../protocol/awaited.js";
-import type { Answer, Request, WorkerOp } from "../protocol/messages.js";
-import { Link } from "../replication/link.js";
-import type { Replication } from "../replication/replication.js";
-import type { Term } from "../replication/term.js";
-import { AwaitedSearch } from "./awaited-jobs.js";
+} from "../model/records.ts";
+import { currentRecordOf } from "../model/views.ts";
+import type { AwaitedJobs } from "../protocol/awaited.ts";
+import type { Answer, Request, WorkerOp } from "../protocol/messages.ts";
+import { Link } from "../replication/link.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Term } from "../replication/term.ts";
+import { AwaitedSearch } from "./awaited-jobs.ts";
 
 /**
  * A worker that has not replied after one or two of these intervals is probably running a job that blocks its event

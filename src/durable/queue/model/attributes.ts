@@ -3,8 +3,8 @@
  * partition does not undo a new payload from the other. Log lines are attributes too, and their versions give their
  * order in the log.
  */
-import { firstReaching } from "../../../protocol/core/collections/binary-search.js";
-import { type AttributeRecord, contentBytes } from "./records.js";
+import { firstReaching } from "../../../protocol/core/collections/binary-search.ts";
+import { type AttributeRecord, contentBytes } from "./records.ts";
 
 /** The attributes that callers can set. `trace` holds the stack traces of failed attempts. */
 export type AttributeName = "payload" | "progress" | "result" | "error" | "trace";

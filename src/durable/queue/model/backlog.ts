@@ -2,8 +2,8 @@
  * Records on their way to a file or a follower. The records of one call form a *group*, which must arrive whole or not
  * at all: half of a `replace` would leave no job, and a change without its result would run again when it is resent.
  */
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { type QueueRecord, recordBytes } from "./records.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { type QueueRecord, recordBytes } from "./records.ts";
 
 /** One record, or a group. */
 export type Change = QueueRecord | readonly QueueRecord[];

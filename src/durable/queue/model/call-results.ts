@@ -1,5 +1,5 @@
 /** The latest results of each sender. They are replicated with the changes, so a resend runs once under any leader. */
-import { type CallsRecord, recordBytes } from "./records.js";
+import { type CallsRecord, recordBytes } from "./records.ts";
 
 /**
  * A replica can't tell when a sender has gone, because senders don't announce themselves. So it forgets the least

@@ -4,8 +4,8 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Founding".
  */
-import type { CopyLog } from "./deletion.js";
-import type { Store } from "./store.js";
+import type { CopyLog } from "./deletion.ts";
+import type { Store } from "./store.ts";
 
 const catalogName = "hearsay/catalog";
 /** A queue's name has at most 200 bytes. Services whose names differ only beyond this length share a catalog. */

@@ -5,11 +5,11 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Deleting a queue".
  */
-import { isBinding, noVoters, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
-import { erasedLabel } from "./entries.js";
-import type { History } from "./history.js";
-import { type QueueRecord, scheduleOf } from "./records.js";
-import { recordsOf, type Store } from "./store.js";
+import { isBinding, noVoters, type VoterList, wasHandedOver } from "../consensus/voter-list.ts";
+import { erasedLabel } from "./entries.ts";
+import type { History } from "./history.ts";
+import { type QueueRecord, scheduleOf } from "./records.ts";
+import { recordsOf, type Store } from "./store.ts";
 
 /** The point in its log at which an obliterated queue's file was deleted. The queue had no jobs at that point. */
 export interface Deletion {

@@ -3,9 +3,9 @@
  * would bring the value back.
  */
 
-import type { QueueSettings } from "../types.js";
-import { type EntryRecord, type QueueRecord, recordBytes } from "./records.js";
-import { SortedList } from "./sorted-list.js";
+import type { QueueSettings } from "../types.ts";
+import { type EntryRecord, type QueueRecord, recordBytes } from "./records.ts";
+import { SortedList } from "./sorted-list.ts";
 
 /** An entry's name is its kind, a colon, and a name within that kind. */
 export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "history";

@@ -1,8 +1,8 @@
 /** The latest events of a queue. Listeners continue after the last ID that they have seen, with any leader. */
 
-import type { JobListState } from "../types.js";
-import { type EventRecord, recordBytes } from "./records.js";
-import { SortedList } from "./sorted-list.js";
+import type { JobListState } from "../types.ts";
+import { type EventRecord, recordBytes } from "./records.ts";
+import { SortedList } from "./sorted-list.ts";
 
 /**
  * The size limit of the event log. It must be large, because each job causes three or four events, and a burst of adds

@@ -2,7 +2,7 @@
  * The units of an export: whole jobs, and the entries that hold a queue's settings, schedules and deduplication
  * windows.
  */
-import type { DedupeWindow, EntryKind } from "./entries.js";
+import type { DedupeWindow, EntryKind } from "./entries.ts";
 import {
   type AttributeRecord,
   type EntryRecord,
@@ -11,8 +11,8 @@ import {
   type JobRecord,
   keyOf,
   type StateRecord,
-} from "./records.js";
-import type { ScheduleEntry } from "./schedule-entry.js";
+} from "./records.ts";
+import type { ScheduleEntry } from "./schedule-entry.ts";
 
 /** A job with its current payload, and with its state, which is undefined until its first attempt. */
 export interface WholeJob {

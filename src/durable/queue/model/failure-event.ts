@@ -1,5 +1,5 @@
 /** Describes a failed attempt to the application and its logger. */
-import type { AttemptFailedEvent } from "../../../peer/api/events/attempt-failed-event.js";
+import type { AttemptFailedEvent } from "../../../peer/api/events/attempt-failed-event.ts";
 
 /** @param reason - the text of the error, without anything from the payload */
 export function failureEventOf(

@@ -2,8 +2,8 @@
  * How much of a queue's capacity each job takes, and whether it can be evicted. No runtime reports the heap size of an
  * object, so the sizes are estimates that lie above what whole queues take per job on Node.js 26.
  */
-import { isEvictableFailure, type StoredJob } from "./job-index.js";
-import { contentBytes, type JobRecord } from "./records.js";
+import { isEvictableFailure, type StoredJob } from "./job-index.ts";
+import { contentBytes, type JobRecord } from "./records.ts";
 
 /** The heap overhead of a job: its record, the headers of its strings, and its entries in the store and the index. */
 const jobHeapBytes = 400;

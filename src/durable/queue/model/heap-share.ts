@@ -10,9 +10,9 @@
  *
  * Each process and thread assumes that it has its container to itself.
  */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import type { MemoryLimit } from "./memory-limit.js";
-import { idleProducerHeapBytes, type Store } from "./store.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import type { MemoryLimit } from "./memory-limit.ts";
+import { idleProducerHeapBytes, type Store } from "./store.ts";
 
 /**
  * The part of the heap for stored jobs. The rest is for the application, for calls in progress, and for the garbage

@@ -8,8 +8,8 @@
  *
  * An empty history gives no information about a copy. Standbys, damaged files and files of release 0.6 have one.
  */
-import { isBinding, type KnownList, type VoterList } from "../consensus/voter-list.js";
-import type { TermSpan } from "./records.js";
+import { isBinding, type KnownList, type VoterList } from "../consensus/voter-list.ts";
+import type { TermSpan } from "./records.ts";
 
 /** The spans of one copy. */
 export type History = readonly TermSpan[];

@@ -1,8 +1,8 @@
 /** The outcome of a job, as `waitFor` needs it. */
 
-import type { StoredJob } from "./job-index.js";
-import { failureOf, isFinished, type JobKey, type QueueRecord, resultOf } from "./records.js";
-import { detailIn } from "./trace.js";
+import type { StoredJob } from "./job-index.ts";
+import { failureOf, isFinished, type JobKey, type QueueRecord, resultOf } from "./records.ts";
+import { detailIn } from "./trace.ts";
 
 /**
  * Begins the `error` attribute of a job whose result could not be stored. A completed job may also have the error of a

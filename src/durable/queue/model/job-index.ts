@@ -1,9 +1,9 @@
 /** Orders the stored jobs by state. Followers keep it up to date too, so a new leader has nothing to sort. */
 
-import type { JobListState, QueueCounts } from "../types.js";
-import type { Attributes } from "./attributes.js";
-import { stateOf } from "./job-life-cycle.js";
-import { MultiMap } from "./multi-map.js";
+import type { JobListState, QueueCounts } from "../types.ts";
+import type { Attributes } from "./attributes.ts";
+import { stateOf } from "./job-life-cycle.ts";
+import { MultiMap } from "./multi-map.ts";
 import {
   isFinished,
   isMarkedOverdue,
@@ -15,8 +15,8 @@ import {
   runKeyPrefix,
   type StateRecord,
   scheduleOf,
-} from "./records.js";
-import { SortedList } from "./sorted-list.js";
+} from "./records.ts";
+import { SortedList } from "./sorted-list.ts";
 
 /** A job at a replica. */
 export interface StoredJob {

@@ -4,8 +4,8 @@
  * Only a leader makes transitions. A merge is not one: it takes one copy's state, whatever that is.
  * A job leaves any state when it is removed, or completed without retention, and is then no longer stored.
  */
-import { broken } from "../../../protocol/core/invariant.js";
-import { idOf, type JobRecord, type StateRecord } from "./records.js";
+import { broken } from "../../../protocol/core/invariant.ts";
+import { idOf, type JobRecord, type StateRecord } from "./records.ts";
 
 /** A job has no state record until its first attempt. */
 interface JobRecords {

@@ -4,7 +4,7 @@
  * in their order of arrival, so these collections group consecutive jobs by arrival number, and hold no references to
  * them.
  */
-import type { StoredJob } from "./job-index.js";
+import type { StoredJob } from "./job-index.ts";
 
 type Job = Pick<StoredJob, "order">;
 

@@ -1,8 +1,8 @@
 /** The live keys of a store, in the order of their names and of their expiry. */
 
-import type { Writable } from "../../../protocol/core/writable.js";
-import type { ValueRecord } from "./key-records.js";
-import { SortedList } from "./sorted-list.js";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import type { ValueRecord } from "./key-records.ts";
+import { SortedList } from "./sorted-list.ts";
 
 /**
  * What a key takes of the heap besides its texts: its record, the headers of two strings, and its places in the lists.

@@ -5,9 +5,9 @@
  * Specification: docs/internals/protocol/stores.md.
  */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import { KeyIndex } from "./key-index.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { KeyIndex } from "./key-index.ts";
 import {
   hasPassed,
   isSamePosition,
@@ -18,7 +18,7 @@ import {
   type KeysRecord,
   unwritten,
   type ValueRecord,
-} from "./key-records.js";
+} from "./key-records.ts";
 
 /** A copy that has missed more terms with writes than this, or more deletions than that, gets all keys again. */
 const positionsMax = 32;

@@ -1,6 +1,6 @@
 /** Detects when the running replicas of a queue may be missing some of its jobs. */
-import { isBinding, majorityOf } from "../consensus/voter-list.js";
-import type { Store } from "./store.js";
+import { isBinding, majorityOf } from "../consensus/voter-list.ts";
+import type { Store } from "./store.ts";
 
 /**
  * Why jobs may be missing. Replies carry it in their field `gap`.

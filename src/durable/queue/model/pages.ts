@@ -1,5 +1,5 @@
 /** Splits records into pages, each of which is one message or one block of a file. */
-import { contentBytes, type QueueRecord, recordBytes } from "./records.js";
+import { contentBytes, type QueueRecord, recordBytes } from "./records.ts";
 
 /** The limit for a page. It allows at most 2,048 records, which take a few milliseconds to apply. */
 export const pageMaxBytes = 262_144;

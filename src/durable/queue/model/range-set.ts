@@ -2,7 +2,7 @@
  * A growing set of numbers, stored as ranges. Priorities and delays can leave a hole for every stored job, so unlike
  * with `SequenceRanges`, the cost of a change does not grow with the number of ranges.
  */
-import { SortedList } from "./sorted-list.js";
+import { SortedList } from "./sorted-list.ts";
 
 interface Range {
   first: number;

@@ -3,11 +3,11 @@
  *
  * Specification: docs/internals/protocol/formats.md, "Records".
  */
-import type { MessageHeaders } from "../../../peer/api/messages/message-note.js";
-import type { Backoff } from "../../../peer/api/options/retry-backoff.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { VoterList } from "../consensus/voter-list.js";
-import type { KeysRecord, ValueRecord } from "./key-records.js";
+import type { MessageHeaders } from "../../../peer/api/messages/message-note.ts";
+import type { Backoff } from "../../../peer/api/options/retry-backoff.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { VoterList } from "../consensus/voter-list.ts";
+import type { KeysRecord, ValueRecord } from "./key-records.ts";
 
 /** Identifies a job: the name of its producer, and a number from 1. */
 export interface JobKey {

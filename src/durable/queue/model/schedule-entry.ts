@@ -3,7 +3,7 @@
  * completely, including the job's ID, and any leader creates the same job from it. One completion record then covers
  * the job on both sides of a partition.
  */
-import type { JobKey, JobRecord } from "./records.js";
+import type { JobKey, JobRecord } from "./records.ts";
 
 /** A cron expression names times of day, so it uses the clock of the leader's machine. */
 export interface CronTiming {

@@ -2,8 +2,8 @@
  * A sorted list that stays cheap to change at any place. Inserting into one array would move up to a million items, so
  * they are kept in blocks.
  */
-import { firstReaching } from "../../../protocol/core/collections/binary-search.js";
-import type { Writable } from "../../../protocol/core/writable.js";
+import { firstReaching } from "../../../protocol/core/collections/binary-search.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
 
 /** An insertion moves at most this many items. */
 export const blockMax = 512;

@@ -5,7 +5,7 @@
  * Specification: docs/internals/protocol/stores.md.
  */
 
-import { shellWord } from "./shell-word.js";
+import { shellWord } from "./shell-word.ts";
 
 const prefix = "hearsay/keys/";
 

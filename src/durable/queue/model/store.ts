@@ -2,17 +2,17 @@
  * The replicated state of a queue. It changes only by applying records, and replaying a series of records is harmless.
  */
 
-import type { Writable } from "../../../protocol/core/writable.js";
-import { noVoters, overruled, type VoterList } from "../consensus/voter-list.js";
-import { Attributes } from "./attributes.js";
-import { CallResults } from "./call-results.js";
-import { databaseLabel, Entries, erasedLabel } from "./entries.js";
-import { EventLog } from "./event-log.js";
-import { addTo, type Footprint, footprintOf, footprintOfText, noFootprint, type Tier, tierOf } from "./footprint.js";
-import type { History } from "./history.js";
-import { JobIndex, type StoredJob } from "./job-index.js";
-import { KeyTable } from "./key-table.js";
-import { RangeSet } from "./range-set.js";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { noVoters, overruled, type VoterList } from "../consensus/voter-list.ts";
+import { Attributes } from "./attributes.ts";
+import { CallResults } from "./call-results.ts";
+import { databaseLabel, Entries, erasedLabel } from "./entries.ts";
+import { EventLog } from "./event-log.ts";
+import { addTo, type Footprint, footprintOf, footprintOfText, noFootprint, type Tier, tierOf } from "./footprint.ts";
+import type { History } from "./history.ts";
+import { JobIndex, type StoredJob } from "./job-index.ts";
+import { KeyTable } from "./key-table.ts";
+import { RangeSet } from "./range-set.ts";
 import {
   type AttributeRecord,
   type DoneRecord,
@@ -26,7 +26,7 @@ import {
   recordOverheadBytes,
   type StateRecord,
   type VoteRecord,
-} from "./records.js";
+} from "./records.ts";
 
 /** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
 export const completionsMaxAgeMs = 86_400_000;

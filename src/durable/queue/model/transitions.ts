@@ -1,8 +1,8 @@
 /** The records with which a leader moves a job through the transitions of `job-life-cycle.ts`. The leader adds its term to their versions. */
-import { retryDelayMs } from "../../../peer/api/options/retry-backoff.js";
-import type { Random } from "../../../protocol/core/random.js";
-import { dueAtOf, type StoredJob } from "./job-index.js";
-import { stateAfter, stateOf, type Transition } from "./job-life-cycle.js";
+import { retryDelayMs } from "../../../peer/api/options/retry-backoff.ts";
+import type { Random } from "../../../protocol/core/random.ts";
+import { dueAtOf, type StoredJob } from "./job-index.ts";
+import { stateAfter, stateOf, type Transition } from "./job-life-cycle.ts";
 import {
   type DoneRecord,
   defaultAttempts,
@@ -16,7 +16,7 @@ import {
   type StateExtension,
   type StateRecord,
   settingsOf,
-} from "./records.js";
+} from "./records.ts";
 
 /** A job's state extension. If it has none, the default values are derived from its job record. */
 export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state">): StateExtension {

@@ -1,8 +1,8 @@
 /** The records of a job as workers and readers get them: with its current payload, and without its log. */
 
-import type { AttributeName } from "./attributes.js";
-import type { StoredJob } from "./job-index.js";
-import { type AttributeRecord, contentBytes, type JobRecord, type QueueRecord, type StateRecord } from "./records.js";
+import type { AttributeName } from "./attributes.ts";
+import type { StoredJob } from "./job-index.ts";
+import { type AttributeRecord, contentBytes, type JobRecord, type QueueRecord, type StateRecord } from "./records.ts";
 
 /** A job as a reader has received it. */
 export interface JobView {

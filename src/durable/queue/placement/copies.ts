@@ -2,8 +2,8 @@
  * Decides a queue's `copies`. If each start took it from the environment, a missing variable or a short-lived script
  * would turn off replication. So it is stored with the voters.
  */
-import { isBinding, type Membership, type VoterList } from "../consensus/voter-list.js";
-import type { ReplicaTraits } from "../group/members.js";
+import { isBinding, type Membership, type VoterList } from "../consensus/voter-list.ts";
+import type { ReplicaTraits } from "../group/members.ts";
 
 /** The `copies` that one reachable replica asks for. */
 export type Wish = Pick<ReplicaTraits, "kind" | "standing" | "asksForCopies"> & {

@@ -2,11 +2,11 @@
  * Decides which replicas hold a copy of the jobs, and which are standbys. Sending every job to every replica would slow
  * the queue down with each further process.
  */
-import { mayReplace } from "../group/standing.js";
-import type { ReplicaLink } from "../replication/replica-link.js";
-import type { Replication } from "../replication/replication.js";
-import type { Term } from "../replication/term.js";
-import type { Voters } from "./voters.js";
+import { mayReplace } from "../group/standing.ts";
+import type { ReplicaLink } from "../replication/replica-link.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Term } from "../replication/term.ts";
+import type { Voters } from "./voters.ts";
 
 /** Sets the `copyPlan` of each link. */
 export class CopyPlan {

@@ -7,15 +7,15 @@
  *
  * Specification: docs/internals/protocol/queues.md, "Founding".
  */
-import type { Writable } from "../../../protocol/core/writable.js";
-import { overruled, type VoterList } from "../consensus/voter-list.js";
-import { type Condition, repeatDelayMs } from "../group/condition.js";
-import type { Founder } from "../group/founding.js";
-import type { Deletion } from "../model/deletion.js";
-import type { Replication } from "../replication/replication.js";
-import type { Term } from "../replication/term.js";
-import type { FoundingWait } from "../types.js";
-import type { Voters } from "./voters.js";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { overruled, type VoterList } from "../consensus/voter-list.ts";
+import { type Condition, repeatDelayMs } from "../group/condition.ts";
+import type { Founder } from "../group/founding.ts";
+import type { Deletion } from "../model/deletion.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Term } from "../replication/term.ts";
+import type { FoundingWait } from "../types.ts";
+import type { Voters } from "./voters.ts";
 
 /** One candidate's attempts to found its queue. */
 export class Founding implements Founder {

@@ -11,12 +11,12 @@
  * timeout, or for all of it if the worker drains too. A later result stays with its worker until a replica is back.
  * Without files, the last replica also runs jobs in its own worker, so a job that crashes it destroys the last copy.
  */
-import { type Reply, refusal } from "../protocol/messages.js";
-import type { Durability } from "../replication/durability.js";
-import type { ReplicaLink } from "../replication/replica-link.js";
-import type { Replication } from "../replication/replication.js";
-import { holdMs, type Term } from "../replication/term.js";
-import type { Placement } from "./placement.js";
+import { type Reply, refusal } from "../protocol/messages.ts";
+import type { Durability } from "../replication/durability.ts";
+import type { ReplicaLink } from "../replication/replica-link.ts";
+import type { Replication } from "../replication/replication.ts";
+import { holdMs, type Term } from "../replication/term.ts";
+import type { Placement } from "./placement.ts";
 
 /** How long the last step of a handover may take, which a slow link or disk must be able to finish. */
 const handoverHoldMs = 20_000;

@@ -1,6 +1,6 @@
 /** Describes the reachable replicas as candidates for the voter list, and decides which directories belong to the queue. */
-import { markOf, type Voter, type VoterList } from "../consensus/voter-list.js";
-import type { ReachableReplica } from "../replication/replication.js";
+import { markOf, type Voter, type VoterList } from "../consensus/voter-list.ts";
+import type { ReachableReplica } from "../replication/replication.ts";
 
 /** A queue remembers this many services. Beyond that, it forgets the one that opened it first. */
 const rememberedMax = 64;

@@ -1,12 +1,12 @@
 /** Joins the leader's decisions about where the queue is kept. */
 
-import type { Replication } from "../replication/replication.js";
-import type { Term } from "../replication/term.js";
-import { CopyPlan } from "./copy-plan.js";
-import { Founding } from "./founding.js";
-import { RecoveryRequests } from "./recovery-requests.js";
-import { Reserve } from "./reserve.js";
-import { Voters } from "./voters.js";
+import type { Replication } from "../replication/replication.ts";
+import type { Term } from "../replication/term.ts";
+import { CopyPlan } from "./copy-plan.ts";
+import { Founding } from "./founding.ts";
+import { RecoveryRequests } from "./recovery-requests.ts";
+import { Reserve } from "./reserve.ts";
+import { Voters } from "./voters.ts";
 
 /** Reviews the voters and the copies when something that they depend on has changed. */
 export class Placement {

@@ -1,11 +1,11 @@
 /** The leader's side of `recoverQueue`. */
 
-import { type Reply, type Request, refusal } from "../protocol/messages.js";
-import type { Replication } from "../replication/replication.js";
-import { holdMs, type Term } from "../replication/term.js";
-import type { VoterStatus } from "../types.js";
-import type { Founding } from "./founding.js";
-import type { Voters } from "./voters.js";
+import { type Reply, type Request, refusal } from "../protocol/messages.ts";
+import type { Replication } from "../replication/replication.ts";
+import { holdMs, type Term } from "../replication/term.ts";
+import type { VoterStatus } from "../types.ts";
+import type { Founding } from "./founding.ts";
+import type { Voters } from "./voters.ts";
 
 /** Gives up the missing voters, once the copies of all reachable replicas are merged. */
 export class RecoveryRequests {

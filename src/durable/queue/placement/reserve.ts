@@ -2,9 +2,9 @@
  * Without files, jobs that crash their workers could destroy every copy. So one replica is reserved, and is given no
  * jobs to run. A job can still destroy every copy just after a change of leader, or on a stranded replica.
  */
-import type { ReplicaLink } from "../replication/replica-link.js";
-import type { Replication } from "../replication/replication.js";
-import type { Term } from "../replication/term.js";
+import type { ReplicaLink } from "../replication/replica-link.ts";
+import type { Replication } from "../replication/replication.ts";
+import type { Term } from "../replication/term.ts";
 
 /** Chooses the reserved replica from the state of the links and the workers. */
 export class Reserve {

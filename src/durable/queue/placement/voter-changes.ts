@@ -10,8 +10,8 @@ import {
   markOf,
   type Voter,
   type VoterList,
-} from "../consensus/voter-list.js";
-import { has, isDirectory, nomineeOf, type Seating, seatedIn, stays } from "./nominees.js";
+} from "../consensus/voter-list.ts";
+import { has, isDirectory, nomineeOf, type Seating, seatedIn, stays } from "./nominees.ts";
 
 /**
  * How long a voter must be missing before the next one that leaves passes its seat to those that stay.

@@ -1,7 +1,7 @@
 /** Chooses the voters that a queue should have. `voter-changes.ts` finds the way there. */
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
-import { isBinding, type Voter } from "../consensus/voter-list.js";
-import { has, isDirectory, type Nominee, type Seating, seatedIn, stays } from "./nominees.js";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
+import { isBinding, type Voter } from "../consensus/voter-list.ts";
+import { has, isDirectory, type Nominee, type Seating, seatedIn, stays } from "./nominees.ts";
 
 /** Negative if the first nominee is the better voter, and 0 if the rule does not tell them apart. */
 type Rule = (one: Nominee, other: Nominee) => number;

@@ -1,13 +1,13 @@
 /** The leader's upkeep of the voters and of `copies`, so that users configure neither. */
-import { type Membership, majorityOf, markFor, type Voter, type VoterList } from "../consensus/voter-list.js";
-import { isStore, titleOf } from "../model/store-name.js";
-import type { ReachableReplica, Replication } from "../replication/replication.js";
-import type { Term } from "../replication/term.js";
-import type { VoterStatus, VotingStatus } from "../types.js";
-import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.js";
-import { has, isDirectory, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.js";
-import { firstBinding, nextMembership, withLastVotesPassed } from "./voter-changes.js";
-import { wantedVoters } from "./voter-plan.js";
+import { type Membership, majorityOf, markFor, type Voter, type VoterList } from "../consensus/voter-list.ts";
+import { isStore, titleOf } from "../model/store-name.ts";
+import type { ReachableReplica, Replication } from "../replication/replication.ts";
+import type { Term } from "../replication/term.ts";
+import type { VoterStatus, VotingStatus } from "../types.ts";
+import { agreedCopies, chooserOf, copiesInForce, type Wish } from "./copies.ts";
+import { has, isDirectory, type Seating, seatingOf, servicesOf, voterOf } from "./nominees.ts";
+import { firstBinding, nextMembership, withLastVotesPassed } from "./voter-changes.ts";
+import { wantedVoters } from "./voter-plan.ts";
 
 const defaultCopies = 2;
 

@@ -1,5 +1,5 @@
 /** How a draining worker tells its leader which jobs it still takes: see `leader/awaited-jobs.ts`. */
-import { isOfBullmq, type JobRecord, keepResultMsOf } from "../model/records.js";
+import { isOfBullmq, type JobRecord, keepResultMsOf } from "../model/records.ts";
 
 /** What the handlers of a draining process await. */
 export interface AwaitedNames {

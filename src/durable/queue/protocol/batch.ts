@@ -2,7 +2,7 @@
  * Packs several commands or results into one message. A message has only one JSON head and one page of records, so each
  * item states how many of the records belong to it.
  */
-import { type QueueRecord, recordBytes } from "../model/records.js";
+import { type QueueRecord, recordBytes } from "../model/records.ts";
 
 interface HasRecords {
   readonly records?: readonly QueueRecord[] | undefined;

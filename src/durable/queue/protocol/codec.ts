@@ -2,9 +2,9 @@
  * Encodes pages of records. Files contain these bytes, so the codes and fields must never change. A page of an older
  * format uses some of the codes, with the meanings that `file/older-records.ts` translates.
  */
-import { ByteReader } from "../../../protocol/wire/native/byte-reader.js";
-import { putVarint } from "../../../protocol/wire/native/byte-writer.js";
-import type { ValueRecord } from "../model/key-records.js";
+import { ByteReader } from "../../../protocol/wire/native/byte-reader.ts";
+import { putVarint } from "../../../protocol/wire/native/byte-writer.ts";
+import type { ValueRecord } from "../model/key-records.ts";
 import {
   dedupeRoles,
   type EntryRecord,
@@ -21,7 +21,7 @@ import {
   type StateExtension,
   type StateRecord,
   textOf,
-} from "../model/records.js";
+} from "../model/records.ts";
 
 /** `producer` names the producer of the records that follow it in the page. */
 const codes = {

@@ -3,13 +3,13 @@
  * Strings that can be large travel as records, because JSON could multiply their size.
  */
 
-import type { Activity } from "../model/activity.js";
-import type { Footprint } from "../model/footprint.js";
-import type { MissingJobs } from "../model/missing-jobs.js";
-import type { JobKey, QueueRecord } from "../model/records.js";
-import type { Timing } from "../model/schedule-entry.js";
-import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
-import type { AwaitedNames } from "./awaited.js";
+import type { Activity } from "../model/activity.ts";
+import type { Footprint } from "../model/footprint.ts";
+import type { MissingJobs } from "../model/missing-jobs.ts";
+import type { JobKey, QueueRecord } from "../model/records.ts";
+import type { Timing } from "../model/schedule-entry.ts";
+import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.ts";
+import type { AwaitedNames } from "./awaited.ts";
 
 /** Some of the jobs in one state. */
 export interface Selection {

@@ -1,16 +1,16 @@
 /** The requests between the processes of a queue, and their replies. Each is a JSON head and a page of records. */
-import type { OpenLease } from "../consensus/leases.js";
-import type { VoterList } from "../consensus/voter-list.js";
-import type { Deletion } from "../model/deletion.js";
-import type { Allowance } from "../model/heap-share.js";
-import type { History } from "../model/history.js";
-import type { KeyHead, KeyPosition } from "../model/key-records.js";
-import type { Founding, JobKey, QueueRecord } from "../model/records.js";
-import type { RecoveryResult } from "../types.js";
-import type { AwaitedJobs } from "./awaited.js";
-import type { Packed } from "./batch.js";
-import { decodePage, encodePage } from "./codec.js";
-import type { Command, CommandResult, LaneName } from "./commands.js";
+import type { OpenLease } from "../consensus/leases.ts";
+import type { VoterList } from "../consensus/voter-list.ts";
+import type { Deletion } from "../model/deletion.ts";
+import type { Allowance } from "../model/heap-share.ts";
+import type { History } from "../model/history.ts";
+import type { KeyHead, KeyPosition } from "../model/key-records.ts";
+import type { Founding, JobKey, QueueRecord } from "../model/records.ts";
+import type { RecoveryResult } from "../types.ts";
+import type { AwaitedJobs } from "./awaited.ts";
+import type { Packed } from "./batch.ts";
+import { decodePage, encodePage } from "./codec.ts";
+import type { Command, CommandResult, LaneName } from "./commands.ts";
 
 /** The first byte of a message. */
 const version = 2;

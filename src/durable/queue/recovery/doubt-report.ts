@@ -1,6 +1,6 @@
 /** Tells the operator about jobs that a leader has set aside as doubtful. */
-import type { Group } from "../group/group.js";
-import { shellWord } from "../model/shell-word.js";
+import type { Group } from "../group/group.ts";
+import { shellWord } from "../model/shell-word.ts";
 
 /**
  * Emits `storage`, unless the count is 0.

@@ -11,8 +11,8 @@
  * A file of release 0.7 has no foundings. Such a copy is unrelated to a founding only if its history reaches
  * back to that term and lacks it. In any other case, the horizon applies to it in full.
  */
-import { type History, isPartial } from "../model/history.js";
-import type { Founding } from "../model/records.js";
+import { type History, isPartial } from "../model/history.ts";
+import type { Founding } from "../model/records.ts";
 
 /** Where the jobs of a copy come from. A `Store` is one. */
 export interface Origin {

@@ -4,8 +4,8 @@
  *
  * Specification: docs/internals/protocol/stores.md, "Copies that have diverged".
  */
-import { compareHistories, type History } from "../model/history.js";
-import type { KeyHead } from "../model/key-records.js";
+import { compareHistories, type History } from "../model/history.ts";
+import type { KeyHead } from "../model/key-records.ts";
 
 /** What the choice needs to know of a copy. */
 export interface KeyCopy {

@@ -5,12 +5,12 @@
  * operator has retried.
  */
 
-import { compareFailures, type StoredJob } from "../model/job-index.js";
-import { stateOf } from "../model/job-life-cycle.js";
-import { type StateRecord, scheduleOf, settingsOf } from "../model/records.js";
-import { doubted, isRetriedSince } from "../model/transitions.js";
-import { reportDoubts } from "./doubt-report.js";
-import type { MergeTarget } from "./merge-target.js";
+import { compareFailures, type StoredJob } from "../model/job-index.ts";
+import { stateOf } from "../model/job-life-cycle.ts";
+import { type StateRecord, scheduleOf, settingsOf } from "../model/records.ts";
+import { doubted, isRetriedSince } from "../model/transitions.ts";
+import { reportDoubts } from "./doubt-report.ts";
+import type { MergeTarget } from "./merge-target.ts";
 
 /** The leader's changes to jobs, which also emit their events. */
 export interface ConflictWriter {

@@ -1,12 +1,12 @@
 /** A store's part of a merge: the leader keeps its keys, or takes those of the other replica whole. */
 
-import type { History, Relation } from "../model/history.js";
-import { isSamePosition, type KeyHead, type KeyPosition, unwritten } from "../model/key-records.js";
-import type { KeyTransfer } from "../model/key-table.js";
-import type { QueueRecord } from "../model/records.js";
-import type { Vote } from "../protocol/messages.js";
-import { areOfTwoOrigins, isReplacedBy } from "./key-choice.js";
-import type { MergedLog, MergeTarget } from "./merge-target.js";
+import type { History, Relation } from "../model/history.ts";
+import { isSamePosition, type KeyHead, type KeyPosition, unwritten } from "../model/key-records.ts";
+import type { KeyTransfer } from "../model/key-table.ts";
+import type { QueueRecord } from "../model/records.ts";
+import type { Vote } from "../protocol/messages.ts";
+import { areOfTwoOrigins, isReplacedBy } from "./key-choice.ts";
+import type { MergedLog, MergeTarget } from "./merge-target.ts";
 
 const noKeys: KeyHead = { ...unwritten, origin: undefined, highest: 0 };
 

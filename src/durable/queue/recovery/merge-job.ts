@@ -1,9 +1,9 @@
 /** Merges the two versions of a job on which two copies disagree. */
-import { Attributes, logPrefix } from "../model/attributes.js";
-import type { Relation } from "../model/history.js";
-import type { StoredJob } from "../model/job-index.js";
-import type { AttributeRecord, QueueRecord, RemovalRecord, StateRecord } from "../model/records.js";
-import { isRetriedSince, versionOf, workerOf } from "../model/transitions.js";
+import { Attributes, logPrefix } from "../model/attributes.ts";
+import type { Relation } from "../model/history.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import type { AttributeRecord, QueueRecord, RemovalRecord, StateRecord } from "../model/records.ts";
+import { isRetriedSince, versionOf, workerOf } from "../model/transitions.ts";
 
 /** What one copy says of a job. */
 export interface JobSummary {

@@ -1,9 +1,9 @@
 /** What a merge needs of the leader into whose copy it writes. */
-import type { VoterList } from "../consensus/voter-list.js";
-import type { Group } from "../group/group.js";
-import type { History } from "../model/history.js";
-import type { QueueRecord } from "../model/records.js";
-import type { Store } from "../model/store.js";
+import type { VoterList } from "../consensus/voter-list.ts";
+import type { Group } from "../group/group.ts";
+import type { History } from "../model/history.ts";
+import type { QueueRecord } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
 
 /** The leader's copy, and the methods that change it. */
 export interface MergeTarget {

@@ -5,8 +5,8 @@
  * collected, and decided in one group at the end. An interrupted merge therefore never leaves a call partly applied.
  */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { keepersOf, type VoterList, wasHandedOver } from "../consensus/voter-list.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { keepersOf, type VoterList, wasHandedOver } from "../consensus/voter-list.ts";
 import {
   areUnrelated,
   containsAll,
@@ -15,10 +15,10 @@ import {
   type Relation,
   relationOf,
   unionOf,
-} from "../model/history.js";
-import type { StoredJob } from "../model/job-index.js";
-import { stateOf } from "../model/job-life-cycle.js";
-import { JobRevisions, type JobSet } from "../model/job-marks.js";
+} from "../model/history.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { stateOf } from "../model/job-life-cycle.ts";
+import { JobRevisions, type JobSet } from "../model/job-marks.ts";
 import {
   type AttributeRecord,
   type EntryRecord,
@@ -31,16 +31,16 @@ import {
   type RemovalRecord,
   scheduleOf,
   settingsOf,
-} from "../model/records.js";
-import type { ScheduleEntry } from "../model/schedule-entry.js";
-import { doubted, quarantined, removal } from "../model/transitions.js";
-import type { Vote } from "../protocol/messages.js";
-import { reportDoubts } from "./doubt-report.js";
-import { hasPast, horizonFor, isStranger, type Origin, unitedFoundings } from "./foundings.js";
-import { KeyMerge } from "./key-merge.js";
-import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
-import type { MergedLog, MergeTarget } from "./merge-target.js";
-import { Union } from "./union.js";
+} from "../model/records.ts";
+import type { ScheduleEntry } from "../model/schedule-entry.ts";
+import { doubted, quarantined, removal } from "../model/transitions.ts";
+import type { Vote } from "../protocol/messages.ts";
+import { reportDoubts } from "./doubt-report.ts";
+import { hasPast, horizonFor, isStranger, type Origin, unitedFoundings } from "./foundings.ts";
+import { KeyMerge } from "./key-merge.ts";
+import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.ts";
+import type { MergedLog, MergeTarget } from "./merge-target.ts";
+import { Union } from "./union.ts";
 
 /** A job in the listing. */
 export interface ListedJob extends JobKey, JobSummary {

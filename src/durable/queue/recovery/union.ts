@@ -2,13 +2,13 @@
  * Keeps the remaining time of delays and schedules when a leader merges a copy of another founding, whose clock
  * differs.
  */
-import { dueAtOf, type StoredJob } from "../model/job-index.js";
-import { stateOf } from "../model/job-life-cycle.js";
-import type { EntryRecord } from "../model/records.js";
-import type { ScheduleEntry } from "../model/schedule-entry.js";
-import { removal } from "../model/transitions.js";
-import { isAsPlanned, retimed } from "../schedules/schedule-runs.js";
-import type { MergeTarget } from "./merge-target.js";
+import { dueAtOf, type StoredJob } from "../model/job-index.ts";
+import { stateOf } from "../model/job-life-cycle.ts";
+import type { EntryRecord } from "../model/records.ts";
+import type { ScheduleEntry } from "../model/schedule-entry.ts";
+import { removal } from "../model/transitions.ts";
+import { isAsPlanned, retimed } from "../schedules/schedule-runs.ts";
+import type { MergeTarget } from "./merge-target.ts";
 
 /**
  * Two clocks that differ by less than this count as equal, because the difference may be only the latency of a reply.

@@ -2,9 +2,9 @@
  * Frees a replica's events when no process has listened for a while. They are only in memory, so each replica does that
  * by itself, and sends nothing.
  */
-import type { Group } from "../group/group.js";
-import { isBullmqName } from "../group/storage-requests.js";
-import type { EventLog } from "../model/event-log.js";
+import type { Group } from "../group/group.ts";
+import { isBullmqName } from "../group/storage-requests.ts";
+import type { EventLog } from "../model/event-log.ts";
 
 /**
  * Events expire after this time without a listener. It is well above the ten minutes for which a leader keeps logging

@@ -1,10 +1,10 @@
 /** A process has at most one replica of a queue, although a handle and several factories of BullMQ may each want one. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { Group } from "../group/group.js";
-import type { ReplicaSettings } from "../options.js";
-import type { Totals } from "../replication/term.js";
-import { Replica } from "./replica.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { Group } from "../group/group.ts";
+import type { ReplicaSettings } from "../options.ts";
+import type { Totals } from "../replication/term.ts";
+import { Replica } from "./replica.ts";
 
 /** A replica as others see it. Only its slot may open or end it. */
 export type HostedReplica = Omit<Replica, "open" | "end">;

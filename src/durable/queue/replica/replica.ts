@@ -1,30 +1,30 @@
 /** A process that stores a queue. It follows the leader or leads, and hands its jobs over before it leaves. */
 
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import { type CopyKind, isBinding, type VoterList } from "../consensus/voter-list.js";
-import { highestTermOf } from "../consensus/votes.js";
-import type { Group } from "../group/group.js";
-import { isLasting, isStandby, type ReplicaTraits } from "../group/members.js";
-import { voterShortageOf } from "../group/voter-shortage.js";
-import { Leader } from "../leader/leader.js";
-import { covers, type Deletion, lastDeletion, mayHaveContinued } from "../model/deletion.js";
-import { type Allowance, HeapShare, type Tenant } from "../model/heap-share.js";
-import type { StoredJob } from "../model/job-index.js";
-import { idOf } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import { isStore } from "../model/store-name.js";
-import { termAfter } from "../model/versions.js";
-import type { ReplicaSettings } from "../options.js";
-import { hasShrunk } from "../placement/voter-changes.js";
-import { type ReplicaOp, type Reply, type Request, refusal } from "../protocol/messages.js";
-import { Follower } from "../replication/follower.js";
-import { LocalCopy } from "../replication/local-copy.js";
-import { isMember, type ReplicaState, transition } from "../replication/replica-life-cycle.js";
-import type { OwnReplica, Totals } from "../replication/term.js";
-import type { ReplicaRole } from "../types.js";
-import { EventExpiry } from "./event-expiry.js";
-import { SeatOffer } from "./seat-offer.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { type CopyKind, isBinding, type VoterList } from "../consensus/voter-list.ts";
+import { highestTermOf } from "../consensus/votes.ts";
+import type { Group } from "../group/group.ts";
+import { isLasting, isStandby, type ReplicaTraits } from "../group/members.ts";
+import { voterShortageOf } from "../group/voter-shortage.ts";
+import { Leader } from "../leader/leader.ts";
+import { covers, type Deletion, lastDeletion, mayHaveContinued } from "../model/deletion.ts";
+import { type Allowance, HeapShare, type Tenant } from "../model/heap-share.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { idOf } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import { isStore } from "../model/store-name.ts";
+import { termAfter } from "../model/versions.ts";
+import type { ReplicaSettings } from "../options.ts";
+import { hasShrunk } from "../placement/voter-changes.ts";
+import { type ReplicaOp, type Reply, type Request, refusal } from "../protocol/messages.ts";
+import { Follower } from "../replication/follower.ts";
+import { LocalCopy } from "../replication/local-copy.ts";
+import { isMember, type ReplicaState, transition } from "../replication/replica-life-cycle.ts";
+import type { OwnReplica, Totals } from "../replication/term.ts";
+import type { ReplicaRole } from "../types.ts";
+import { EventExpiry } from "./event-expiry.ts";
+import { SeatOffer } from "./seat-offer.ts";
 
 /**
  * Limits the warnings about unsaved jobs. A server may close its last BullMQ object after each request, and each close

@@ -8,9 +8,9 @@
  * The directory may yet keep running. So an offering replica keeps its copy, and still takes the seat of a voter that
  * drains or is absent if no other directory can. A new `Worker` ends the offer.
  */
-import type { Group } from "../group/group.js";
-import type { Store } from "../model/store.js";
-import { commandFor, titleOf } from "../model/store-name.js";
+import type { Group } from "../group/group.ts";
+import type { Store } from "../model/store.ts";
+import { commandFor, titleOf } from "../model/store-name.ts";
 
 /** How long the caller waits for the next change of the voters. A supervisor may allow only 10 s for a shutdown. */
 const stepMaxMs = 8_000;

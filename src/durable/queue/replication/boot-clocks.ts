@@ -6,10 +6,10 @@
  * early, and also asks the next replica that returns.
  */
 
-import type { Consensus } from "../consensus/consensus.js";
-import type { Vote } from "../protocol/messages.js";
-import { isStranger } from "../recovery/foundings.js";
-import type { Term } from "./term.js";
+import type { Consensus } from "../consensus/consensus.ts";
+import type { Vote } from "../protocol/messages.ts";
+import { isStranger } from "../recovery/foundings.ts";
+import type { Term } from "./term.ts";
 
 /** Correct clocks of different machines differ by less than this. */
 const toleranceMs = 1_000;

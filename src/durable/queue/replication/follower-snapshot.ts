@@ -1,11 +1,11 @@
 /** What a follower must get to have the leader's copy. */
-import { partialHistory } from "../model/history.js";
-import type { StoredJob } from "../model/job-index.js";
-import type { JobSet } from "../model/job-marks.js";
-import { type RecordSource, sourceOf } from "../model/pages.js";
-import type { QueueRecord } from "../model/records.js";
-import { changesOf, recordsOf, type Store } from "../model/store.js";
-import type { Merge } from "../recovery/merge.js";
+import { partialHistory } from "../model/history.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import type { JobSet } from "../model/job-marks.ts";
+import { type RecordSource, sourceOf } from "../model/pages.ts";
+import type { QueueRecord } from "../model/records.ts";
+import { changesOf, recordsOf, type Store } from "../model/store.ts";
+import type { Merge } from "../recovery/merge.ts";
 
 /** The leader's copy at one position. The records that are written afterwards must follow it. */
 export interface FollowerSnapshot {

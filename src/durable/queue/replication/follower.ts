@@ -1,17 +1,17 @@
 /** A replica's side of its sessions with the leader: it votes, lists its copy, and then takes the leader's changes. */
 
-import { GrantedLeases } from "../consensus/leases.js";
-import { highestTermOf, judge } from "../consensus/votes.js";
-import type { Group } from "../group/group.js";
-import { fits, isSentTo, whyTooLarge } from "../group/members.js";
-import { type Deletion, emptiesCopy, erasedAtOf } from "../model/deletion.js";
-import type { Allowance } from "../model/heap-share.js";
-import type { StoredJob } from "../model/job-index.js";
-import { recordsOfTransfer } from "../model/key-table.js";
-import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
-import type { JobKey, QueueRecord } from "../model/records.js";
-import { changesOf, recordsOf } from "../model/store.js";
-import { titleOf } from "../model/store-name.js";
+import { GrantedLeases } from "../consensus/leases.ts";
+import { highestTermOf, judge } from "../consensus/votes.ts";
+import type { Group } from "../group/group.ts";
+import { fits, isSentTo, whyTooLarge } from "../group/members.ts";
+import { type Deletion, emptiesCopy, erasedAtOf } from "../model/deletion.ts";
+import type { Allowance } from "../model/heap-share.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { recordsOfTransfer } from "../model/key-table.ts";
+import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.ts";
+import type { JobKey, QueueRecord } from "../model/records.ts";
+import { changesOf, recordsOf } from "../model/store.ts";
+import { titleOf } from "../model/store-name.ts";
 import {
   type Refusal,
   type ReplicaOp,
@@ -20,9 +20,9 @@ import {
   refusal,
   type StreamPosition,
   type Vote,
-} from "../protocol/messages.js";
-import { brokenByAppend, reportBroken } from "./invariants.js";
-import type { LocalCopy } from "./local-copy.js";
+} from "../protocol/messages.ts";
+import { brokenByAppend, reportBroken } from "./invariants.ts";
+import type { LocalCopy } from "./local-copy.ts";
 
 /** What a follower needs of its replica. */
 export interface FollowerOwner {

@@ -1,10 +1,10 @@
 /** Which of a replica's jobs other replicas are known to have. An unfinished handover loses only the rest. */
 
-import type { Writable } from "../../../protocol/core/writable.js";
-import type { ReplicaMember } from "../group/members.js";
-import type { StoredJob } from "../model/job-index.js";
-import { JobSet } from "../model/job-marks.js";
-import type { Store } from "../model/store.js";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import type { ReplicaMember } from "../group/members.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { JobSet } from "../model/job-marks.ts";
+import type { Store } from "../model/store.ts";
 
 /** Which of this replica's jobs one other replica is known to have. */
 export class Holding {

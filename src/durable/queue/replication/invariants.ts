@@ -1,11 +1,11 @@
 /** Reports the broken invariants of the log and the follower, and states those of the follower. */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import { broken } from "../../../protocol/core/invariant.js";
-import type { VoterList } from "../consensus/voter-list.js";
-import { shareOneLog } from "../model/history.js";
-import type { QueueRecord, TermSpan } from "../model/records.js";
-import type { Store } from "../model/store.js";
-import type { Request } from "../protocol/messages.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { broken } from "../../../protocol/core/invariant.ts";
+import type { VoterList } from "../consensus/voter-list.ts";
+import { shareOneLog } from "../model/history.ts";
+import type { QueueRecord, TermSpan } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
+import type { Request } from "../protocol/messages.ts";
 
 /**
  * Reports a bug without interrupting the caller. A `throw` would end the application's process if a leader ran into it,

@@ -1,10 +1,10 @@
 /** The leader's calls to one member, one at a time. After any failure, a new session reconciles from the start. */
 
-import type { Writable } from "../../../protocol/core/writable.js";
-import { repeatDelayMs } from "../group/condition.js";
-import type { Member } from "../group/members.js";
-import type { Answer, Body, InSession, LeaderOp, Op, Refusal, Request } from "../protocol/messages.js";
-import type { Term } from "./term.js";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { repeatDelayMs } from "../group/condition.ts";
+import type { Member } from "../group/members.ts";
+import type { Answer, Body, InSession, LeaderOp, Op, Refusal, Request } from "../protocol/messages.ts";
+import type { Term } from "./term.ts";
 
 /** How long the queue waits for a member that is alive, but makes no progress in reconciling. */
 const reconcileTimeoutMs = 10_000;

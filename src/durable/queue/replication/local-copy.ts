@@ -1,27 +1,27 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
-import type { StorageReport } from "../../../peer/api/events/storage-event.js";
-import { isBinding, supersedes } from "../consensus/voter-list.js";
-import { Journal } from "../file/journal.js";
-import type { Group } from "../group/group.js";
-import { type Change, recordsIn } from "../model/backlog.js";
-import { covers, type Deletion, emptyingRecords, erasedAtOf, lastErasedAt, recordsAfter } from "../model/deletion.js";
-import { erasedLabel } from "../model/entries.js";
-import { knownListOf, unionOf } from "../model/history.js";
-import type { StoredJob } from "../model/job-index.js";
-import { recordsOfTransfer } from "../model/key-table.js";
-import type { QueueRecord } from "../model/records.js";
-import { Store } from "../model/store.js";
-import { quarantined } from "../model/transitions.js";
-import type { ReplicaSettings } from "../options.js";
-import type { Vote } from "../protocol/messages.js";
-import { horizonFor, unitedFoundings } from "../recovery/foundings.js";
-import { areOfTwoOrigins, isReplacedBy, type KeyCopy } from "../recovery/key-choice.js";
-import { mergedJob, recordsOfSummary, summaryOf } from "../recovery/merge-job.js";
-import { nextRunsAfter } from "../schedules/next-runs.js";
-import { Holdings } from "./holdings.js";
-import { QueueClock } from "./queue-clock.js";
-import { SuccessorWait } from "./successor-wait.js";
+import type { StorageReport } from "../../../peer/api/events/storage-event.ts";
+import { isBinding, supersedes } from "../consensus/voter-list.ts";
+import { Journal } from "../file/journal.ts";
+import type { Group } from "../group/group.ts";
+import { type Change, recordsIn } from "../model/backlog.ts";
+import { covers, type Deletion, emptyingRecords, erasedAtOf, lastErasedAt, recordsAfter } from "../model/deletion.ts";
+import { erasedLabel } from "../model/entries.ts";
+import { knownListOf, unionOf } from "../model/history.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import { recordsOfTransfer } from "../model/key-table.ts";
+import type { QueueRecord } from "../model/records.ts";
+import { Store } from "../model/store.ts";
+import { quarantined } from "../model/transitions.ts";
+import type { ReplicaSettings } from "../options.ts";
+import type { Vote } from "../protocol/messages.ts";
+import { horizonFor, unitedFoundings } from "../recovery/foundings.ts";
+import { areOfTwoOrigins, isReplacedBy, type KeyCopy } from "../recovery/key-choice.ts";
+import { mergedJob, recordsOfSummary, summaryOf } from "../recovery/merge-job.ts";
+import { nextRunsAfter } from "../schedules/next-runs.ts";
+import { Holdings } from "./holdings.ts";
+import { QueueClock } from "./queue-clock.ts";
+import { SuccessorWait } from "./successor-wait.ts";
 
 /** A smaller rise of the clock's skew is not worth a write to the file. */
 const skewStepMs = 100;

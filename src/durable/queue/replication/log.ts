@@ -9,19 +9,19 @@
  * - Each record is published once, because a link computes positions by counting records.
  */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { broken } from "../../../protocol/core/invariant.js";
-import type { Writable } from "../../../protocol/core/writable.js";
-import type { Consensus } from "../consensus/consensus.js";
-import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
-import { bytesIn, type Change } from "../model/backlog.js";
-import { isForStandbys } from "../model/entries.js";
-import { type History, shareOneLog, unionOf } from "../model/history.js";
-import type { StoredJob } from "../model/job-index.js";
-import type { QueueRecord, RemovalRecord } from "../model/records.js";
-import { hasPast } from "../recovery/foundings.js";
-import { reportBroken } from "./invariants.js";
-import type { Term } from "./term.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { broken } from "../../../protocol/core/invariant.ts";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import { type VoterList, wasHandedOver } from "../consensus/voter-list.ts";
+import { bytesIn, type Change } from "../model/backlog.ts";
+import { isForStandbys } from "../model/entries.ts";
+import { type History, shareOneLog, unionOf } from "../model/history.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import type { QueueRecord, RemovalRecord } from "../model/records.ts";
+import { hasPast } from "../recovery/foundings.ts";
+import { reportBroken } from "./invariants.ts";
+import type { Term } from "./term.ts";
 
 /** The limit for the removals that get their completion records in one turn of the event loop. */
 const completionsMax = 16_384;

@@ -1,7 +1,7 @@
 /** Reports a merge after which the queue continues without voters that it used to wait for. */
-import { isBinding, type VoterList } from "../consensus/voter-list.js";
-import { contentOf, isStore, titleOf } from "../model/store-name.js";
-import type { Term } from "./term.js";
+import { isBinding, type VoterList } from "../consensus/voter-list.ts";
+import { contentOf, isStore, titleOf } from "../model/store-name.ts";
+import type { Term } from "./term.ts";
 
 /**
  * Warns if new machines have founded the queue again, and their list has replaced the binding one of an older copy.

@@ -8,7 +8,7 @@
  * - Any further part of a step applies at once if there is no other replica. Otherwise it applies only as far as
  *   another replica confirms it.
  */
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
 
 /** Smaller differences between two clocks come from reading one after the other. */
 const stepMinMs = 50;

@@ -9,8 +9,8 @@
  * list of members would not do, because it shows a crashed process next to its successor. The number falls only after a
  * leader has released a replica, because a frozen leader can't tell what the others did before they left.
  */
-import type { ReplicaLink } from "./replica-link.js";
-import type { Term } from "./term.js";
+import type { ReplicaLink } from "./replica-link.ts";
+import type { Term } from "./term.ts";
 
 /** A replica that restarts is back within this time. Until then, it may turn up on the other side of a partition. */
 const restartMs = 60_000;

@@ -1,5 +1,5 @@
 /** The states of a replica, and the transitions between them. Whether it leads follows from what it announces. */
-import { broken } from "../../../protocol/core/invariant.js";
+import { broken } from "../../../protocol/core/invariant.ts";
 
 const successors = {
   /** The replica reads its file. */

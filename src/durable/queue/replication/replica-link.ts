@@ -3,28 +3,28 @@
  * date.
  */
 
-import type { Writable } from "../../../protocol/core/writable.js";
-import type { Consensus } from "../consensus/consensus.js";
-import type { Input } from "../consensus/messages.js";
-import type { LinkState, Progress } from "../consensus/progress.js";
-import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.js";
-import { Backlog, type Change, recordsIn } from "../model/backlog.js";
-import { areOfTwoLineages, covers, emptyingRecords, mayHaveContinued } from "../model/deletion.js";
-import { isForStandbys } from "../model/entries.js";
-import type { Allowance } from "../model/heap-share.js";
-import { compareHistories, knownListOf } from "../model/history.js";
-import type { KeyPosition } from "../model/key-records.js";
-import { type RecordSource, sourceOf, takeBulkPage, takePage } from "../model/pages.js";
-import { idOf, type JobKey, type JobRecord, type QueueRecord, recordOverheadBytes } from "../model/records.js";
-import { titleOf } from "../model/store-name.js";
-import type { Body, ClockReading, InSession, Vote } from "../protocol/messages.js";
-import { type ListedJob, Merge } from "../recovery/merge.js";
-import type { BootClocks } from "./boot-clocks.js";
-import { followerSnapshot } from "./follower-snapshot.js";
-import type { Holding } from "./holdings.js";
-import { Link, SessionEnded } from "./link.js";
-import type { Log } from "./log.js";
-import type { Term } from "./term.js";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import type { Input } from "../consensus/messages.ts";
+import type { LinkState, Progress } from "../consensus/progress.ts";
+import { fits, isSentTo, type ReplicaMember, whyTooLarge } from "../group/members.ts";
+import { Backlog, type Change, recordsIn } from "../model/backlog.ts";
+import { areOfTwoLineages, covers, emptyingRecords, mayHaveContinued } from "../model/deletion.ts";
+import { isForStandbys } from "../model/entries.ts";
+import type { Allowance } from "../model/heap-share.ts";
+import { compareHistories, knownListOf } from "../model/history.ts";
+import type { KeyPosition } from "../model/key-records.ts";
+import { type RecordSource, sourceOf, takeBulkPage, takePage } from "../model/pages.ts";
+import { idOf, type JobKey, type JobRecord, type QueueRecord, recordOverheadBytes } from "../model/records.ts";
+import { titleOf } from "../model/store-name.ts";
+import type { Body, ClockReading, InSession, Vote } from "../protocol/messages.ts";
+import { type ListedJob, Merge } from "../recovery/merge.ts";
+import type { BootClocks } from "./boot-clocks.ts";
+import { followerSnapshot } from "./follower-snapshot.ts";
+import type { Holding } from "./holdings.ts";
+import { Link, SessionEnded } from "./link.ts";
+import type { Log } from "./log.ts";
+import type { Term } from "./term.ts";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
 const backlogSlackBytes = 524_288 * recordOverheadBytes;

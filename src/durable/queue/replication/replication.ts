@@ -1,25 +1,25 @@
 /** Connects the consensus of one term with the links, the log and the file. */
 
-import type { Writable } from "../../../protocol/core/writable.js";
-import { Consensus } from "../consensus/consensus.js";
-import type { Effect, Input } from "../consensus/messages.js";
-import type { Progress } from "../consensus/progress.js";
-import type { Membership } from "../consensus/voter-list.js";
-import { byPreference, type ReplicaMember } from "../group/members.js";
-import { compareHistories, knownListOf } from "../model/history.js";
-import { contentOf, titleOf } from "../model/store-name.js";
-import type { StreamPosition } from "../protocol/messages.js";
-import { isHalfFilled } from "../recovery/foundings.js";
-import type { Merge } from "../recovery/merge.js";
-import { BootClocks } from "./boot-clocks.js";
-import { type Durability, type Followers, hasQuorum } from "./durability.js";
-import { Log } from "./log.js";
-import { reportOverruledVoters } from "./overruled-voters.js";
-import { ReplicaCount } from "./replica-count.js";
-import { type LinkOwner, ReplicaLink } from "./replica-link.js";
-import { startTogetherMs } from "./successor-wait.js";
-import type { Term } from "./term.js";
-import { Twins } from "./twins.js";
+import type { Writable } from "../../../protocol/core/writable.ts";
+import { Consensus } from "../consensus/consensus.ts";
+import type { Effect, Input } from "../consensus/messages.ts";
+import type { Progress } from "../consensus/progress.ts";
+import type { Membership } from "../consensus/voter-list.ts";
+import { byPreference, type ReplicaMember } from "../group/members.ts";
+import { compareHistories, knownListOf } from "../model/history.ts";
+import { contentOf, titleOf } from "../model/store-name.ts";
+import type { StreamPosition } from "../protocol/messages.ts";
+import { isHalfFilled } from "../recovery/foundings.ts";
+import type { Merge } from "../recovery/merge.ts";
+import { BootClocks } from "./boot-clocks.ts";
+import { type Durability, type Followers, hasQuorum } from "./durability.ts";
+import { Log } from "./log.ts";
+import { reportOverruledVoters } from "./overruled-voters.ts";
+import { ReplicaCount } from "./replica-count.ts";
+import { type LinkOwner, ReplicaLink } from "./replica-link.ts";
+import { startTogetherMs } from "./successor-wait.ts";
+import type { Term } from "./term.ts";
+import { Twins } from "./twins.ts";
 
 /**
  * Changes that no caller waits for are batched for this long. Those are completions, and everything that goes to a

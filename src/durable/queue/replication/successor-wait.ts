@@ -8,8 +8,8 @@
  * The delay applies only if `copies` successors have files. A successor in memory never returns. And fewer files could
  * not have continued the queue by themselves, so the start is then an ordinary restart.
  */
-import { type VoterList, wasHandedOver } from "../consensus/voter-list.js";
-import type { Store } from "../model/store.js";
+import { type VoterList, wasHandedOver } from "../consensus/voter-list.ts";
+import type { Store } from "../model/store.ts";
 
 /** Replicas that start together have all joined after this time. */
 export const startTogetherMs = 10_000;

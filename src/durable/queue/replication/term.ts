@@ -1,13 +1,13 @@
 /** What the parts of a leader share, from its candidacy until it resigns. */
 
-import type { Condition } from "../group/condition.js";
-import type { Group } from "../group/group.js";
-import type { QueueRecord } from "../model/records.js";
-import type { ReplicaSettings } from "../options.js";
-import type { EvictedJobs, QueueTotals } from "../types.js";
-import type { Follower, FollowerOwner } from "./follower.js";
-import type { LocalCopy } from "./local-copy.js";
-import type { ReplicaState } from "./replica-life-cycle.js";
+import type { Condition } from "../group/condition.ts";
+import type { Group } from "../group/group.ts";
+import type { QueueRecord } from "../model/records.ts";
+import type { ReplicaSettings } from "../options.ts";
+import type { EvictedJobs, QueueTotals } from "../types.ts";
+import type { Follower, FollowerOwner } from "./follower.ts";
+import type { LocalCopy } from "./local-copy.ts";
+import type { ReplicaState } from "./replica-life-cycle.ts";
 
 /** How long a request waits for the leader to become ready, before its sender is told to try again. */
 export const holdMs = 1_000;

@@ -5,8 +5,8 @@
  * the queue a voter. So two replicas are treated as duplicates only if both still answer after the leader has seen them
  * together. By then, both have the leader's log and have voted for it, so either can keep the seat.
  */
-import type { Progress } from "../consensus/progress.js";
-import type { ReplicaLink } from "./replica-link.js";
+import type { Progress } from "../consensus/progress.ts";
+import type { ReplicaLink } from "./replica-link.ts";
 
 /** Watches the followers of one leader. */
 export class Twins {

@@ -3,7 +3,7 @@
  * back, so an idle leader would miss the cron times on the new clock. While it has cron schedules, the leader therefore
  * compares the two clocks periodically, which needs no network traffic.
  */
-import type { RunWriter } from "./run-writer.js";
+import type { RunWriter } from "./run-writer.ts";
 
 /** The resolution of a cron expression. */
 const checkIntervalMs = 1_000;

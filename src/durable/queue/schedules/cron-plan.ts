@@ -9,8 +9,8 @@
  * The time at which the run was planned distinguishes the two. The cron times from then until the run are *taken*,
  * which means that they get no further run. Earlier cron times are free, unless the schedule's history lists them.
  */
-import type { CronSchedule, ScheduleEntry, Span } from "../model/schedule-entry.js";
-import { type CronTimes, cronTimesOf } from "./timing.js";
+import type { CronSchedule, ScheduleEntry, Span } from "../model/schedule-entry.ts";
+import { type CronTimes, cronTimesOf } from "./timing.ts";
 
 /** The fields of an entry that say which run is next. */
 export type Plan = Pick<ScheduleEntry, "nextAt" | "history">;

@@ -3,10 +3,10 @@
  * that waited for it would never end. Losing the run is harmless, because the application sets the schedule again when
  * it starts, which creates the run again.
  */
-import { dueAtOf, type StoredJob } from "../model/job-index.js";
-import { idOf, scheduleOf } from "../model/records.js";
-import type { ScheduleEntry } from "../model/schedule-entry.js";
-import type { Store } from "../model/store.js";
+import { dueAtOf, type StoredJob } from "../model/job-index.ts";
+import { idOf, scheduleOf } from "../model/records.ts";
+import type { ScheduleEntry } from "../model/schedule-entry.ts";
+import type { Store } from "../model/store.ts";
 
 /** The next runs of schedules that have never started, and are due after a time on the queue's clock. */
 export function nextRunsAfter({ index, entries }: Store, at: number): Set<StoredJob> {

@@ -1,10 +1,10 @@
 /** What schedules need of their leader. */
-import type { Group } from "../group/group.js";
-import type { EventHead } from "../model/event-log.js";
-import type { Footprint } from "../model/footprint.js";
-import type { StoredJob } from "../model/job-index.js";
-import type { JobRecord, JobSettings, QueueRecord, StateRecord } from "../model/records.js";
-import type { Store } from "../model/store.js";
+import type { Group } from "../group/group.ts";
+import type { EventHead } from "../model/event-log.ts";
+import type { Footprint } from "../model/footprint.ts";
+import type { StoredJob } from "../model/job-index.ts";
+import type { JobRecord, JobSettings, QueueRecord, StateRecord } from "../model/records.ts";
+import type { Store } from "../model/store.ts";
 
 /** The part of the leader's `JobWriter` that changes schedules and their runs. */
 export interface RunWriter {

@@ -3,12 +3,12 @@
  * clock.
  */
 
-import { dueAtOf, type StoredJob } from "../model/job-index.js";
-import type { StateRecord } from "../model/records.js";
-import { isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
-import { amended, next, versionOf } from "../model/transitions.js";
-import { hasRunFor, mayHaveRunFor } from "./cron-plan.js";
-import { cronTimesOf } from "./timing.js";
+import { dueAtOf, type StoredJob } from "../model/job-index.ts";
+import type { StateRecord } from "../model/records.ts";
+import { isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.ts";
+import { amended, next, versionOf } from "../model/transitions.ts";
+import { hasRunFor, mayHaveRunFor } from "./cron-plan.ts";
+import { cronTimesOf } from "./timing.ts";
 
 /** The time in a run's key. */
 function timeOf({ record: { key = "" } }: StoredJob): number {

@@ -9,10 +9,10 @@
  * have moved apart, the leader moves the pending runs of cron schedules.
  */
 
-import type { Group } from "../group/group.js";
-import { footprintOf, footprintOfText } from "../model/footprint.js";
-import { dueAtOf, type StoredJob } from "../model/job-index.js";
-import { stateOf } from "../model/job-life-cycle.js";
+import type { Group } from "../group/group.ts";
+import { footprintOf, footprintOfText } from "../model/footprint.ts";
+import { dueAtOf, type StoredJob } from "../model/job-index.ts";
+import { stateOf } from "../model/job-life-cycle.ts";
 import {
   contentBytes,
   durationMaxMs,
@@ -22,21 +22,21 @@ import {
   runKeyOf,
   scheduleOf,
   settingsOf,
-} from "../model/records.js";
+} from "../model/records.ts";
 import {
   type CronSchedule,
   isCronSchedule,
   type ScheduleEntry,
   type Timing,
   templateOf,
-} from "../model/schedule-entry.js";
-import { versionOf } from "../model/transitions.js";
-import type { ArgsOf, ResultOf } from "../protocol/commands.js";
-import { ClockWatch } from "./clock-watch.js";
-import { type Plan, planAfterRun, planForClock, planForNewRun } from "./cron-plan.js";
-import type { RunSpace, RunWriter } from "./run-writer.js";
-import { isAsPlanned, isMissedRun, isRetimedAhead, isUntouched, isUnused, retimed, spared } from "./schedule-runs.js";
-import { nextDueAt } from "./timing.js";
+} from "../model/schedule-entry.ts";
+import { versionOf } from "../model/transitions.ts";
+import type { ArgsOf, ResultOf } from "../protocol/commands.ts";
+import { ClockWatch } from "./clock-watch.ts";
+import { type Plan, planAfterRun, planForClock, planForNewRun } from "./cron-plan.ts";
+import type { RunSpace, RunWriter } from "./run-writer.ts";
+import { isAsPlanned, isMissedRun, isRetimedAhead, isUntouched, isUnused, retimed, spared } from "./schedule-runs.ts";
+import { nextDueAt } from "./timing.ts";
 
 /**
  * The clocks of two leaders always differ a little. If a run's due time is off by less than this, it is corrected only

@@ -1,5 +1,5 @@
 /** The UTC offsets of time zones, as this process's `Intl` knows them. All functions throw for an unknown zone. */
-import { lruSet } from "../../../protocol/core/collections/lru.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
 
 /** Creating a format takes far longer than using it, so formats are cached. */
 const formats = new Map<string, Intl.DateTimeFormat>();

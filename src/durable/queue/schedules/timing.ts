@@ -10,8 +10,8 @@
  */
 
 import { Cron } from "croner";
-import type { CronTiming, Timing } from "../model/schedule-entry.js";
-import { offsetChangeIn, offsetMsAt } from "./time-zone.js";
+import type { CronTiming, Timing } from "../model/schedule-entry.ts";
+import { offsetChangeIn, offsetMsAt } from "./time-zone.ts";
 
 /** The first time of a cron expression after an instant. Infinity if there is none. */
 export type CronTimes = (after: number) => number;

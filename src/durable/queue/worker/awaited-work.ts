@@ -13,14 +13,14 @@
  *
  * So a drain can start a job that only an HTTP request awaits. Such a job may finish, but never makes the drain fail.
  */
-import type { Peer } from "../../../peer/api/peer.js";
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import type { JobNumbers } from "../client/job-numbers.js";
-import type { JobWaits } from "../client/job-waits.js";
-import { currentWaitOrigin, type WaitOrigin } from "../client/wait-origin.js";
-import type { Group } from "../group/group.js";
-import type { AwaitedNames } from "../protocol/awaited.js";
-import type { Worker } from "./worker.js";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import type { JobNumbers } from "../client/job-numbers.ts";
+import type { JobWaits } from "../client/job-waits.ts";
+import { currentWaitOrigin, type WaitOrigin } from "../client/wait-origin.ts";
+import type { Group } from "../group/group.ts";
+import type { AwaitedNames } from "../protocol/awaited.ts";
+import type { Worker } from "./worker.ts";
 
 /** Handlers and the jobs of other queues don't notify this queue's group when they end, so they are polled. */
 const checkIntervalMs = 50;

@@ -6,15 +6,15 @@
  * session is restarted.
  */
 
-import type { Client } from "../client/client.js";
-import { errorOf, queueClosedError } from "../client/errors.js";
-import { Condition, repeatDelayMs } from "../group/condition.js";
-import type { Group } from "../group/group.js";
-import { type AttributeValues, attributeRecords } from "../model/attributes.js";
-import { idOf, type JobRecord, nameOf, type ResultRecord, resultOf, type StateRecord } from "../model/records.js";
-import { type JobView, viewsOf } from "../model/views.js";
-import type { AwaitedNames } from "../protocol/awaited.js";
-import type { ClaimTerms, CommandResult, Destination, Refusal, ResultOf } from "../protocol/commands.js";
+import type { Client } from "../client/client.ts";
+import { errorOf, queueClosedError } from "../client/errors.ts";
+import { Condition, repeatDelayMs } from "../group/condition.ts";
+import type { Group } from "../group/group.ts";
+import { type AttributeValues, attributeRecords } from "../model/attributes.ts";
+import { idOf, type JobRecord, nameOf, type ResultRecord, resultOf, type StateRecord } from "../model/records.ts";
+import { type JobView, viewsOf } from "../model/views.ts";
+import type { AwaitedNames } from "../protocol/awaited.ts";
+import type { ClaimTerms, CommandResult, Destination, Refusal, ResultOf } from "../protocol/commands.ts";
 
 /** What claims need of their worker. */
 export interface ClaimHost {

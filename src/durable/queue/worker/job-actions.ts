@@ -1,12 +1,12 @@
 /** What a handler can do with its job besides finishing it. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import { emptiedPartOf, plainDataAdvice } from "../../../peer/api/messages/emptied-json.js";
-import { readJson } from "../../../peer/api/messages/payload.js";
-import type { Client } from "../client/client.js";
-import type { Group } from "../group/group.js";
-import { attributeRecords } from "../model/attributes.js";
-import { badOption, delayOf } from "../options.js";
-import type { JobActions } from "./jobs.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { emptiedPartOf, plainDataAdvice } from "../../../peer/api/messages/emptied-json.ts";
+import { readJson } from "../../../peer/api/messages/payload.ts";
+import type { Client } from "../client/client.ts";
+import type { Group } from "../group/group.ts";
+import { attributeRecords } from "../model/attributes.ts";
+import { badOption, delayOf } from "../options.ts";
+import type { JobActions } from "./jobs.ts";
 
 /**
  * Converts a result or a progress to JSON. A value from `json()` is accepted too, as from a responder.

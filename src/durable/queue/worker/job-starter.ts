@@ -6,9 +6,9 @@
  * lets requests overtake the rest of the batch. A long handler is also followed by a break in which the replicas can
  * write.
  */
-import type { DataDirectory } from "../../../peer/api/data-directory.js";
-import type { Schedule } from "../../../peer/api/scheduling/schedule.js";
-import { Queue } from "../../../protocol/core/collections/queue.js";
+import type { DataDirectory } from "../../../peer/api/data-directory.ts";
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
 
 /** A shorter handler needs no break: even if one runs before each of ten turns, a write finishes soon enough. */
 const longHandlerMs = 50;

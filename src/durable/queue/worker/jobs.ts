@@ -1,10 +1,10 @@
 /** Jobs as applications see them. */
-import { type MessageHeaders, noHeaders } from "../../../peer/api/messages/message-note.js";
-import { type Bytes, readJson, WithPayload } from "../../../peer/api/messages/payload.js";
-import { makePrintable } from "../../../peer/api/messages/printing.js";
-import { ReceivedMessage } from "../../../peer/api/messages/received-message.js";
-import type { BatchHead } from "../../../protocol/core/model/batch.js";
-import { lostResultPrefix } from "../model/job-ending.js";
+import { type MessageHeaders, noHeaders } from "../../../peer/api/messages/message-note.ts";
+import { type Bytes, readJson, WithPayload } from "../../../peer/api/messages/payload.ts";
+import { makePrintable } from "../../../peer/api/messages/printing.ts";
+import { ReceivedMessage } from "../../../peer/api/messages/received-message.ts";
+import type { BatchHead } from "../../../protocol/core/model/batch.ts";
+import { lostResultPrefix } from "../model/job-ending.ts";
 import {
   defaultAttempts,
   failureOf,
@@ -16,11 +16,11 @@ import {
   processOf,
   type StateRecord,
   settingsOf,
-} from "../model/records.js";
-import { lastStackIn } from "../model/trace.js";
-import { workerOf } from "../model/transitions.js";
-import type { JobView } from "../model/views.js";
-import type { FailedJob, Job, JobInfo, JobListState } from "../types.js";
+} from "../model/records.ts";
+import { lastStackIn } from "../model/trace.ts";
+import { workerOf } from "../model/transitions.ts";
+import type { JobView } from "../model/views.ts";
+import type { FailedJob, Job, JobInfo, JobListState } from "../types.ts";
 
 /** What a running job can ask of its worker. */
 export interface JobActions {

@@ -1,6 +1,6 @@
 /** Reports the results of jobs that `JSON.stringify` empties without an error, as it turns a `Map` into `{}`. */
-import { emptiedPartOf } from "../../../peer/api/messages/emptied-json.js";
-import type { Group } from "../group/group.js";
+import { emptiedPartOf } from "../../../peer/api/messages/emptied-json.ts";
+import type { Group } from "../group/group.ts";
 
 /** Warns, once for each open queue, if a handler's value is not fully contained in its JSON `text`. */
 export function warnOfLossyResult(group: Group, value: unknown, text: string | undefined): void {

@@ -1,7 +1,7 @@
 /** Describes what a handler has thrown, which can be any value. */
 
-import { errorCharactersMax } from "../model/records.js";
-import { truncate } from "../model/truncate.js";
+import { errorCharactersMax } from "../model/records.ts";
+import { truncate } from "../model/truncate.ts";
 
 const stackCharactersMax = 2_000;
 /** A stack begins with the message, and a long one would leave no space for the frames. */

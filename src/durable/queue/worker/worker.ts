@@ -1,15 +1,15 @@
 /** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
-import { closedError, detailOf, HearsayError } from "../../../peer/api/errors.js";
-import { redactPayload, withoutPasswords } from "../../../peer/api/messages/redaction.js";
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Client } from "../client/client.js";
-import type { Group } from "../group/group.js";
-import { warnOfUnheardAttempt } from "../group/unheard-failures.js";
-import { failureEventOf } from "../model/failure-event.js";
-import { jobNamesText } from "../model/job-names.js";
-import { takePage } from "../model/pages.js";
+import { closedError, detailOf, HearsayError } from "../../../peer/api/errors.ts";
+import { redactPayload, withoutPasswords } from "../../../peer/api/messages/redaction.ts";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Client } from "../client/client.ts";
+import type { Group } from "../group/group.ts";
+import { warnOfUnheardAttempt } from "../group/unheard-failures.ts";
+import { failureEventOf } from "../model/failure-event.ts";
+import { jobNamesText } from "../model/job-names.ts";
+import { takePage } from "../model/pages.ts";
 import {
   contentBytes,
   idOf,
@@ -24,17 +24,17 @@ import {
   resultOf,
   type StateRecord,
   settingsOf,
-} from "../model/records.js";
-import { isLastAttempt } from "../model/transitions.js";
-import { type AwaitedJobs, type AwaitedNames, canBeAwaited } from "../protocol/awaited.js";
-import { type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.js";
-import type { JobHandler } from "../types.js";
-import { Claims } from "./claims.js";
-import { jobActions, jsonOf } from "./job-actions.js";
-import type { JobStarter } from "./job-starter.js";
-import { type JobActions, RunningJob } from "./jobs.js";
-import { lossOf, warnOfLossyResult } from "./lossy-result.js";
-import { framesOf, messageOf, stackOf } from "./thrown.js";
+} from "../model/records.ts";
+import { isLastAttempt } from "../model/transitions.ts";
+import { type AwaitedJobs, type AwaitedNames, canBeAwaited } from "../protocol/awaited.ts";
+import { type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.ts";
+import type { JobHandler } from "../types.ts";
+import { Claims } from "./claims.ts";
+import { jobActions, jsonOf } from "./job-actions.ts";
+import type { JobStarter } from "./job-starter.ts";
+import { type JobActions, RunningJob } from "./jobs.ts";
+import { lossOf, warnOfLossyResult } from "./lossy-result.ts";
+import { framesOf, messageOf, stackOf } from "./thrown.ts";
 
 /** How long a draining worker with unreported results waits for a replica that it has no reason to expect. */
 const leaderlessMs = 5_000;

@@ -6,8 +6,8 @@
  * wrapped, before Moleculer applies its middlewares.
  */
 import type { Context, ServiceBroker } from "moleculer";
-import type { Peer } from "../../../index.js";
-import { whileHolding } from "../drain.js";
+import type { Peer } from "../../../index.ts";
+import { whileHolding } from "../drain.ts";
 
 /** An action, which Moleculer has bound to its service. */
 type BoundAction = (context: Context) => unknown;

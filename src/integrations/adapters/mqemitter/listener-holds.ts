@@ -1,7 +1,7 @@
 /** Makes a drain wait for the listeners of the messages that an emitter has received. */
 import type { Message, MQEmitter } from "mqemitter";
-import type { Peer } from "../../../index.js";
-import { DrainHold } from "../drain.js";
+import type { Peer } from "../../../index.ts";
+import { DrainHold } from "../drain.ts";
 
 type Listener = Parameters<MQEmitter["on"]>[1];
 

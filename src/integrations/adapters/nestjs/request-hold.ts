@@ -1,6 +1,6 @@
 /** Decides how long a drain, or a graceful close, waits for a request whose client is gone. */
-import type { Peer, PeerState, ReceivedMessage } from "../../../index.js";
-import { DrainHold } from "../drain.js";
+import type { Peer, PeerState, ReceivedMessage } from "../../../index.ts";
+import { DrainHold } from "../drain.ts";
 
 /**
  * The hold of one request. It ends early only if the request is a stream and its client is gone, in either order.

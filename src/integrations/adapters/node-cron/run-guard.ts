@@ -4,9 +4,9 @@
  * machines by a key in the store.
  */
 
-import type { Peer, PeerId, Presence } from "../../../index.js";
-import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.js";
-import { checkedCount } from "../../../peer/api/options/limits.js";
+import type { Peer, PeerId, Presence } from "../../../index.ts";
+import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
+import { checkedCount } from "../../../peer/api/options/limits.ts";
 
 /** Longest wait for the store or for consent. A process that is cut off for longer skips the run. */
 const waitMs = 60_000;

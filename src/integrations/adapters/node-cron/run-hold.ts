@@ -6,8 +6,8 @@
  */
 import type { ChildProcess } from "node:child_process";
 import * as cron from "node-cron";
-import type { Peer } from "../../../index.js";
-import { DrainHold } from "../drain.js";
+import type { Peer } from "../../../index.ts";
+import { DrainHold } from "../drain.ts";
 
 /** A run without a random delay starts within this time after its announcement, even if its task was stopped. */
 const startMaxMs = 20;

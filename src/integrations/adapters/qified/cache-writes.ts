@@ -1,5 +1,5 @@
 /** The last write of each key of `cacheable`. Messages come late after a split, and must not replace newer values. */
-import type { MessageHeaders, ReceivedMessage } from "../../../index.js";
+import type { MessageHeaders, ReceivedMessage } from "../../../index.ts";
 
 /** Number of keys that are remembered. The one that was written longest ago is forgotten first. */
 const keysMax = 100_000;

@@ -1,10 +1,10 @@
 /** Sends to the clients of Socket.IO servers, from a process that is not a server. */
 import type { Room } from "socket.io-adapter";
-import type { Peer } from "../../../index.js";
-import { checkNames } from "../../../peer/api/options/option-names.js";
-import { MessageType } from "./library.js";
-import { eventPacket, type ServerMessage, type WrittenOptions } from "./messages.js";
-import { Servers } from "./servers.js";
+import type { Peer } from "../../../index.ts";
+import { checkNames } from "../../../peer/api/options/option-names.ts";
+import { MessageType } from "./library.ts";
+import { eventPacket, type ServerMessage, type WrittenOptions } from "./messages.ts";
+import { Servers } from "./servers.ts";
 
 type Rooms = Room | readonly Room[];
 

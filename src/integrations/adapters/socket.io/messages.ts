@@ -1,6 +1,6 @@
 /** What Socket.IO servers tell each other: the messages of `ClusterAdapter`, and sessions of clients that went away. */
 import type { Adapter, ClusterMessage, ClusterResponse, ServerId } from "socket.io-adapter";
-import { MessageType } from "./library.js";
+import { MessageType } from "./library.ts";
 
 /** Socket.IO's number for a packet that brings an event. */
 export const eventPacket = 2;

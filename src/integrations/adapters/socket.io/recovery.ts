@@ -8,8 +8,8 @@
  * holds each sender's sequence number: `k3_Zx9` + `1f` is the 51st packet of the server whose short name is `k3_Zx9`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { MessageType } from "./library.js";
-import { eventPacket, type KeptSession, type ServerMessage } from "./messages.js";
+import { MessageType } from "./library.ts";
+import { eventPacket, type KeptSession, type ServerMessage } from "./messages.ts";
 
 /** The last sequence number seen from each server, by its short name. */
 export type Seen = ReadonlyMap<string, number>;

@@ -1,13 +1,13 @@
 /** The Socket.IO servers of a network: who they are, and what they tell each other. */
 import { randomBytes } from "node:crypto";
 import type { ServerId } from "socket.io-adapter";
-import type { Peer, PeerId, Presence, ReceivedMessage } from "../../../index.js";
-import { declarePause } from "../../../peer/api/recent-stall.js";
-import { readJson, writeJson } from "../bytes-in-json.js";
-import { Messenger } from "../messenger.js";
-import { MessageType } from "./library.js";
-import { checkedMessage, type ServerMessage } from "./messages.js";
-import { canBeMissed, Recovery } from "./recovery.js";
+import type { Peer, PeerId, Presence, ReceivedMessage } from "../../../index.ts";
+import { declarePause } from "../../../peer/api/recent-stall.ts";
+import { readJson, writeJson } from "../bytes-in-json.ts";
+import { Messenger } from "../messenger.ts";
+import { MessageType } from "./library.ts";
+import { checkedMessage, type ServerMessage } from "./messages.ts";
+import { canBeMissed, Recovery } from "./recovery.ts";
 
 /** One namespace of this server. */
 export interface NamespaceListener {

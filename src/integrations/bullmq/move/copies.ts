@@ -4,10 +4,10 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { DeduplicationOptions, JobJson } from "bullmq";
-import { runKeyPrefix } from "../../../durable/queue/internal.js";
-import { isHearsay, type Side } from "./side.js";
-import type { Copy } from "./storage/storage.js";
-import type { Skip } from "./types.js";
+import { runKeyPrefix } from "../../../durable/queue/internal.ts";
+import { isHearsay, type Side } from "./side.ts";
+import type { Copy } from "./storage/storage.ts";
+import type { Skip } from "./types.ts";
 
 /** The ID for a job's copy, and whether the target has that copy already. */
 export interface Place {

@@ -3,9 +3,9 @@
  * whose window has ended takes a scan. A throttled ID can have thousands of jobs in both queues, so a lookup is by time.
  */
 import type { JobType } from "bullmq";
-import { firstReaching } from "../../../durable/queue/internal.js";
-import { listUnordered, readBatches } from "./listing.js";
-import type { Side } from "./side.js";
+import { firstReaching } from "../../../durable/queue/internal.ts";
+import { listUnordered, readBatches } from "./listing.ts";
+import type { Side } from "./side.ts";
 
 const scannedStates: JobType[] = ["waiting", "prioritized", "delayed", "active", "completed", "failed"];
 

@@ -3,11 +3,11 @@
  * was added. Jobs of the same queue never compete, because that queue has accepted them all.
  */
 import type { DeduplicationOptions, JobJson } from "bullmq";
-import { copyOf, withDeduplication } from "./copies.js";
-import { DeduplicationIndex } from "./deduplication-index.js";
-import { isFull, isPending, type Side } from "./side.js";
-import type { Copy, Follower } from "./storage/storage.js";
-import type { DeduplicatedJob } from "./types.js";
+import { copyOf, withDeduplication } from "./copies.ts";
+import { DeduplicationIndex } from "./deduplication-index.ts";
+import { isFull, isPending, type Side } from "./side.ts";
+import type { Copy, Follower } from "./storage/storage.ts";
+import type { DeduplicatedJob } from "./types.ts";
 
 /** A job with its place in its queue. */
 interface Rival {

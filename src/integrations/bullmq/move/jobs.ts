@@ -3,15 +3,15 @@
  * copy.
  */
 import type { JobJson } from "bullmq";
-import { copyOf, placeOf, withDeduplication } from "./copies.js";
-import type { Deduplication, Verdict } from "./deduplication.js";
-import type { MoveLock } from "./lock.js";
-import { copyNotes, hasNotes } from "./notes.js";
-import { saveBatch } from "./open-batch.js";
-import type { Receipts } from "./receipts.js";
-import { allEnded, isFull, isRefusal, type Side } from "./side.js";
-import type { Copy, Follower } from "./storage/storage.js";
-import type { Skip } from "./types.js";
+import { copyOf, placeOf, withDeduplication } from "./copies.ts";
+import type { Deduplication, Verdict } from "./deduplication.ts";
+import type { MoveLock } from "./lock.ts";
+import { copyNotes, hasNotes } from "./notes.ts";
+import { saveBatch } from "./open-batch.ts";
+import type { Receipts } from "./receipts.ts";
+import { allEnded, isFull, isRefusal, type Side } from "./side.ts";
+import type { Copy, Follower } from "./storage/storage.ts";
+import type { Skip } from "./types.ts";
 
 /**
  * What has become of a job or scheduler. It is `gone` if it has left the source without a copy, or is no longer in the

@@ -1,5 +1,5 @@
 /** A move that fails in the middle of a step leaves a queue paused. Its workers then stand still, so the error says so. */
-import { pauseField, type Side } from "./side.js";
+import { pauseField, type Side } from "./side.ts";
 
 /** The source may be what has failed, and a Redis client can keep reconnecting for ever. */
 const checkTimeoutMs = 1_000;

@@ -1,6 +1,6 @@
 /** Lists and reads the jobs that a move takes, in the order in which the target must get them. */
 import type { JobJson, JobType } from "bullmq";
-import type { Side } from "./side.js";
+import type { Side } from "./side.ts";
 
 /**
  * Stalled jobs come first, as in one queue. `paused` is the list in which BullMQ 5 kept the waiting jobs of a paused

@@ -9,7 +9,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { IQueueBackend } from "bullmq";
-import { allEnded } from "./side.js";
+import { allEnded } from "./side.ts";
 
 const fieldPrefix = "hearsay-move-lock-";
 /** Names the last move that has got the lock, so that a move which was only stalled learns that it has lost it. */

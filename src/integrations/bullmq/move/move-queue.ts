@@ -1,14 +1,14 @@
 /** Moves a queue from one backend of BullMQ to another. */
 import { randomUUID } from "node:crypto";
 import type { IQueueBackend, JobType } from "bullmq";
-import { badOption } from "../../../durable/queue/internal.js";
-import { abortError, HearsayError } from "../../../peer/api/errors.js";
-import { checkNames } from "../../../peer/api/options/option-names.js";
-import { warnOnce } from "../../../peer/api/options/process-warning.js";
-import { noteLeftPauses } from "./left-paused.js";
-import { Move } from "./move.js";
-import { Side } from "./side.js";
-import type { MovableQueue, MoveOptions, MoveReport } from "./types.js";
+import { badOption } from "../../../durable/queue/internal.ts";
+import { abortError, HearsayError } from "../../../peer/api/errors.ts";
+import { checkNames } from "../../../peer/api/options/option-names.ts";
+import { warnOnce } from "../../../peer/api/options/process-warning.ts";
+import { noteLeftPauses } from "./left-paused.ts";
+import { Move } from "./move.ts";
+import { Side } from "./side.ts";
+import type { MovableQueue, MoveOptions, MoveReport } from "./types.ts";
 
 /** When to call again for jobs that have arrived during a move, or for which the target has had no space. */
 const defaultRetryMs = 1_000;

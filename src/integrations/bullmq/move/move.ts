@@ -1,17 +1,17 @@
 /** The steps of one call of `moveQueue`: it takes the lock, pauses the source, and makes its passes. */
 import type { JobJson, JobType } from "bullmq";
-import { abortError } from "../../../peer/api/errors.js";
-import { copyOf } from "./copies.js";
-import { Deduplication } from "./deduplication.js";
-import { moveJobs, type Outcome, type Route } from "./jobs.js";
-import { listIds, listUnordered, movableStates, readBatches } from "./listing.js";
-import { LockLost, MoveLock } from "./lock.js";
-import { batchField, jobsInBoth, restOfBatch } from "./open-batch.js";
-import { Receipts, receiptField } from "./receipts.js";
-import { moveScheduler, noNextRun, planField, settleScheduler } from "./schedulers.js";
-import { allEnded, isHearsay, pauseField, type Side } from "./side.js";
-import type { Copy } from "./storage/storage.js";
-import type { DeduplicatedJob, MoveOptions, SkippedItem } from "./types.js";
+import { abortError } from "../../../peer/api/errors.ts";
+import { copyOf } from "./copies.ts";
+import { Deduplication } from "./deduplication.ts";
+import { moveJobs, type Outcome, type Route } from "./jobs.ts";
+import { listIds, listUnordered, movableStates, readBatches } from "./listing.ts";
+import { LockLost, MoveLock } from "./lock.ts";
+import { batchField, jobsInBoth, restOfBatch } from "./open-batch.ts";
+import { Receipts, receiptField } from "./receipts.ts";
+import { moveScheduler, noNextRun, planField, settleScheduler } from "./schedulers.ts";
+import { allEnded, isHearsay, pauseField, type Side } from "./side.ts";
+import type { Copy } from "./storage/storage.ts";
+import type { DeduplicatedJob, MoveOptions, SkippedItem } from "./types.ts";
 
 /**
  * Jobs become due, fail or arrive during a pass, so another one follows. The limit ends a move whose source still has

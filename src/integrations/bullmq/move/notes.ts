@@ -1,7 +1,7 @@
 /** Copies a job's progress and log. Its processor may continue from that progress, and the original is then deleted. */
 import { isDeepStrictEqual } from "node:util";
 import type { JobJson } from "bullmq";
-import type { Side } from "./side.js";
+import type { Side } from "./side.ts";
 
 /** Whether a job has a progress or a log. */
 export async function hasNotes({ backend }: Side, job: JobJson): Promise<boolean> {

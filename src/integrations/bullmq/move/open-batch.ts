@@ -3,8 +3,8 @@
  * both queues. So the source can resume once they are settled, without a look at its whole backlog.
  */
 import type { JobJson } from "bullmq";
-import { placeOf } from "./copies.js";
-import type { Side } from "./side.js";
+import { placeOf } from "./copies.ts";
+import type { Side } from "./side.ts";
 
 /** A field of the source's metadata, about the latest batch. */
 export const batchField = "hearsay-move-batch";

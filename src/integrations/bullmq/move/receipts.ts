@@ -7,8 +7,8 @@
  */
 import { createHash, randomUUID } from "node:crypto";
 import type { JobJson } from "bullmq";
-import { allEnded, isPending, type Side } from "./side.js";
-import type { Copy } from "./storage/storage.js";
+import { allEnded, isPending, type Side } from "./side.ts";
+import type { Copy } from "./storage/storage.ts";
 
 /** A field of the source's metadata until a move has finished. Its value is the ID of the receipt in the target. */
 export const receiptField = "hearsay-move-receipt";

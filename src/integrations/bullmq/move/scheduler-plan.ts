@@ -3,7 +3,7 @@
  * on the target already. That definition then stays, and the times are those that one queue would have had.
  */
 import type { JobJson, JobsOptions, RepeatableOptions, RepeatOptions } from "bullmq";
-import { isPending } from "./side.js";
+import { isPending } from "./side.ts";
 
 /** A worker plans the following run from these options of the run that it starts. */
 export type RunOptions = JobsOptions & { repeat?: RepeatOptions & { count?: number } };

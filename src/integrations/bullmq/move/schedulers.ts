@@ -3,12 +3,12 @@
  * count towards `limit` from zero, so this calls the backend directly.
  */
 import type { JobJson, JobSchedulerJson, MinimalJob, RepeatStrategy } from "bullmq";
-import { runKeyOf } from "../../../durable/queue/internal.js";
-import { isSameJson } from "./copies.js";
-import { type Full, moveJobs, type Outcome, type Route, refusalOf, whyActive } from "./jobs.js";
-import { haveSameTimes, type Plan, planOf, type RunOptions, type Scheduler } from "./scheduler-plan.js";
-import { isFull, isPending, isRefusal, type Side } from "./side.js";
-import type { Skip } from "./types.js";
+import { runKeyOf } from "../../../durable/queue/internal.ts";
+import { isSameJson } from "./copies.ts";
+import { type Full, moveJobs, type Outcome, type Route, refusalOf, whyActive } from "./jobs.ts";
+import { haveSameTimes, type Plan, planOf, type RunOptions, type Scheduler } from "./scheduler-plan.ts";
+import { isFull, isPending, isRefusal, type Side } from "./side.ts";
+import type { Skip } from "./types.ts";
 
 /**
  * A field of the source's metadata, about the scheduler that is moving. The steps of a plan change what it was decided

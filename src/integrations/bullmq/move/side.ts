@@ -1,12 +1,12 @@
 /** One of the two queues of a move, and the operations on it that all parts of a move share. */
 import type { IQueueBackend, JobJson, PostgresQueueBackend, RedisQueueBackend } from "bullmq";
-import { runKeyOf } from "../../../durable/queue/internal.js";
-import type { MoveReads } from "../reading.js";
-import { hearsayStorage } from "./storage/hearsay.js";
-import { postgresStorage } from "./storage/postgres.js";
-import { redisStorage } from "./storage/redis.js";
-import { type Storage, unknownStorage } from "./storage/storage.js";
-import type { MovableQueue } from "./types.js";
+import { runKeyOf } from "../../../durable/queue/internal.ts";
+import type { MoveReads } from "../reading.ts";
+import { hearsayStorage } from "./storage/hearsay.ts";
+import { postgresStorage } from "./storage/postgres.ts";
+import { redisStorage } from "./storage/redis.ts";
+import { type Storage, unknownStorage } from "./storage/storage.ts";
+import type { MovableQueue } from "./types.ts";
 
 /** A field of a queue's metadata. It tells a repeated move that the pause is not the application's. */
 export const pauseField = "hearsay-paused-by-move";

@@ -9,13 +9,13 @@
  * is read, before the first object of BullMQ is made.
  */
 import * as bullmq from "bullmq";
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { PeerOptions } from "../../../runtime/peer-options.js";
-import { applicationCopy } from "../installed.js";
-import { versionError } from "../version.js";
-import { noteRegistered } from "./missed-copies.js";
-import { entryPoint, processPeer } from "./process-peer.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { PeerOptions } from "../../../runtime/peer-options.ts";
+import { applicationCopy } from "../installed.ts";
+import { versionError } from "../version.ts";
+import { noteRegistered } from "./missed-copies.ts";
+import { entryPoint, processPeer } from "./process-peer.ts";
 
 /**
  * Sets the options of the peer behind BullMQ's objects, such as `logger` and `tags`. Environment variables supply the

@@ -6,9 +6,9 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { setTimeout } from "node:timers";
-import { isFake } from "../../../peer/api/scheduling/is-fake.js";
-import { attempt, type LoadedCopy, loadedCopies, loadedFiles, mainScript } from "../installed.js";
-import { isTooOld, overrideAdvice } from "../version.js";
+import { isFake } from "../../../peer/api/scheduling/is-fake.ts";
+import { attempt, type LoadedCopy, loadedCopies, loadedFiles, mainScript } from "../installed.ts";
+import { isTooOld, overrideAdvice } from "../version.ts";
 
 /** Frameworks load a route at its first request, so the checks go on, at doubling intervals. */
 const firstCheckMs = 1_000;

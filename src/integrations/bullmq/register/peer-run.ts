@@ -1,9 +1,9 @@
 /** The lifetime of one peer: the first call of a backend starts it, and releasing the last lease drains it. */
-import { HearsayError } from "../../../peer/api/errors.js";
-import { createPeer } from "../../../runtime/create-peer.js";
-import type { PeerOptions } from "../../../runtime/peer-options.js";
-import type { PeerLease } from "../lease.js";
-import { Queues } from "../queues.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { createPeer } from "../../../runtime/create-peer.ts";
+import type { PeerOptions } from "../../../runtime/peer-options.ts";
+import type { PeerLease } from "../lease.ts";
+import { Queues } from "../queues.ts";
 
 /** After a forced close, the drain only has to hand back the abandoned jobs. Any that it misses count as stalled. */
 const forcedDrainMs = 1_000;

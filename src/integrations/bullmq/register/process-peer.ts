@@ -1,12 +1,12 @@
 /** The peer that all BullMQ objects of a thread share. */
 import type { BackendFactory } from "bullmq";
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { readVariable } from "../../../peer/net/platform/read-variable.js";
-import { checkPeerNames, type PeerOptions } from "../../../runtime/peer-options.js";
-import { factoryOf } from "../factory.js";
-import type { PeerLease } from "../lease.js";
-import { PeerRun } from "./peer-run.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { readVariable } from "../../../peer/net/platform/read-variable.ts";
+import { checkPeerNames, type PeerOptions } from "../../../runtime/peer-options.ts";
+import { factoryOf } from "../factory.ts";
+import type { PeerLease } from "../lease.ts";
+import { PeerRun } from "./peer-run.ts";
 
 /** The module that errors name. */
 export const entryPoint = "hearsay/bullmq/register";

@@ -1,10 +1,10 @@
 /** Runs the timeouts of the API on the global `setTimeout`, so that a test's fake timers control them. */
 
-import { isFake } from "../../../peer/api/scheduling/is-fake.js";
-import type { Alarm, Alarms } from "../../../protocol/core/timing/alarms.js";
-import type { TestClock } from "../lease.js";
-import { type GlobalClock, timerMaxMs } from "./global-clock.js";
-import type { Turns } from "./turns.js";
+import { isFake } from "../../../peer/api/scheduling/is-fake.ts";
+import type { Alarm, Alarms } from "../../../protocol/core/timing/alarms.ts";
+import type { TestClock } from "../lease.ts";
+import { type GlobalClock, timerMaxMs } from "./global-clock.ts";
+import type { Turns } from "./turns.ts";
 
 /**
  * An alarm that is due within this time counts as a backoff. The queue's first backoffs are shorter, its timeouts

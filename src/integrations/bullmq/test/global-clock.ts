@@ -1,5 +1,5 @@
 /** Turns the global `Date` and `setTimeout`, which a test may fake, set or restore at any time, into a steady clock. */
-import { isFake } from "../../../peer/api/scheduling/is-fake.js";
+import { isFake } from "../../../peer/api/scheduling/is-fake.ts";
 
 /** The longest delay that `setTimeout` takes. */
 export const timerMaxMs: number = 2 ** 31 - 1;

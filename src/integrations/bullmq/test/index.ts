@@ -1,8 +1,8 @@
 /** `hearsay/bullmq/test`: real queues and workers of BullMQ 6 in a unit test, without Redis, a socket or a file. */
 import type { BackendFactory } from "bullmq";
-import { factoryOf } from "../factory.js";
-import { checkVersion } from "../version.js";
-import { TestStore } from "./test-store.js";
+import { factoryOf } from "../factory.ts";
+import { checkVersion } from "../version.ts";
+import { TestStore } from "./test-store.ts";
 
 const entryPoint = "hearsay/bullmq/test";
 

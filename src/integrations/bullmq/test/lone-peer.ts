@@ -1,18 +1,18 @@
 /** A real peer that is the whole network, and so needs no socket. */
 import { createHash } from "node:crypto";
-import { HearsayError } from "../../../peer/api/errors.js";
-import { Peer } from "../../../peer/api/peer.js";
-import { PeerServices } from "../../../peer/api/peer-services.js";
-import type { PeerRunner } from "../../../peer/api/runner.js";
-import { isolated } from "../../../peer/net/platform/async-context.js";
-import { bridgeWith } from "../../../protocol/classic/bridge.js";
-import { peerConfig } from "../../../protocol/core/config.js";
-import { parseAddress } from "../../../protocol/core/model/address.js";
-import { parsePeerId } from "../../../protocol/core/model/identity.js";
-import { PeerCore } from "../../../protocol/core/peer-core.js";
-import { seededRandom } from "../../../protocol/core/random.js";
-import type { GlobalAlarms } from "./global-alarms.js";
-import type { Turns } from "./turns.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { Peer } from "../../../peer/api/peer.ts";
+import { PeerServices } from "../../../peer/api/peer-services.ts";
+import type { PeerRunner } from "../../../peer/api/runner.ts";
+import { isolated } from "../../../peer/net/platform/async-context.ts";
+import { bridgeWith } from "../../../protocol/classic/bridge.ts";
+import { peerConfig } from "../../../protocol/core/config.ts";
+import { parseAddress } from "../../../protocol/core/model/address.ts";
+import { parsePeerId } from "../../../protocol/core/model/identity.ts";
+import { PeerCore } from "../../../protocol/core/peer-core.ts";
+import { seededRandom } from "../../../protocol/core/random.ts";
+import type { GlobalAlarms } from "./global-alarms.ts";
+import type { Turns } from "./turns.ts";
 
 /** Job IDs contain the peer's ID. It is fixed, so that a test with a fixed clock gets the same job IDs in each run. */
 const contact = { id: parsePeerId("0".repeat(31).concat("1"))!, address: parseAddress("127.0.0.1:1")! };

@@ -1,10 +1,10 @@
 /** The in-memory store behind `createTestBackendFactory`. */
-import { leaseOn, type PeerLease } from "../lease.js";
-import { Queues } from "../queues.js";
-import { GlobalAlarms } from "./global-alarms.js";
-import { GlobalClock } from "./global-clock.js";
-import { startLonePeer } from "./lone-peer.js";
-import { Turns } from "./turns.js";
+import { leaseOn, type PeerLease } from "../lease.ts";
+import { Queues } from "../queues.ts";
+import { GlobalAlarms } from "./global-alarms.ts";
+import { GlobalClock } from "./global-clock.ts";
+import { startLonePeer } from "./lone-peer.ts";
+import { Turns } from "./turns.ts";
 
 /**
  * Stores jobs on a peer that never closes, so they outlive BullMQ's objects. Timers run only while an object is open.

@@ -2,7 +2,7 @@
  * An event loop made of promises. Fake timers may replace `setImmediate`, `nextTick` and `queueMicrotask`, but not
  * `await`.
  */
-import { isFake } from "../../../peer/api/scheduling/is-fake.js";
+import { isFake } from "../../../peer/api/scheduling/is-fake.ts";
 
 /** The peer is idle after this many rounds of the microtask queue in which it was not called. */
 const quietRounds = 64;

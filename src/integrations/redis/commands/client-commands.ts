@@ -1,7 +1,7 @@
 /** The `CLIENT` subcommands, which set a connection's name and options, and let operators list and kill connections. */
-import { type Binary, copyOf, integerOf } from "../resp/binary.js";
-import { bulk, error, integer, nil, ok, verbatim } from "../resp/replies.js";
-import { type Command, type Commands, isSubscribed, keywordOf, quoted, type Session } from "./session.js";
+import { type Binary, copyOf, integerOf } from "../resp/binary.ts";
+import { bulk, error, integer, nil, ok, verbatim } from "../resp/replies.ts";
+import { type Command, type Commands, isSubscribed, keywordOf, quoted, type Session } from "./session.ts";
 
 const syntaxError = error("ERR syntax error");
 

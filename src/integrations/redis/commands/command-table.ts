@@ -1,13 +1,13 @@
 /** All commands, and those that describe them: `COMMAND` and `HELP`. */
-import type { Binary } from "../resp/binary.js";
-import { array, bulk, integer, map, nil } from "../resp/replies.js";
-import { clientCommands } from "./client-commands.js";
-import { connectionCommands } from "./connection-commands.js";
-import { pubsubCommands } from "./pubsub-commands.js";
-import { scriptCommands } from "./script-commands.js";
-import { serverCommands } from "./server-commands.js";
-import { type Command, type Commands, keywordOf, type Session } from "./session.js";
-import { transactionCommands } from "./transaction-commands.js";
+import type { Binary } from "../resp/binary.ts";
+import { array, bulk, integer, map, nil } from "../resp/replies.ts";
+import { clientCommands } from "./client-commands.ts";
+import { connectionCommands } from "./connection-commands.ts";
+import { pubsubCommands } from "./pubsub-commands.ts";
+import { scriptCommands } from "./script-commands.ts";
+import { serverCommands } from "./server-commands.ts";
+import { type Command, type Commands, keywordOf, type Session } from "./session.ts";
+import { transactionCommands } from "./transaction-commands.ts";
 
 /** Commands whose second word is a subcommand. */
 export const containers: ReadonlySet<string> = new Set([

@@ -1,8 +1,8 @@
 /** The commands that begin, test and end a connection. */
-import { type Binary, integerOf } from "../resp/binary.js";
-import { array, bulk, error, integer, map, ok } from "../resp/replies.js";
-import { setLabel } from "./client-commands.js";
-import { type Commands, isSubscribed, keywordOf, quoted, redisVersion, type Session, wrongArity } from "./session.js";
+import { type Binary, integerOf } from "../resp/binary.ts";
+import { array, bulk, error, integer, map, ok } from "../resp/replies.ts";
+import { setLabel } from "./client-commands.ts";
+import { type Commands, isSubscribed, keywordOf, quoted, redisVersion, type Session, wrongArity } from "./session.ts";
 
 const databases = 16;
 const always = { worksBeforeAuth: true, worksSubscribed: true, isNeverQueued: true };

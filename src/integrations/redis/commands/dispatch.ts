@@ -2,12 +2,12 @@
  * Finds the command of a request, checks whether it may run, and runs or queues it. The checks run in the same order as
  * in Redis.
  */
-import type { Binary } from "../resp/binary.js";
-import { error } from "../resp/replies.js";
-import { commands, containers } from "./command-table.js";
-import { keyCommands } from "./key-commands.js";
-import { type Command, isSubscribed, keywordOf, quoted, runCommand, type Session, wrongArity } from "./session.js";
-import { queue } from "./transaction-commands.js";
+import type { Binary } from "../resp/binary.ts";
+import { error } from "../resp/replies.ts";
+import { commands, containers } from "./command-table.ts";
+import { keyCommands } from "./key-commands.ts";
+import { type Command, isSubscribed, keywordOf, quoted, runCommand, type Session, wrongArity } from "./session.ts";
+import { queue } from "./transaction-commands.ts";
 
 /**
  * A web page can make a browser send an HTTP request to this port, with Redis commands in its body. Lines that begin

@@ -1,7 +1,7 @@
 /** `INFO`: the fields that clients, `redis-cli --stat` and redis_exporter read, and the state of the peer. */
-import type { Binary } from "../resp/binary.js";
-import { verbatim } from "../resp/replies.js";
-import { type Host, isSubscribed, keywordOf, redisVersion, type Session } from "./session.js";
+import type { Binary } from "../resp/binary.ts";
+import { verbatim } from "../resp/replies.ts";
+import { type Host, isSubscribed, keywordOf, redisVersion, type Session } from "./session.ts";
 
 type Fields = Record<string, string | number>;
 

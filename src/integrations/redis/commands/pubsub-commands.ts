@@ -1,9 +1,9 @@
 /** Subscribing, publishing, and `PUBSUB`. */
-import type { LateReply } from "../output.js";
-import type { Binary } from "../resp/binary.js";
-import { array, bulk, error, integer, nil, pushHeader } from "../resp/replies.js";
-import type { ChannelKind, Kind } from "../subscriptions.js";
-import { type Command, type Commands, quoted, type Session } from "./session.js";
+import type { LateReply } from "../output.ts";
+import type { Binary } from "../resp/binary.ts";
+import { array, bulk, error, integer, nil, pushHeader } from "../resp/replies.ts";
+import type { ChannelKind, Kind } from "../subscriptions.ts";
+import { type Command, type Commands, quoted, type Session } from "./session.ts";
 
 function confirm(session: Session, word: string, kind: Kind, name: Binary | undefined): void {
   const { protocol, names } = session;

@@ -3,10 +3,10 @@
  * recognized by its text. There is no Lua engine.
  */
 import { createHash } from "node:crypto";
-import { type Binary, integerOf } from "../resp/binary.js";
-import { array, bulk, error, integer, nil, ok } from "../resp/replies.js";
-import { requestMaxBytes } from "../resp/request-parser.js";
-import type { Command, Commands, Session } from "./session.js";
+import { type Binary, integerOf } from "../resp/binary.ts";
+import { array, bulk, error, integer, nil, ok } from "../resp/replies.ts";
+import { requestMaxBytes } from "../resp/request-parser.ts";
+import type { Command, Commands, Session } from "./session.ts";
 
 /** `for i = 2, #ARGV do redis.call('publish', ARGV[i], ARGV[1]) end`, with any spaces, quotes and name of `i`. */
 const publishLoop = new RegExp(

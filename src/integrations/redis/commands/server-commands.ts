@@ -1,9 +1,9 @@
 /** What clients and tools ask about the server. */
-import { globMatcher } from "../../../index.js";
-import { type Binary, bytesOf } from "../resp/binary.js";
-import { array, bulk, error, integer, map, ok } from "../resp/replies.js";
-import { info } from "./info-command.js";
-import { type Command, type Commands, keywordOf, type Session } from "./session.js";
+import { globMatcher } from "../../../index.ts";
+import { type Binary, bytesOf } from "../resp/binary.ts";
+import { array, bulk, error, integer, map, ok } from "../resp/replies.ts";
+import { info } from "./info-command.ts";
+import { type Command, type Commands, keywordOf, type Session } from "./session.ts";
 
 function getConfig({ host, protocol }: Session, words: readonly Binary[]): Binary {
   const settings = { appendonly: "no", databases: 16, maxclients: host.maxClients, save: "", timeout: 0 };

@@ -1,11 +1,11 @@
 /** What commands see of a connection and of its server. */
-import type { Hub } from "../hub.js";
-import type { Publisher } from "../network/outbox.js";
-import type { LateReply } from "../output.js";
-import type { Binary } from "../resp/binary.js";
-import type { Protocol } from "../resp/replies.js";
-import type { Statistics } from "../statistics.js";
-import type { Subscriber } from "../subscriptions.js";
+import type { Hub } from "../hub.ts";
+import type { Publisher } from "../network/outbox.ts";
+import type { LateReply } from "../output.ts";
+import type { Binary } from "../resp/binary.ts";
+import type { Protocol } from "../resp/replies.ts";
+import type { Statistics } from "../statistics.ts";
+import type { Subscriber } from "../subscriptions.ts";
 
 /** The release of Redis whose pub/sub this server follows. Clients choose their commands by it. */
 export const redisVersion = "7.2.0";

@@ -1,8 +1,8 @@
 /** `MULTI` and `EXEC`. Some clients wrap every pipeline in them. */
-import type { Binary } from "../resp/binary.js";
-import { error, ok } from "../resp/replies.js";
-import { argumentOverheadBytes, requestMaxBytes } from "../resp/request-parser.js";
-import { type Command, type Commands, runCommand, type Session, type Transaction } from "./session.js";
+import type { Binary } from "../resp/binary.ts";
+import { error, ok } from "../resp/replies.ts";
+import { argumentOverheadBytes, requestMaxBytes } from "../resp/request-parser.ts";
+import { type Command, type Commands, runCommand, type Session, type Transaction } from "./session.ts";
 
 /** The bytes charged for a queued command in addition to its words. */
 const commandOverheadBytes = 64;

@@ -1,11 +1,11 @@
 /** Carries messages between the Redis clients of a peer and the network. */
 
-import type { Gap, Listening, Peer, PeerId, ReceivedMessage } from "../../../index.js";
-import { claimsTopic, handlesOwnGaps } from "../../../peer/api/subscribe/claim-options.js";
-import { type Binary, bytesOf, copyOf } from "../resp/binary.js";
-import type { ChannelKind, Subscriptions } from "../subscriptions.js";
-import { Outbox, type Publisher } from "./outbox.js";
-import { channelOf, reservedPrefix, topicOf, Unwrapper, wrap } from "./wrapping.js";
+import type { Gap, Listening, Peer, PeerId, ReceivedMessage } from "../../../index.ts";
+import { claimsTopic, handlesOwnGaps } from "../../../peer/api/subscribe/claim-options.ts";
+import { type Binary, bytesOf, copyOf } from "../resp/binary.ts";
+import type { ChannelKind, Subscriptions } from "../subscriptions.ts";
+import { Outbox, type Publisher } from "./outbox.ts";
+import { channelOf, reservedPrefix, topicOf, Unwrapper, wrap } from "./wrapping.ts";
 
 /** The bridge of one peer. */
 export class Bridge {

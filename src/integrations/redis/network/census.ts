@@ -3,12 +3,12 @@
  * peers. They are asked each time, because a local copy would be stale unless each SUBSCRIBE waited for all peers.
  */
 
-import { json, type Peer, type PeerState, type Presence, type ReceivedMessage } from "../../../index.js";
-import { handlesOwnGaps } from "../../../peer/api/subscribe/claim-options.js";
-import { inNextTurn } from "../../../peer/net/platform/next-turn.js";
-import type { Binary } from "../resp/binary.js";
-import type { Kind, Subscriptions } from "../subscriptions.js";
-import { reservedPrefix } from "./wrapping.js";
+import { json, type Peer, type PeerState, type Presence, type ReceivedMessage } from "../../../index.ts";
+import { handlesOwnGaps } from "../../../peer/api/subscribe/claim-options.ts";
+import { inNextTurn } from "../../../peer/net/platform/next-turn.ts";
+import type { Binary } from "../resp/binary.ts";
+import type { Kind, Subscriptions } from "../subscriptions.ts";
+import { reservedPrefix } from "./wrapping.ts";
 
 const topic = `${reservedPrefix}census`;
 /** Longest delay of a new server's first replies. Ruby's client gives up after one second. */

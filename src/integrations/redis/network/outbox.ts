@@ -3,10 +3,10 @@
  * own queue, `Peer.enqueue`.
  */
 
-import type { Peer, ReceivedMessage } from "../../../index.js";
-import { inBursts } from "../../../peer/api/outbound/sender.js";
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { reservedPrefix } from "./wrapping.js";
+import type { Peer, ReceivedMessage } from "../../../index.ts";
+import { inBursts } from "../../../peer/api/outbound/sender.ts";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { reservedPrefix } from "./wrapping.ts";
 
 /** The part of a client that the outbox uses. */
 export interface Publisher {

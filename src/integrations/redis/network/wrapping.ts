@@ -1,9 +1,9 @@
 /** Maps a channel to the topic of the same name, or wraps it on a reserved topic if that name can't be used. */
 import { isUtf8 } from "node:buffer";
-import type { PeerId, ReceivedMessage } from "../../../index.js";
-import { type Binary, bytesOf } from "../resp/binary.js";
-import { argumentMaxBytes } from "../resp/request-parser.js";
-import type { ChannelKind } from "../subscriptions.js";
+import type { PeerId, ReceivedMessage } from "../../../index.ts";
+import { type Binary, bytesOf } from "../resp/binary.ts";
+import { argumentMaxBytes } from "../resp/request-parser.ts";
+import type { ChannelKind } from "../subscriptions.ts";
 
 /** The prefix of the server's internal topics. */
 export const reservedPrefix = "$redis/";

@@ -1,5 +1,5 @@
 /** Inline commands: a line of words, as people type them into `telnet`. */
-import type { Binary } from "./binary.js";
+import type { Binary } from "./binary.ts";
 
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\x07" };
 

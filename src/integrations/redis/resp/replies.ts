@@ -1,5 +1,5 @@
 /** Replies in RESP2 and RESP3: https://redis.io/docs/latest/develop/reference/protocol-spec/ */
-import type { Binary } from "./binary.js";
+import type { Binary } from "./binary.ts";
 
 /** The version of the protocol that a connection speaks. */
 export type Protocol = 2 | 3;

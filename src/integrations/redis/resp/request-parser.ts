@@ -1,6 +1,6 @@
 /** Splits a client's bytes into requests. It accepts and refuses what Redis does, with the same error messages. */
-import { type Binary, integerOf } from "./binary.js";
-import { wordsOf } from "./inline.js";
+import { type Binary, integerOf } from "./binary.ts";
+import { wordsOf } from "./inline.ts";
 
 /** Limit for one name or payload. */
 export const argumentMaxBytes = 67_108_864;

@@ -2,14 +2,14 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
-import { action } from "../action.js";
-import { exitFine, exitTimeout } from "../exit-codes.js";
-import type { ObserverOptions } from "../observer.js";
-import { callTimeoutOption, contactOptions, joinDefaultMs, portOption } from "../options/flags.js";
-import { topicValue } from "../options/values.js";
-import { onOneLine } from "../terminal/escapes.js";
-import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
-import { withProgress } from "../terminal/output.js";
+import { action } from "../action.ts";
+import { exitFine, exitTimeout } from "../exit-codes.ts";
+import type { ObserverOptions } from "../observer.ts";
+import { callTimeoutOption, contactOptions, joinDefaultMs, portOption } from "../options/flags.ts";
+import { topicValue } from "../options/values.ts";
+import { onOneLine } from "../terminal/escapes.ts";
+import { payloadFields, textOrBase64 } from "../terminal/message-print.ts";
+import { withProgress } from "../terminal/output.ts";
 
 /** Time for the member list to spread, so that this peer knows whom to ask, and is known to them. */
 const settleMs = 500;
@@ -34,7 +34,7 @@ export function askCommand(): Command {
 
 /** Sends the request. Resolves with the exit code when all peers have answered, died or left. */
 async function runAsk(topic: string, text: string | undefined, options: Partial<ObserverOptions>): Promise<number> {
-  const { withObserver } = await import("../observer.js");
+  const { withObserver } = await import("../observer.ts");
   return withObserver(
     { timeout: joinDefaultMs, ...options },
     "stopped before all peers had answered",

@@ -1,17 +1,17 @@
 /** `hearsay request` and `hearsay dispatch`: join the network for a moment, call one peer, print its answer, and leave. */
 import { Command, Option } from "commander";
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Answer } from "../../../peer/api/outbound/unicast.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { action } from "../action.js";
-import { exitAlone, exitFailed, exitFine } from "../exit-codes.js";
-import { Failure } from "../failure.js";
-import type { ObserverOptions } from "../observer.js";
-import { callTimeoutOption, contactOptions, day, joinDefaultMs, portOption, secondsOption } from "../options/flags.js";
-import { countValue, durationValue, topicValue } from "../options/values.js";
-import { payloadFields, payloadText } from "../terminal/message-print.js";
-import { type Output, withProgress } from "../terminal/output.js";
-import { wholeInput } from "../terminal/whole-input.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Answer } from "../../../peer/api/outbound/unicast.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { action } from "../action.ts";
+import { exitAlone, exitFailed, exitFine } from "../exit-codes.ts";
+import { Failure } from "../failure.ts";
+import type { ObserverOptions } from "../observer.ts";
+import { callTimeoutOption, contactOptions, day, joinDefaultMs, portOption, secondsOption } from "../options/flags.ts";
+import { countValue, durationValue, topicValue } from "../options/values.ts";
+import { payloadFields, payloadText } from "../terminal/message-print.ts";
+import { type Output, withProgress } from "../terminal/output.ts";
+import { wholeInput } from "../terminal/whole-input.ts";
 
 interface RequestCommandOptions extends Partial<ObserverOptions> {
   readonly key?: string;
@@ -84,7 +84,7 @@ async function call(
   awaited: string,
   begin: (peer: Peer, payload: Uint8Array | string, output: Output) => Promise<Answer>,
 ): Promise<number> {
-  const { withObserver } = await import("../observer.js");
+  const { withObserver } = await import("../observer.ts");
   const payload = text === "-" ? await wholeInput() : (text ?? "");
   return withObserver(options, `stopped before ${awaited} came`, async (peer, output) => {
     try {

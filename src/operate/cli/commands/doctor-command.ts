@@ -1,9 +1,9 @@
 /** The flags and the help of `hearsay doctor`. */
 
 import { Command, Option } from "commander";
-import { lazyAction } from "../action.js";
-import { contactOptions, secondsOption } from "../options/flags.js";
-import { portValue } from "../options/values.js";
+import { lazyAction } from "../action.ts";
+import { contactOptions, secondsOption } from "../options/flags.ts";
+import { portValue } from "../options/values.ts";
 
 /** Defines `hearsay doctor`. Its flags describe the service that it examines, and not the command's own peer. */
 export function doctorCommand(): Command {
@@ -28,7 +28,7 @@ export function doctorCommand(): Command {
     )
     .addOption(secondsOption("--timeout <time>", "timeout for each DNS lookup, connection and response", 3))
     .addHelpText("after", doctorHelp)
-    .action(lazyAction(async () => (await import("./doctor/run-doctor.js")).runDoctor));
+    .action(lazyAction(async () => (await import("./doctor/run-doctor.ts")).runDoctor));
 }
 
 const doctorHelp = `

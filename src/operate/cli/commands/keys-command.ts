@@ -1,13 +1,13 @@
 /** The flags and the help of `hearsay keys` and its subcommands. */
 import { Command, Option } from "commander";
-import { lazyAction } from "../action.js";
-import { day } from "../options/flags.js";
-import { countValue, durationValue } from "../options/values.js";
-import { recoverCommand, visitingCommand, withSubcommands } from "./stored-commands.js";
+import { lazyAction } from "../action.ts";
+import { day } from "../options/flags.ts";
+import { countValue, durationValue } from "../options/values.ts";
+import { recoverCommand, visitingCommand, withSubcommands } from "./stored-commands.ts";
 
-const values = () => import("./keys/values.js");
-const stores = () => import("./keys/stores.js");
-const backups = () => import("./keys/backups.js");
+const values = () => import("./keys/values.ts");
+const stores = () => import("./keys/stores.ts");
+const backups = () => import("./keys/backups.ts");
 
 /** Defines `hearsay keys` with all its subcommands. Each loads its code only when it runs. */
 export function keysCommand(): Command {
@@ -43,7 +43,7 @@ export function keysCommand(): Command {
       .option("--allow-incomplete", "accept an export that is cut off, or from which keys were deleted")
       .action(lazyAction(async () => (await backups()).runImport)),
     recoverCommand("store", "all stores that wait for their voters").action(
-      lazyAction(async () => (await import("./queue/run-recover.js")).runStoreRecover),
+      lazyAction(async () => (await import("./queue/run-recover.ts")).runStoreRecover),
     ),
   ];
   const keys = new Command("keys")

@@ -1,19 +1,19 @@
 /** `hearsay get` and `hearsay set`: join the network for a moment, read or change shared settings, and leave. */
 
 import { Command } from "commander";
-import type { Latest } from "../../../peer/api/maps/shared-maps.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import { textOf } from "../../../peer/observe/format.js";
-import { action } from "../action.js";
-import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";
-import { Failure, usageFailure } from "../failure.js";
-import type { ObserverOptions } from "../observer.js";
-import { contactOptions, portOption, secondsOption } from "../options/flags.js";
-import { keyValue, mapValue } from "../options/values.js";
-import { onOneLine } from "../terminal/escapes.js";
-import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
-import type { Output } from "../terminal/output.js";
-import { withProgress } from "../terminal/output.js";
+import type { Latest } from "../../../peer/api/maps/shared-maps.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { textOf } from "../../../peer/observe/format.ts";
+import { action } from "../action.ts";
+import { exitFailed, exitFine, exitTimeout } from "../exit-codes.ts";
+import { Failure, usageFailure } from "../failure.ts";
+import type { ObserverOptions } from "../observer.ts";
+import { contactOptions, portOption, secondsOption } from "../options/flags.ts";
+import { keyValue, mapValue } from "../options/values.ts";
+import { onOneLine } from "../terminal/escapes.ts";
+import { payloadFields, textOrBase64 } from "../terminal/message-print.ts";
+import type { Output } from "../terminal/output.ts";
+import { withProgress } from "../terminal/output.ts";
 
 /** Defines `hearsay get`, which exits with code 1 if the given key has no value. */
 export function getCommand(): Command {
@@ -90,7 +90,7 @@ async function withMap(
   options: ObserverOptions,
   work: (values: Latest, output: Output) => void | Promise<void>,
 ): Promise<number> {
-  const { withObserver } = await import("../observer.js");
+  const { withObserver } = await import("../observer.ts");
   const visit = async (peer: Peer, output: Output): Promise<number> => {
     const values = peer.latest(map);
     const signal = AbortSignal.timeout(options.timeout);

@@ -1,9 +1,9 @@
 /** The flags and the help of `hearsay peer`, and the dialect that each flag needs. */
 
 import { Command, Option } from "commander";
-import { maxPauseLimitMs } from "../../../protocol/core/model/reserved-tags.js";
-import { action } from "../action.js";
-import { usageFailure } from "../failure.js";
+import { maxPauseLimitMs } from "../../../protocol/core/model/reserved-tags.ts";
+import { action } from "../action.ts";
+import { usageFailure } from "../failure.ts";
 import {
   contactOptions,
   everyOption,
@@ -17,11 +17,11 @@ import {
   presetOption,
   serviceOption,
   tokenOption,
-} from "../options/flags.js";
-import { portArgument, typedPort } from "../options/port-argument.js";
-import { withRedisFlags } from "../options/redis-flags.js";
-import { countValue, durationValue, portValue, tagValues, topicValues } from "../options/values.js";
-import type { PeerCommandOptions } from "./peer/peer-options.js";
+} from "../options/flags.ts";
+import { portArgument, typedPort } from "../options/port-argument.ts";
+import { withRedisFlags } from "../options/redis-flags.ts";
+import { countValue, durationValue, portValue, tagValues, topicValues } from "../options/values.ts";
+import type { PeerCommandOptions } from "./peer/peer-options.ts";
 
 /** Defines `hearsay peer`, and loads only the code of the chosen `--dialect`. */
 export function peerCommand(): Command {
@@ -97,10 +97,10 @@ async function runPeer(word: string | undefined, options: PeerCommandOptions): P
   checkDialect(options);
   const argument = portArgument("peer", word, options);
   if (options.dialect === "classic")
-    return (await import("./peer/run-classic-peer.js")).runClassicPeer(argument, options);
+    return (await import("./peer/run-classic-peer.ts")).runClassicPeer(argument, options);
   // A native peer never prompts, so its argument stands for --port.
   const place = argument === undefined ? {} : { port: typedPort("peer", argument) };
-  return (await import("./peer/run-native-peer.js")).runNativePeer({ ...options, ...place });
+  return (await import("./peer/run-native-peer.ts")).runNativePeer({ ...options, ...place });
 }
 
 const onlyClassic = ["liveness"] as const;

@@ -1,9 +1,9 @@
 /** The flags and the help of `hearsay peers`. */
 
 import { Command } from "commander";
-import { lazyAction } from "../action.js";
-import { configText, dataDirOption, networkOption, secondsOption, secretOptions } from "../options/flags.js";
-import { addressValue, addressValues } from "../options/values.js";
+import { lazyAction } from "../action.ts";
+import { configText, dataDirOption, networkOption, secondsOption, secretOptions } from "../options/flags.ts";
+import { addressValue, addressValues } from "../options/values.ts";
 
 /** Defines `hearsay peers`. It does not join the network, so it has no flags for an address of its own. */
 export function peersCommand(): Command {
@@ -30,7 +30,7 @@ export function peersCommand(): Command {
     .addOption(secondsOption("--every <time>", "with --watch: polling interval", 1))
     .addOption(secondsOption("--timeout <time>", "timeout for a response", 5))
     .addHelpText("after", peersHelp)
-    .action(lazyAction(async () => (await import("./peers/run-peers.js")).runPeers));
+    .action(lazyAction(async () => (await import("./peers/run-peers.ts")).runPeers));
 }
 
 const peersHelp = `

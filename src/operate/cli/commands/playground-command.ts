@@ -2,13 +2,13 @@
 
 import type { AddressInfo } from "node:net";
 import { Command } from "commander";
-import { packageFile } from "../../package-files.js";
-import { action } from "../action.js";
-import { exitFailed, exitFine } from "../exit-codes.js";
-import { Failure } from "../failure.js";
-import { portValue } from "../options/values.js";
-import type { OutputOptions } from "../terminal/output.js";
-import { takeTerminal } from "../terminal/shutdown-signal.js";
+import { packageFile } from "../../package-files.ts";
+import { action } from "../action.ts";
+import { exitFailed, exitFine } from "../exit-codes.ts";
+import { Failure } from "../failure.ts";
+import { portValue } from "../options/values.ts";
+import type { OutputOptions } from "../terminal/output.ts";
+import { takeTerminal } from "../terminal/shutdown-signal.ts";
 
 interface PlaygroundCommandOptions extends OutputOptions {
   readonly port: number;
@@ -28,7 +28,7 @@ export function playgroundCommand(): Command {
 
 /** Serves the page until stopped. Resolves with the exit code. */
 async function runPlayground(options: PlaygroundCommandOptions): Promise<number> {
-  const { fileServer } = await import("../../http/file-server.js");
+  const { fileServer } = await import("../../http/file-server.ts");
   const { output, shutdown } = takeTerminal(options);
   const folder = packageFile("../../lib/playground/");
   if (folder === undefined) {
@@ -38,7 +38,7 @@ async function runPlayground(options: PlaygroundCommandOptions): Promise<number>
     );
   }
   const server = fileServer(folder);
-  const { listen } = await import("../../../peer/net/addresses/listen.js");
+  const { listen } = await import("../../../peer/net/addresses/listen.ts");
   await listen(server, { host: loopback, port: options.port });
   const { port } = server.address() as AddressInfo;
   const address = `http://${loopback}:${port}/`;

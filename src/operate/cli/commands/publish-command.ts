@@ -2,15 +2,15 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
-import { action } from "../action.js";
-import { exitFine, exitInterrupted } from "../exit-codes.js";
-import { Failure, usageFailure } from "../failure.js";
-import type { ObserverOptions } from "../observer.js";
-import { contactOptions, portOption, secondsOption } from "../options/flags.js";
-import { topicValue } from "../options/values.js";
-import { withProgress } from "../terminal/output.js";
-import { takeTerminal } from "../terminal/shutdown-signal.js";
-import { wholeInput } from "../terminal/whole-input.js";
+import { action } from "../action.ts";
+import { exitFine, exitInterrupted } from "../exit-codes.ts";
+import { Failure, usageFailure } from "../failure.ts";
+import type { ObserverOptions } from "../observer.ts";
+import { contactOptions, portOption, secondsOption } from "../options/flags.ts";
+import { topicValue } from "../options/values.ts";
+import { withProgress } from "../terminal/output.ts";
+import { takeTerminal } from "../terminal/shutdown-signal.ts";
+import { wholeInput } from "../terminal/whole-input.ts";
 
 interface PublishCommandOptions extends ObserverOptions {
   /** Publishes each line of standard input as a message. */
@@ -47,10 +47,10 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
     throw usageFailure("--lines reads the messages from standard input: leave out the text");
   if (!isLines && text === undefined)
     throw usageFailure("there is nothing to publish: pass a message, - for standard input, or --lines");
-  const { Observer } = await import("../observer.js");
-  const { publishLines } = await import("./publish/publish-lines.js");
+  const { Observer } = await import("../observer.ts");
+  const { publishLines } = await import("./publish/publish-lines.ts");
   const { output, shutdown } = takeTerminal(options);
-  const { readVisitorContacts } = await import("../options/visitor-contacts.js");
+  const { readVisitorContacts } = await import("../options/visitor-contacts.ts");
   const contacts = await readVisitorContacts(options, { output, shutdown, waitMs: options.timeout, creates: true });
   // The signal handlers are installed by now, so only this race lets Ctrl-C end a wait for input.
   const read = () => Promise.race([wholeInput(), shutdown.requested.then(() => undefined)]);

@@ -1,6 +1,6 @@
 /** The flags and the help of `hearsay queue` and its subcommands. */
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
-import { lazyAction } from "../action.js";
+import { lazyAction } from "../action.ts";
 import {
   contactOptions,
   day,
@@ -12,14 +12,14 @@ import {
   secondsOption,
   serviceOption,
   tokenOption,
-} from "../options/flags.js";
-import { countValue, durationValue, tagValues } from "../options/values.js";
-import { queueHelp, subcommandHelp } from "./queue-help.js";
-import { recoverCommand, visitingCommand, withSubcommands } from "./stored-commands.js";
+} from "../options/flags.ts";
+import { countValue, durationValue, tagValues } from "../options/values.ts";
+import { queueHelp, subcommandHelp } from "./queue-help.ts";
+import { recoverCommand, visitingCommand, withSubcommands } from "./stored-commands.ts";
 
-const inspect = () => import("./queue/inspect.js");
-const browse = () => import("./queue/browse.js");
-const change = () => import("./queue/change.js");
+const inspect = () => import("./queue/inspect.ts");
+const browse = () => import("./queue/browse.ts");
+const change = () => import("./queue/change.ts");
 const positive = countValue(1, 1e12);
 
 /** Defines `hearsay queue` with all its subcommands. Each loads its code from `queue/` only when it runs. */
@@ -68,10 +68,10 @@ export function queueCommand(): Command {
         durationValue(0, 3_650 * day),
       )
       .option("--limit <count>", "delete at most this many jobs (default: all)", positive)
-      .action(lazyAction(async () => (await import("./queue/run-purge.js")).runPurge)),
+      .action(lazyAction(async () => (await import("./queue/run-purge.ts")).runPurge)),
     namedCommand("delete", "delete a queue without workers, with all its jobs, schedules and settings")
       .option("--yes", "do not ask for confirmation")
-      .action(lazyAction(async () => (await import("./queue/run-delete.js")).runDelete)),
+      .action(lazyAction(async () => (await import("./queue/run-delete.ts")).runDelete)),
     namedCommand("pause", "stop giving jobs to workers; new jobs are still accepted").action(
       lazyAction(async () => (await change()).runPause.bind(undefined, "pause")),
     ),
@@ -81,14 +81,14 @@ export function queueCommand(): Command {
     namedCommand("export", "write all jobs, settings and schedules as JSON Lines")
       .argument("[file]", "file to write, or - for standard output (default: -)")
       .option("--allow-incomplete", "export although replicas that are out of reach may have other jobs")
-      .action(lazyAction(async () => (await import("./queue/run-export.js")).runExport)),
+      .action(lazyAction(async () => (await import("./queue/run-export.ts")).runExport)),
     namedCommand("import", "add the jobs of an export; repeating it adds no job twice")
       .argument("[file]", "file to read, or - for standard input (default: -)")
       .option("--new-ids", "give the jobs new ids, to restore jobs that this queue has completed or removed")
       .option("--allow-incomplete", "accept an export that is cut off, or from which jobs were deleted")
-      .action(lazyAction(async () => (await import("./queue/run-import.js")).runImport)),
+      .action(lazyAction(async () => (await import("./queue/run-import.ts")).runImport)),
     recoverCommand("queue", "all queues and stores that wait for their voters").action(
-      lazyAction(async () => (await import("./queue/run-recover.js")).runRecover),
+      lazyAction(async () => (await import("./queue/run-recover.ts")).runRecover),
     ),
     retireCommand(),
     replicaCommand(),
@@ -156,7 +156,7 @@ function retireCommand(): Command {
     .option("--undo", "let the directory take seats again")
     .addOption(portOption())
     .addOption(secondsOption("--timeout <time>", "timeout for moving all seats", 300))
-    .action(lazyAction(async () => (await import("./queue/run-retire.js")).runRetire));
+    .action(lazyAction(async () => (await import("./queue/run-retire.ts")).runRetire));
 }
 
 function replicaCommand(): Command {
@@ -203,7 +203,7 @@ function replicaCommand(): Command {
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())
     .addOption(metricsTokenOption())
-    .action(lazyAction(async () => (await import("./queue/run-replica.js")).runReplica));
+    .action(lazyAction(async () => (await import("./queue/run-replica.ts")).runReplica));
 }
 
 function priorityValue(text: string): number {

@@ -1,9 +1,9 @@
 /** The flags and the help of `hearsay sim replay`. */
 
 import { Command } from "commander";
-import { lazyAction } from "../action.js";
-import { day } from "../options/flags.js";
-import { durationValue, messageValue, numberValues, textValues } from "../options/values.js";
+import { lazyAction } from "../action.ts";
+import { day } from "../options/flags.ts";
+import { durationValue, messageValue, numberValues, textValues } from "../options/values.ts";
 
 /** Defines `hearsay sim replay`. Its filters can be combined, and a line must then match all of them. */
 export function replayCommand(): Command {
@@ -29,7 +29,7 @@ export function replayCommand(): Command {
     )
     .option("--no-keys", "print all lines at once, even in a terminal")
     .addHelpText("after", replayHelp)
-    .action(lazyAction(async () => (await import("./sim/replay.js")).runReplay));
+    .action(lazyAction(async () => (await import("./sim/replay.ts")).runReplay));
 }
 
 const replayHelp = `

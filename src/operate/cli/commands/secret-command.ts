@@ -1,9 +1,9 @@
 /** `hearsay secret`: creates a secret. */
 import { Command } from "commander";
-import { action } from "../action.js";
-import { exitFine } from "../exit-codes.js";
-import { Output, type OutputOptions } from "../terminal/output.js";
-import { makeOutputPrivate } from "../terminal/private-output.js";
+import { action } from "../action.ts";
+import { exitFine } from "../exit-codes.ts";
+import { Output, type OutputOptions } from "../terminal/output.ts";
+import { makeOutputPrivate } from "../terminal/private-output.ts";
 
 /** Defines `hearsay secret`, whose stdout has only the secret, so that it can be redirected to a file. */
 export function secretCommand(): Command {
@@ -18,7 +18,7 @@ export function secretCommand(): Command {
 
 /** Prints a new secret on stdout, and on stderr its fingerprint, by which logs name it. */
 async function runSecret(options: OutputOptions): Promise<number> {
-  const { authorityOf, createSecret } = await import("../../../peer/net/security/secret.js");
+  const { authorityOf, createSecret } = await import("../../../peer/net/security/secret.ts");
   const output = new Output(options);
   const secret = createSecret();
   const { fingerprint } = await authorityOf(secret);

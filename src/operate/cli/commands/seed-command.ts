@@ -1,7 +1,7 @@
 /** The flags and the help of `hearsay seed`. */
 
 import { Command } from "commander";
-import { lazyAction } from "../action.js";
+import { lazyAction } from "../action.ts";
 import {
   httpOption,
   interfaceOption,
@@ -10,8 +10,8 @@ import {
   networkOption,
   secretOptions,
   tokenOption,
-} from "../options/flags.js";
-import { portValue } from "../options/values.js";
+} from "../options/flags.ts";
+import { portValue } from "../options/values.ts";
 
 /** Defines `hearsay seed`. Without a port, it prompts for one, like the original program. */
 export function seedCommand(): Command {
@@ -41,7 +41,7 @@ export function seedCommand(): Command {
     .addOption(tokenOption())
     .addOption(metricsTokenOption())
     .addHelpText("after", seedHelp)
-    .action(lazyAction(async () => (await import("./seed/run-seed.js")).runSeed));
+    .action(lazyAction(async () => (await import("./seed/run-seed.ts")).runSeed));
 }
 
 const seedHelp = `

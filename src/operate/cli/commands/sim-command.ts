@@ -1,14 +1,14 @@
 /** The flags and the help of `hearsay sim`. */
 
 import { Command, Option } from "commander";
-import { randomSeedMax } from "../../../sim/scenario/checks.js";
-import { lazyAction } from "../action.js";
-import { usageFailure } from "../failure.js";
-import { day, everyOption, messagesMax } from "../options/flags.js";
-import { countValue, durationValue, latencyValue, messageValue, windowValue } from "../options/values.js";
-import { replayCommand } from "./replay-command.js";
-import { bandwidthValue, faultValues, rateValue, withoutValue } from "./sim/fault-options.js";
-import { coresValue, costValue } from "./sim/processor-options.js";
+import { randomSeedMax } from "../../../sim/scenario/checks.ts";
+import { lazyAction } from "../action.ts";
+import { usageFailure } from "../failure.ts";
+import { day, everyOption, messagesMax } from "../options/flags.ts";
+import { countValue, durationValue, latencyValue, messageValue, windowValue } from "../options/values.ts";
+import { replayCommand } from "./replay-command.ts";
+import { bandwidthValue, faultValues, rateValue, withoutValue } from "./sim/fault-options.ts";
+import { coresValue, costValue } from "./sim/processor-options.ts";
 
 /** Defines `hearsay sim` and its subcommands, and refuses flags that would have no effect. */
 export function simCommand(): Command {
@@ -157,7 +157,7 @@ export function simCommand(): Command {
     .addCommand(replayCommand())
     .addHelpText("after", simHelp)
     .hook("preAction", (sim, called) => (called === sim ? checkSimOptions(sim) : refuseStray(sim, called)))
-    .action(lazyAction(async () => (await import("./sim/run-sim.js")).runSim));
+    .action(lazyAction(async () => (await import("./sim/run-sim.ts")).runSim));
 }
 
 /** Refuses options of an outer command before the name of an inner one, where they would have no effect. */

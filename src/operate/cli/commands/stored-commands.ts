@@ -1,7 +1,7 @@
 /** The flags and subcommands that `hearsay queue` and `hearsay keys` share. */
 import { Command } from "commander";
-import { contactOptions, portOption, secondsOption } from "../options/flags.js";
-import { countValue } from "../options/values.js";
+import { contactOptions, portOption, secondsOption } from "../options/flags.ts";
+import { countValue } from "../options/values.ts";
 
 type Kind = "queue" | "store";
 

@@ -2,18 +2,18 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
-import type { ReceivedMessage } from "../../../peer/api/messages/received-message.js";
-import { counted, textOf } from "../../../peer/observe/format.js";
-import { action } from "../action.js";
-import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";
-import { Failure } from "../failure.js";
-import { type ContactOptions, contactsText } from "../options/contacts.js";
-import { contactOptions, day, historyOption, messagesMax, portOption } from "../options/flags.js";
-import type { NativeOptions } from "../options/native-start.js";
-import { countValue, durationValue, topicValues } from "../options/values.js";
-import { messageFields, payloadText } from "../terminal/message-print.js";
-import { type Output, type OutputOptions, withProgress } from "../terminal/output.js";
-import { takeTerminal } from "../terminal/shutdown-signal.js";
+import type { ReceivedMessage } from "../../../peer/api/messages/received-message.ts";
+import { counted, textOf } from "../../../peer/observe/format.ts";
+import { action } from "../action.ts";
+import { exitFailed, exitFine, exitTimeout } from "../exit-codes.ts";
+import { Failure } from "../failure.ts";
+import { type ContactOptions, contactsText } from "../options/contacts.ts";
+import { contactOptions, day, historyOption, messagesMax, portOption } from "../options/flags.ts";
+import type { NativeOptions } from "../options/native-start.ts";
+import { countValue, durationValue, topicValues } from "../options/values.ts";
+import { messageFields, payloadText } from "../terminal/message-print.ts";
+import { type Output, type OutputOptions, withProgress } from "../terminal/output.ts";
+import { takeTerminal } from "../terminal/shutdown-signal.ts";
 
 interface SubscribeCommandOptions extends OutputOptions, ContactOptions, NativeOptions {
   /** Number of messages after which the command ends. */
@@ -48,11 +48,11 @@ export function subscribeCommand(): Command {
  */
 async function runSubscribe(topics: readonly string[], options: SubscribeCommandOptions): Promise<number> {
   const [{ eventFields, startNative }, { journalOf }] = await Promise.all([
-    import("../options/native-start.js"),
-    import("../../../peer/observe/peer-journal.js"),
+    import("../options/native-start.ts"),
+    import("../../../peer/observe/peer-journal.ts"),
   ]);
   const { output, shutdown } = takeTerminal(options);
-  const { readVisitorContacts } = await import("../options/visitor-contacts.js");
+  const { readVisitorContacts } = await import("../options/visitor-contacts.ts");
   const contacts = await readVisitorContacts(options, {
     output,
     shutdown,

@@ -1,9 +1,9 @@
 /** The flags and the help of `hearsay top`. */
 
 import { Command } from "commander";
-import { lazyAction } from "../action.js";
-import { messagesMax, secondsOption, tokenOption } from "../options/flags.js";
-import { countValue, endpointValue } from "../options/values.js";
+import { lazyAction } from "../action.ts";
+import { messagesMax, secondsOption, tokenOption } from "../options/flags.ts";
+import { countValue, endpointValue } from "../options/values.ts";
 
 /** Defines `hearsay top`, which reads an admin endpoint over HTTP, and does not join the network. */
 export function topCommand(): Command {
@@ -21,7 +21,7 @@ export function topCommand(): Command {
     .option("--count <count>", "exit after this number of updates (default: no limit)", countValue(1, messagesMax))
     .addOption(tokenOption())
     .addHelpText("after", topHelp)
-    .action(lazyAction(async () => (await import("./top/run-top.js")).runTop));
+    .action(lazyAction(async () => (await import("./top/run-top.ts")).runTop));
 }
 
 const topHelp = `

@@ -1,16 +1,16 @@
 /** `hearsay topics`: joins the network for a moment, and lists what its peers do with each topic. */
 import { Command } from "commander";
-import type { PeerTopics } from "../../../peer/api/topic-survey.js";
-import { isWantedTopic } from "../../../peer/api/topics/topic.js";
-import type { TopicState } from "../../../peer/api/topics/topic-counts.js";
-import { printable } from "../../../peer/observe/format.js";
-import { action } from "../action.js";
-import { exitFine, exitTimeout } from "../exit-codes.js";
-import type { ObserverOptions } from "../observer.js";
-import { contactOptions, portOption, secondsOption } from "../options/flags.js";
-import { topicValue } from "../options/values.js";
-import { withProgress } from "../terminal/output.js";
-import { tableLines } from "../terminal/table.js";
+import type { PeerTopics } from "../../../peer/api/topic-survey.ts";
+import { isWantedTopic } from "../../../peer/api/topics/topic.ts";
+import type { TopicState } from "../../../peer/api/topics/topic-counts.ts";
+import { printable } from "../../../peer/observe/format.ts";
+import { action } from "../action.ts";
+import { exitFine, exitTimeout } from "../exit-codes.ts";
+import type { ObserverOptions } from "../observer.ts";
+import { contactOptions, portOption, secondsOption } from "../options/flags.ts";
+import { topicValue } from "../options/values.ts";
+import { withProgress } from "../terminal/output.ts";
+import { tableLines } from "../terminal/table.ts";
 
 /** A peer reports no more topics than this. */
 const reportedMax = 1_000;
@@ -42,7 +42,7 @@ export function topicsCommand(): Command {
 }
 
 async function runTopics(wanted: string | undefined, options: ObserverOptions): Promise<number> {
-  const { withObserver } = await import("../observer.js");
+  const { withObserver } = await import("../observer.ts");
   return withObserver(options, "stopped before all peers had answered", async (peer, output) => {
     const survey = await withProgress(output, "waiting for answers", peer.topics({ timeoutMs: options.timeout }));
     const reports = survey.flatMap(({ peer: other, topics }): PeerTopics[] => {

@@ -1,7 +1,7 @@
 /** The flags and the help of `hearsay up`. */
 
 import { Command, Option } from "commander";
-import { lazyAction } from "../action.js";
+import { lazyAction } from "../action.ts";
 import {
   day,
   everyOption,
@@ -11,8 +11,8 @@ import {
   metricsTokenOption,
   tokenOption,
   upSeedsMax,
-} from "../options/flags.js";
-import { basePortValue, countValue, durationValue, portValue } from "../options/values.js";
+} from "../options/flags.ts";
+import { basePortValue, countValue, durationValue, portValue } from "../options/values.ts";
 
 /** Defines `hearsay up`. Unlike the other commands, it serves the dashboard unless `--no-http` is given. */
 export function upCommand(): Command {
@@ -81,7 +81,7 @@ export function upCommand(): Command {
     .addOption(tokenOption())
     .addOption(metricsTokenOption())
     .addHelpText("after", upHelp)
-    .action(lazyAction(async () => (await import("./up/run-up.js")).runUp));
+    .action(lazyAction(async () => (await import("./up/run-up.ts")).runUp));
 }
 
 const upHelp = `

@@ -1,9 +1,9 @@
 /** Reads the seeds and peers that a command joins through, from options, variables and `config.txt`. */
 import { existsSync, statSync } from "node:fs";
-import type { Address } from "../../../protocol/core/model/address.js";
-import { environment } from "../../../runtime/environment.js";
-import type { Placeholder } from "../../../runtime/placeholder.js";
-import { usageFailure } from "../failure.js";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import { environment } from "../../../runtime/environment.ts";
+import type { Placeholder } from "../../../runtime/placeholder.ts";
+import { usageFailure } from "../failure.ts";
 
 /** Options that name seeds and peers. */
 export interface ContactOptions {
@@ -52,7 +52,7 @@ async function addressesOf({ config, seed, peer }: ContactOptions, implied: stri
   const peers = peer ?? environment.peers;
   const path = config ?? implied;
   // Imported lazily: `--help` loads this file, and whatever it shares with the library is bundled into `hearsay/sim`.
-  const { readSeedsFile } = await import("../../../peer/storage/seeds-file.js");
+  const { readSeedsFile } = await import("../../../peer/storage/seeds-file.ts");
   const listed = path === undefined ? [] : await readSeedsFile(path);
   return {
     seeds: [...new Set([...listed, ...(seeds ?? [])])],

@@ -1,14 +1,14 @@
 /** Finds the processes of a data directory for commands that only ask them, and don't join the directory. */
 
-import { onSharedNetwork } from "../../../peer/net/addresses/shared-network.js";
-import { hasCredentials } from "../../../peer/net/security/options.js";
-import { areInsecure } from "../../../peer/storage/data-directory/entries.js";
-import { directoryError, layoutOf, networkOfDirectory } from "../../../peer/storage/data-directory/layout.js";
-import { ProcessList } from "../../../peer/storage/data-directory/processes.js";
-import { isLoopback, splitAddress } from "../../../protocol/core/model/address.js";
-import { type ContactOptions, mustBeDataDirectory } from "./contacts.js";
-import type { NativeOptions } from "./native-start.js";
-import { secretOf } from "./security.js";
+import { onSharedNetwork } from "../../../peer/net/addresses/shared-network.ts";
+import { hasCredentials } from "../../../peer/net/security/options.ts";
+import { areInsecure } from "../../../peer/storage/data-directory/entries.ts";
+import { directoryError, layoutOf, networkOfDirectory } from "../../../peer/storage/data-directory/layout.ts";
+import { ProcessList } from "../../../peer/storage/data-directory/processes.ts";
+import { isLoopback, splitAddress } from "../../../protocol/core/model/address.ts";
+import { type ContactOptions, mustBeDataDirectory } from "./contacts.ts";
+import type { NativeOptions } from "./native-start.ts";
+import { secretOf } from "./security.ts";
 
 /** The options with which a command can reach the running processes of a directory. */
 export type DirectoryContacts = Required<Pick<ContactOptions, "peer">> &

@@ -1,9 +1,9 @@
 /** Flags that several commands have. */
 import { type Command, Option } from "commander";
-import { presetNames } from "../../../protocol/core/config.js";
-import { defaultNetwork } from "../../../runtime/environment.js";
-import { networkGroup } from "../help.js";
-import { logLevels } from "../terminal/output.js";
+import { presetNames } from "../../../protocol/core/config.ts";
+import { defaultNetwork } from "../../../runtime/environment.ts";
+import { networkGroup } from "../help.ts";
+import { logLevels } from "../terminal/output.ts";
 import {
   addressValues,
   advertiseValue,
@@ -13,7 +13,7 @@ import {
   networkValue,
   portValue,
   serviceValue,
-} from "./values.js";
+} from "./values.ts";
 
 /** The upper limit of most duration flags, in milliseconds. */
 export const day = 86_400_000;

@@ -1,6 +1,6 @@
 /** Options and start of a command's admin endpoint. The endpoint's code is loaded only if `--http` is given. */
 
-import { isVisibleFile } from "../../../peer/net/platform/permissions.js";
+import { isVisibleFile } from "../../../peer/net/platform/permissions.ts";
 import {
   adminTokenVariable,
   checkDistinct,
@@ -9,16 +9,16 @@ import {
   followTokens,
   metricsTokenVariable,
   tokenOfEnvironment,
-} from "../../../peer/net/security/endpoint-tokens.js";
-import { readTokenFile } from "../../../peer/net/security/token.js";
-import { isLoopback } from "../../../protocol/core/model/address.js";
-import type { Endpoint } from "../../http/server.js";
-import type { Subject } from "../../http/subject.js";
-import { packageFile } from "../../package-files.js";
-import { exitToken } from "../exit-codes.js";
-import { Failure, usageFailure } from "../failure.js";
-import type { Output } from "../terminal/output.js";
-import { isSharedFile } from "../terminal/shared-file.js";
+} from "../../../peer/net/security/endpoint-tokens.ts";
+import { readTokenFile } from "../../../peer/net/security/token.ts";
+import { isLoopback } from "../../../protocol/core/model/address.ts";
+import type { Endpoint } from "../../http/server.ts";
+import type { Subject } from "../../http/subject.ts";
+import { packageFile } from "../../package-files.ts";
+import { exitToken } from "../exit-codes.ts";
+import { Failure, usageFailure } from "../failure.ts";
+import type { Output } from "../terminal/output.ts";
+import { isSharedFile } from "../terminal/shared-file.ts";
 
 /** The value of `--http`. */
 export interface HttpAddress {
@@ -57,7 +57,7 @@ export async function endpointSettings(options: HttpOptions): Promise<EndpointSe
     throw new Failure(message, exitToken);
   }
   // Loaded now, because loading would block a peer that is already running.
-  await import("../../http/server.js");
+  await import("../../http/server.ts");
   return { ...http, tokens };
 }
 
@@ -68,7 +68,7 @@ export async function openEndpoint(
   subjectOf: () => Promise<Subject>,
 ): Promise<Endpoint | undefined> {
   if (place === undefined) return undefined;
-  const { startEndpoint } = await import("../../http/server.js");
+  const { startEndpoint } = await import("../../http/server.ts");
   const onError = (error: unknown) => output.warning(`the admin endpoint failed: ${String(error)}`);
   const { tokens, ...address } = place;
   // The token files are polled until the command ends, which does not keep the process running.

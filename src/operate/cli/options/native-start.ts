@@ -1,14 +1,14 @@
 /** Starts a peer with the options of a command. */
 
-import type { PresetName } from "../../../protocol/core/config.js";
-import type { Tags } from "../../../protocol/core/model/record.js";
-import { environment } from "../../../runtime/environment.js";
-import { given } from "../../../runtime/option-checks.js";
-import type { PeerOptions } from "../../../runtime/peer-options.js";
-import { checkVariableNames } from "../../../runtime/setup-warnings.js";
-import { type StartedPeer, startPeer } from "../../../runtime/start/start-peer.js";
-import type { VisitorContacts } from "./contacts.js";
-import { type SecretOptions, secretOf } from "./security.js";
+import type { PresetName } from "../../../protocol/core/config.ts";
+import type { Tags } from "../../../protocol/core/model/record.ts";
+import { environment } from "../../../runtime/environment.ts";
+import { given } from "../../../runtime/option-checks.ts";
+import type { PeerOptions } from "../../../runtime/peer-options.ts";
+import { checkVariableNames } from "../../../runtime/setup-warnings.ts";
+import { type StartedPeer, startPeer } from "../../../runtime/start/start-peer.ts";
+import type { VisitorContacts } from "./contacts.ts";
+import { type SecretOptions, secretOf } from "./security.ts";
 
 /** Options for the address and the settings of a peer. */
 export interface NativeOptions extends SecretOptions {
@@ -61,4 +61,4 @@ export function peerOptionsOf(contacts: Omit<VisitorContacts, "placeholder">, op
   };
 }
 
-export { eventFields } from "../../../peer/observe/event-fields.js";
+export { eventFields } from "../../../peer/observe/event-fields.ts";

@@ -1,7 +1,7 @@
 /** The port that a user types for `hearsay seed` or `hearsay peer`, as an argument or at the prompt. */
-import { quotedUnlessKey } from "../../../peer/net/security/key-text.js";
-import { usageFailure } from "../failure.js";
-import { readPort } from "./values.js";
+import { quotedUnlessKey } from "../../../peer/net/security/key-text.ts";
+import { usageFailure } from "../failure.ts";
+import { readPort } from "./values.ts";
 
 /** A command that takes its port as an argument. */
 export type PortOwner = "seed" | "peer";

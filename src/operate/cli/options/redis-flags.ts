@@ -1,7 +1,7 @@
 /** The flags of `hearsay peer` for Redis clients. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { readListenPlace } from "../../../runtime/environment.js";
-import { countValue } from "./values.js";
+import { readListenPlace } from "../../../runtime/environment.ts";
+import { countValue } from "./values.ts";
 
 /** The value of `--redis`: a port, by default on loopback, or a Unix socket. `lastPort` only causes a warning. */
 export type RedisAddress =

@@ -1,15 +1,15 @@
 /** The options for secrets and certificates. */
 
-import { checkExposure, isConfined } from "../../../peer/net/security/exposure.js";
-import { createIdentity } from "../../../peer/net/security/keys.js";
-import { tlsVariables } from "../../../peer/net/security/options.js";
-import type { Security } from "../../../peer/net/security/security.js";
-import type { SecurityOptions, TlsOptions } from "../../../peer/net/security/security-options.js";
-import { type Address, isLoopback } from "../../../protocol/core/model/address.js";
-import { nativeSecurity } from "../../../runtime/native-security.js";
-import { given } from "../../../runtime/option-checks.js";
-import { usageFailure } from "../failure.js";
-import type { Output } from "../terminal/output.js";
+import { checkExposure, isConfined } from "../../../peer/net/security/exposure.ts";
+import { createIdentity } from "../../../peer/net/security/keys.ts";
+import { tlsVariables } from "../../../peer/net/security/options.ts";
+import type { Security } from "../../../peer/net/security/security.ts";
+import type { SecurityOptions, TlsOptions } from "../../../peer/net/security/security-options.ts";
+import { type Address, isLoopback } from "../../../protocol/core/model/address.ts";
+import { nativeSecurity } from "../../../runtime/native-security.ts";
+import { given } from "../../../runtime/option-checks.ts";
+import { usageFailure } from "../failure.ts";
+import type { Output } from "../terminal/output.ts";
 
 /** Options for encrypted links. There is none for the secret itself: all users of a machine can read command lines. */
 export interface SecretOptions {

@@ -1,13 +1,13 @@
 /** Parsers for the values of options. Each one returns the value, or throws an error that says what was expected. */
 import { InvalidArgumentError } from "commander";
 import ms from "ms";
-import { HearsayError } from "../../../peer/api/errors.js";
-import { isServiceName, maxServiceBytes } from "../../../peer/api/service.js";
-import { checkTopic, topicBytesMax } from "../../../peer/api/topics/topic.js";
-import { type Address, canonicalIp, isWildcard, parseConfiguredAddress } from "../../../protocol/core/model/address.js";
-import { type Tags, tagsFault } from "../../../protocol/core/model/record.js";
-import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../../runtime/environment.js";
-import type { HttpAddress } from "./http-options.js";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import { isServiceName, maxServiceBytes } from "../../../peer/api/service.ts";
+import { checkTopic, topicBytesMax } from "../../../peer/api/topics/topic.ts";
+import { type Address, canonicalIp, isWildcard, parseConfiguredAddress } from "../../../protocol/core/model/address.ts";
+import { type Tags, tagsFault } from "../../../protocol/core/model/record.ts";
+import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../../runtime/environment.ts";
+import type { HttpAddress } from "./http-options.ts";
 
 /** A port, or 0 for any free port. Undefined if the text is not a port. */
 export function readPort(text: string): number | undefined {

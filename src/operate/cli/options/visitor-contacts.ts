@@ -7,18 +7,18 @@
  */
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DiskFolder } from "../../../durable/queue/internal.js";
-import { now } from "../../../peer/net/platform/clock.js";
-import { readVariable } from "../../../peer/net/platform/read-variable.js";
-import { isDataDirectory } from "../../../peer/storage/data-directory/layout.js";
-import type { PeerOptions } from "../../../runtime/peer-options.js";
-import { Placeholder } from "../../../runtime/placeholder.js";
-import { exitAlone, exitInterrupted } from "../exit-codes.js";
-import { Failure } from "../failure.js";
-import { type Output, withProgress } from "../terminal/output.js";
-import type { ShutdownSignal } from "../terminal/shutdown-signal.js";
-import { type ContactOptions, hasAddresses, readSomeContacts, type VisitorContacts } from "./contacts.js";
-import { type NativeOptions, peerOptionsOf } from "./native-start.js";
+import { DiskFolder } from "../../../durable/queue/internal.ts";
+import { now } from "../../../peer/net/platform/clock.ts";
+import { readVariable } from "../../../peer/net/platform/read-variable.ts";
+import { isDataDirectory } from "../../../peer/storage/data-directory/layout.ts";
+import type { PeerOptions } from "../../../runtime/peer-options.ts";
+import { Placeholder } from "../../../runtime/placeholder.ts";
+import { exitAlone, exitInterrupted } from "../exit-codes.ts";
+import { Failure } from "../failure.ts";
+import { type Output, withProgress } from "../terminal/output.ts";
+import type { ShutdownSignal } from "../terminal/shutdown-signal.ts";
+import { type ContactOptions, hasAddresses, readSomeContacts, type VisitorContacts } from "./contacts.ts";
+import { type NativeOptions, peerOptionsOf } from "./native-start.ts";
 
 const pollIntervalMs = 100;
 

@@ -1,5 +1,5 @@
 /** Keeps the text of other peers from controlling a terminal, or from imitating other lines. */
-import { printable } from "../../../peer/observe/format.js";
+import { printable } from "../../../peer/observe/format.ts";
 
 /** Makes control characters visible, except line ends and tabs. */
 export function printableLines(text: string): string {

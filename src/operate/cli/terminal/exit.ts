@@ -1,8 +1,8 @@
 /** Ends the process. `process.exit` drops what a slow reader has not taken yet, so this waits for the reader first. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { exitFine, exitInterrupted } from "../exit-codes.js";
-import { type OutputOptions, printFailure, written } from "./output.js";
-import { shutdownSignal } from "./shutdown-signal.js";
+import { exitFine, exitInterrupted } from "../exit-codes.ts";
+import { type OutputOptions, printFailure, written } from "./output.ts";
+import { shutdownSignal } from "./shutdown-signal.ts";
 
 /** How long output may take to flush after a shutdown request. A stuck reader must not keep the process alive. */
 const flushTimeoutMs = 2_000;

@@ -2,7 +2,7 @@
  * Splits a stream of text into lines of limited length, with LF, CRLF or CR line ends. `node:readline` has no limit, and
  * `split2` either ends the stream at a long line or drops it in silence.
  */
-import { checkStart, decoderFor } from "../../../peer/net/platform/text-file.js";
+import { checkStart, decoderFor } from "../../../peer/net/platform/text-file.ts";
 
 /** Stands for a line above the limit. It is reported as soon as the limit is passed, and the rest of it is skipped. */
 export const tooLong = Symbol("too long");

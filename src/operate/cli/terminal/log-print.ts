@@ -1,6 +1,6 @@
 /** Prints the log of a seed or peer: lines and warnings for people, or one JSON event a line. */
-import type { JournalOptions, LogLevel } from "../../../peer/observe/journal-options.js";
-import type { Output } from "./output.js";
+import type { JournalOptions, LogLevel } from "../../../peer/observe/journal-options.ts";
+import type { Output } from "./output.ts";
 
 /**
  * Journal callbacks that print what `--log-level` allows.

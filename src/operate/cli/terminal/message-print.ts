@@ -1,7 +1,7 @@
 /** Formats messages: as JSON fields for programs, as lines for people. */
 
-import type { ReceivedMessage } from "../../../peer/api/messages/received-message.js";
-import { printable, textOf } from "../../../peer/observe/format.js";
+import type { ReceivedMessage } from "../../../peer/api/messages/received-message.ts";
+import { printable, textOf } from "../../../peer/observe/format.ts";
 
 /** A message, an answer or a shared value. */
 type WithPayload = Pick<ReceivedMessage, "payload" | "text">;

@@ -10,12 +10,12 @@
 import { once } from "node:events";
 import { writeSync } from "node:fs";
 import pc from "picocolors";
-import { printable } from "../../../peer/observe/format.js";
-import type { LogLevel } from "../../../peer/observe/journal-options.js";
-import { exitFailed } from "../exit-codes.js";
-import { Failure } from "../failure.js";
-import { BoundedLog } from "./bounded-log.js";
-import { printableJson, printableLines } from "./escapes.js";
+import { printable } from "../../../peer/observe/format.ts";
+import type { LogLevel } from "../../../peer/observe/journal-options.ts";
+import { exitFailed } from "../exit-codes.ts";
+import { Failure } from "../failure.ts";
+import { BoundedLog } from "./bounded-log.ts";
+import { printableJson, printableLines } from "./escapes.ts";
 
 /**
  * The file descriptor of stdout. `writeNow` uses it directly, because accessing `process.stdout` makes a pipe

@@ -1,10 +1,10 @@
 /** Starts a seed or a classic peer like the original programs, which ask for their port. */
-import { ListenError } from "../../../peer/net/errors.js";
-import { failureOf } from "../failure.js";
-import { type PortOwner, typedPort } from "../options/port-argument.js";
-import { type Output, type OutputOptions, printFailure } from "./output.js";
-import type { ShutdownSignal } from "./shutdown-signal.js";
-import { askPort, type StandardInput } from "./standard-input.js";
+import { ListenError } from "../../../peer/net/errors.ts";
+import { failureOf } from "../failure.ts";
+import { type PortOwner, typedPort } from "../options/port-argument.ts";
+import { type Output, type OutputOptions, printFailure } from "./output.ts";
+import type { ShutdownSignal } from "./shutdown-signal.ts";
+import { askPort, type StandardInput } from "./standard-input.ts";
 
 /** Who asks for a port, and where. */
 export interface PortPrompt {

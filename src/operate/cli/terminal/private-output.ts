@@ -1,6 +1,6 @@
 /** Keeps other users from reading a file to which stdout is redirected. */
 import { fchmodSync, fstatSync } from "node:fs";
-import type { Output } from "./output.js";
+import type { Output } from "./output.ts";
 
 /**
  * A shell creates the file of `> file` readable for everyone, so call this before printing a secret or a backup. A file

@@ -2,10 +2,10 @@
 
 import { createLogUpdate } from "log-update";
 import pc from "picocolors";
-import { type OutputOptions, wantsColor } from "./output.js";
-import type { ShutdownSignal } from "./shutdown-signal.js";
-import type { Colors, Size } from "./terminal.js";
-import { Keyboard } from "./terminal.js";
+import { type OutputOptions, wantsColor } from "./output.ts";
+import type { ShutdownSignal } from "./shutdown-signal.ts";
+import type { Colors, Size } from "./terminal.ts";
+import { Keyboard } from "./terminal.ts";
 
 /** Makes the lines of a view, for a terminal of this size. */
 export type Render = (size: Size, colors: Colors) => string[];

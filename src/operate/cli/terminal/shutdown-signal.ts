@@ -3,9 +3,9 @@
  * it at once.
  */
 
-import { isVisibleVariable } from "../../../peer/net/platform/read-variable.js";
-import { exitInterrupted } from "../exit-codes.js";
-import { Output, type OutputOptions, type OutputRole } from "./output.js";
+import { isVisibleVariable } from "../../../peer/net/platform/read-variable.ts";
+import { exitInterrupted } from "../exit-codes.ts";
+import { Output, type OutputOptions, type OutputRole } from "./output.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 

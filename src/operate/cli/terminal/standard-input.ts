@@ -4,11 +4,11 @@
  * Nothing is read ahead. Lines that were typed early wait in the pipe or terminal, and are not lost between two
  * readers.
  */
-import { peerDefaults } from "../../../protocol/core/config.js";
-import { exitFailed } from "../exit-codes.js";
-import { Failure, usageFailure } from "../failure.js";
-import { type InputLine, LineSplitter, tooLong } from "./line-splitter.js";
-import type { Output } from "./output.js";
+import { peerDefaults } from "../../../protocol/core/config.ts";
+import { exitFailed } from "../exit-codes.ts";
+import { Failure, usageFailure } from "../failure.ts";
+import { type InputLine, LineSplitter, tooLong } from "./line-splitter.ts";
+import type { Output } from "./output.ts";
 
 const { maxPayloadBytes } = peerDefaults;
 

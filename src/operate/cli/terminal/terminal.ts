@@ -3,7 +3,7 @@
 import { emitKeypressEvents, type Key } from "node:readline";
 import type { createColors } from "picocolors";
 import stringWidth from "string-width";
-import type { LivenessAnswer } from "../../http/schemas.js";
+import type { LivenessAnswer } from "../../http/schemas.ts";
 
 const graphemes = new Intl.Segmenter("en", { granularity: "grapheme" });
 /**

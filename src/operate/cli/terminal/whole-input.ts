@@ -1,6 +1,6 @@
 /** Reads standard input as one payload, for commands that are given `-` as their text. */
-import { peerDefaults } from "../../../protocol/core/config.js";
-import { usageFailure } from "../failure.js";
+import { peerDefaults } from "../../../protocol/core/config.ts";
+import { usageFailure } from "../failure.ts";
 
 /** Reads all of standard input. Throws a {@link Failure} if it is larger than a message may be. */
 export async function wholeInput(): Promise<Uint8Array> {

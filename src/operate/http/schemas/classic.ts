@@ -1,6 +1,6 @@
 /** Answers about a classic peer of a network in one process (`hearsay up`). */
 import * as z from "zod";
-import { address, count, milliseconds, name, peerRefSchema, time } from "./parts.js";
+import { address, count, milliseconds, name, peerRefSchema, time } from "./parts.ts";
 
 /** A neighbor of a classic peer. */
 export const classicNeighborSchema = z

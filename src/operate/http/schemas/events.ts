@@ -1,7 +1,7 @@
 /** The events of the event stream. */
 import * as z from "zod";
-import { count, dialect, milliseconds, peerRefSchema, time } from "./parts.js";
-import { directoryEntrySchema } from "./peer-answers.js";
+import { count, dialect, milliseconds, peerRefSchema, time } from "./parts.ts";
+import { directoryEntrySchema } from "./peer-answers.ts";
 
 const observed = { at: time, observer: peerRefSchema.describe("the peer or seed that reports it") };
 

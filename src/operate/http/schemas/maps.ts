@@ -1,7 +1,7 @@
 /** Shared maps: answers of one peer, and requests to write. */
 import * as z from "zod";
-import { topicBytesMax } from "../../../peer/api/topics/topic.js";
-import { count, cursor, peerRefSchema, time } from "./parts.js";
+import { topicBytesMax } from "../../../peer/api/topics/topic.ts";
+import { count, cursor, peerRefSchema, time } from "./parts.ts";
 
 /** Kinds of shared maps, as `peer.latest()` and `peer.presence()` make them. */
 export const mapKind = z.enum(["latest", "presence"]);

@@ -1,6 +1,6 @@
 /** Answers of a network in one process (`hearsay up`). */
 import * as z from "zod";
-import { address, count, dialect, milliseconds, peerId, time } from "./parts.js";
+import { address, count, dialect, milliseconds, peerId, time } from "./parts.ts";
 
 /** The state of a peer, by the latest liveness tests or by what other peers say. */
 export const livenessSchema = z

@@ -1,6 +1,6 @@
 /** Reports of the whole network, collected by one peer. */
 import * as z from "zod";
-import { count, milliseconds, name, peerId, peerRefSchema, peerStatus, time } from "./parts.js";
+import { count, milliseconds, name, peerId, peerRefSchema, peerStatus, time } from "./parts.ts";
 
 const shortId = z
   .string()

@@ -11,7 +11,7 @@ import {
   peerRefSchema,
   peerStatus,
   time,
-} from "./parts.js";
+} from "./parts.ts";
 
 /** Actions that an endpoint may offer. */
 export const actionNames = [

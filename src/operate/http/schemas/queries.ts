@@ -1,7 +1,7 @@
 /** Query parameters of the requests. */
 import * as z from "zod";
-import { mapKind } from "./maps.js";
-import { peerStatus } from "./parts.js";
+import { mapKind } from "./maps.ts";
+import { peerStatus } from "./parts.ts";
 
 const limitDefault = 100;
 

@@ -1,7 +1,7 @@
 /** Durable queues: their status, their jobs, and the requests that change them. */
 import * as z from "zod";
-import { boundedName } from "./maps.js";
-import { count, milliseconds, peerRefSchema, time } from "./parts.js";
+import { boundedName } from "./maps.ts";
+import { count, milliseconds, peerRefSchema, time } from "./parts.ts";
 
 /** Longest part of a large value that a response has as its preview. */
 export const payloadPreviewBytes = 1_024;

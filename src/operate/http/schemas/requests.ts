@@ -1,6 +1,6 @@
 /** Requests of actions, and their answers. */
 import * as z from "zod";
-import { count, name, peerRefSchema } from "./parts.js";
+import { count, name, peerRefSchema } from "./parts.ts";
 
 // The peer checks the length, because its error says how many bytes the topic has.
 const topic = z.string().min(1).describe("at most 255 bytes of UTF-8");

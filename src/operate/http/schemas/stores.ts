@@ -1,7 +1,7 @@
 /** Key-value stores: their status, their keys and their values. */
 import * as z from "zod";
-import { count, cursor, milliseconds, peerRefSchema, time } from "./parts.js";
-import { payloadPreviewBytes, queueSchema, replicationSchema } from "./queues.js";
+import { count, cursor, milliseconds, peerRefSchema, time } from "./parts.ts";
+import { payloadPreviewBytes, queueSchema, replicationSchema } from "./queues.ts";
 
 // The store checks names and keys itself, and its errors state the limits.
 const store = z.string().min(1).describe("name of the store");

@@ -1,6 +1,6 @@
 /** The topics of the whole network, collected by one peer. */
 import * as z from "zod";
-import { count, peerRefSchema, time } from "./parts.js";
+import { count, peerRefSchema, time } from "./parts.ts";
 
 const perS = z.number().min(0).nullable();
 

@@ -1,10 +1,10 @@
 /** `hearsay up --demo`: keeps the shop running on a local network whose peers come and go. */
 
-import { localQueues, openQueue, type Queue } from "../../../durable/queue/index.js";
-import { HearsayError } from "../../../peer/api/errors.js";
-import type { Peer } from "../../../peer/api/peer.js";
-import type { LocalNetwork, RunningPeer } from "../local-network.js";
-import { mailQueue, placeOrder, priceTopic, serveShop, setUpShop } from "./shop.js";
+import { localQueues, openQueue, type Queue } from "../../../durable/queue/index.ts";
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { LocalNetwork, RunningPeer } from "../local-network.ts";
+import { mailQueue, placeOrder, priceTopic, serveShop, setUpShop } from "./shop.ts";
 
 /** All peers share one process, so in a large network only the oldest ones run the shop. */
 const instancesMax = 16;

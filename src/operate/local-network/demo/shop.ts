@@ -1,8 +1,8 @@
 /** The application of the demo: a shop that requests a price for each order, and mails the customer through a queue. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AddOptions, Job, Queue } from "../../../durable/queue/index.js";
-import { json } from "../../../peer/api/messages/payload.js";
-import type { Peer } from "../../../peer/api/peer.js";
+import type { AddOptions, Job, Queue } from "../../../durable/queue/index.ts";
+import { json } from "../../../peer/api/messages/payload.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
 
 /** The topic of the shop's requests. */
 export const priceTopic = "price";

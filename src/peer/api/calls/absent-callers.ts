@@ -2,8 +2,8 @@
  * Aborts handlers whose caller has disappeared. The `dead` event covers most cases, but is not emitted for a caller
  * that was already considered dead when its call arrived, or that was never in the member list.
  */
-import type { Schedule } from "../scheduling/schedule.js";
-import type { InboundCall } from "./inbound-call.js";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { InboundCall } from "./inbound-call.ts";
 
 /** How long jobs keep running after their dispatcher was declared dead for being silent. It may only be paused. */
 export const pausedDispatcherMs = 60_000;

@@ -2,17 +2,17 @@
  * Reads a streamed reply. For flow control, the responder sends chunks only as far as this reader has granted credit.
  */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { abortError, HearsayError, withCurrentStack } from "../errors.js";
-import type { NativePeerState } from "../membership/peer-filter.js";
-import { type Note, writeNote } from "../messages/message-note.js";
-import { type Bytes, joined } from "../messages/payload.js";
-import { checkMultipartSize } from "../outbound/multipart.js";
-import { Answer } from "../outbound/unicast.js";
-import { onAbort } from "../scheduling/waiting.js";
-import { type CallRequest, type CallSources, errorOf } from "./call.js";
-import { contentOf, streamEnded } from "./control.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { abortError, HearsayError, withCurrentStack } from "../errors.ts";
+import type { NativePeerState } from "../membership/peer-filter.ts";
+import { type Note, writeNote } from "../messages/message-note.ts";
+import { type Bytes, joined } from "../messages/payload.ts";
+import { checkMultipartSize } from "../outbound/multipart.ts";
+import { Answer } from "../outbound/unicast.ts";
+import { onAbort } from "../scheduling/waiting.ts";
+import { type CallRequest, type CallSources, errorOf } from "./call.ts";
+import { contentOf, streamEnded } from "./control.ts";
 
 /** The initial window, as a multiple of the first chunk's size. It doubles whenever the reader has to wait. */
 const initialWindowChunks = 16;

@@ -1,16 +1,16 @@
 /** A request or job, from the application's call until its promise is settled. */
 
-import type { BusyMap } from "../../../protocol/core/collections/busy-map.js";
-import type { Content } from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { PeerState } from "../../../protocol/core/model/record.js";
-import type { Random } from "../../../protocol/core/random.js";
-import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
-import type { Note } from "../messages/message-note.js";
-import type { NoReplyReason, ReplyHandler } from "../outbound/unicast.js";
-import { onAbort } from "../scheduling/waiting.js";
-import type { CallContext } from "./context.js";
-import type { Provider, Providers } from "./providers.js";
+import type { BusyMap } from "../../../protocol/core/collections/busy-map.ts";
+import type { Content } from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
+import type { Random } from "../../../protocol/core/random.ts";
+import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.ts";
+import type { Note } from "../messages/message-note.ts";
+import type { NoReplyReason, ReplyHandler } from "../outbound/unicast.ts";
+import { onAbort } from "../scheduling/waiting.ts";
+import type { CallContext } from "./context.ts";
+import type { Provider, Providers } from "./providers.ts";
 
 /** A request, job or stream that is not finished. */
 export interface OpenCall {

@@ -16,28 +16,28 @@
  * or the death of that worker, its `DispatchedJob` queues it again.
  */
 
-import { BusyMap } from "../../../protocol/core/collections/busy-map.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { seededRandom } from "../../../protocol/core/random.js";
-import { abortError, closedError, HearsayError } from "../errors.js";
-import { isWanted } from "../membership/peer-filter.js";
-import { noteOf } from "../messages/message-note.js";
-import { PayloadCopies } from "../messages/payload.js";
-import { limit, timeLimit } from "../options/limits.js";
-import { choice } from "../options/option-names.js";
-import { checkedBackoff } from "../options/retry-backoff.js";
-import type { DispatchOptions, RequestOptions } from "../outbound/call-options.js";
-import type { Answer } from "../outbound/unicast.js";
-import { checkTopic, controlTopic } from "../topics/topic.js";
-import { AnswerStream } from "./answer-stream.js";
-import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
-import type { CallContext } from "./context.js";
-import { type Credit, contentOf } from "./control.js";
-import type { InboundCall } from "./inbound-call.js";
-import { DispatchedJob, defaultBackoff, type JobQueues } from "./jobs/dispatched-job.js";
-import { JobQueue } from "./jobs/job-queue.js";
-import { type AdvertisedHandlers, Providers } from "./providers.js";
-import { Request } from "./requester.js";
+import { BusyMap } from "../../../protocol/core/collections/busy-map.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { seededRandom } from "../../../protocol/core/random.ts";
+import { abortError, closedError, HearsayError } from "../errors.ts";
+import { isWanted } from "../membership/peer-filter.ts";
+import { noteOf } from "../messages/message-note.ts";
+import { PayloadCopies } from "../messages/payload.ts";
+import { limit, timeLimit } from "../options/limits.ts";
+import { choice } from "../options/option-names.ts";
+import { checkedBackoff } from "../options/retry-backoff.ts";
+import type { DispatchOptions, RequestOptions } from "../outbound/call-options.ts";
+import type { Answer } from "../outbound/unicast.ts";
+import { checkTopic, controlTopic } from "../topics/topic.ts";
+import { AnswerStream } from "./answer-stream.ts";
+import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.ts";
+import type { CallContext } from "./context.ts";
+import { type Credit, contentOf } from "./control.ts";
+import type { InboundCall } from "./inbound-call.ts";
+import { DispatchedJob, defaultBackoff, type JobQueues } from "./jobs/dispatched-job.ts";
+import { JobQueue } from "./jobs/job-queue.ts";
+import { type AdvertisedHandlers, Providers } from "./providers.ts";
+import { Request } from "./requester.ts";
 
 const attemptsDefault = 5;
 /** Limit for the unfinished jobs of one peer. */

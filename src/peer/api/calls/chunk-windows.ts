@@ -1,7 +1,7 @@
 /** Backpressure for all streams to one reader, so that chunks wait in their source streams instead of in the core. */
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { reliableLimits } from "../../../protocol/core/session/lane.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { reliableLimits } from "../../../protocol/core/session/lane.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
 
 /** The core's send window for one process. As long as less than this is queued, it never drops a reply. */
 const { windowBytes } = reliableLimits;

@@ -1,11 +1,11 @@
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Topics } from "../../../protocol/core/topics/topics.js";
-import type { HandlerErrorEvent, NoWorkerEvent } from "../events/call-events.js";
-import type { HandlerWarnings } from "../events/handler-warnings.js";
-import type { Interceptors } from "../interceptors.js";
-import type { Unicast } from "../outbound/unicast.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { TopicCounts } from "../topics/topic-counts.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Topics } from "../../../protocol/core/topics/topics.ts";
+import type { HandlerErrorEvent, NoWorkerEvent } from "../events/call-events.ts";
+import type { HandlerWarnings } from "../events/handler-warnings.ts";
+import type { Interceptors } from "../interceptors.ts";
+import type { Unicast } from "../outbound/unicast.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { TopicCounts } from "../topics/topic-counts.ts";
 
 /** What both sides of requests and jobs need from their peer. */
 export interface CallContext {

@@ -1,7 +1,7 @@
 /** Control requests, with which peers coordinate calls and jobs. They use a reserved topic and a JSON payload. */
-import type { Content } from "../../../protocol/core/model/batch.js";
-import { json } from "../messages/payload.js";
-import { type Abilities, controlTopic } from "../topics/topic.js";
+import type { Content } from "../../../protocol/core/model/batch.ts";
+import { json } from "../messages/payload.ts";
+import { type Abilities, controlTopic } from "../topics/topic.ts";
 
 /** The topic of a request that carries an answer which the short path could not. */
 export const divertedTopic = "\u0001hearsay/short-path/answer";

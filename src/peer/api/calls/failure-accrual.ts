@@ -3,9 +3,9 @@
  * failure accrual and Envoy's outlier detection, it is ejected for a time, and then gets one probe request.
  */
 
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import { backoffMs } from "../../../protocol/core/timing/backoff.js";
-import { isWantedTopic } from "../topics/topic.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import { isWantedTopic } from "../topics/topic.ts";
 
 /** Consecutive failures that eject a responder, as in Finagle and Envoy. */
 const failuresMax = 5;

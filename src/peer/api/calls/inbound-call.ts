@@ -1,11 +1,11 @@
 /** Requests and jobs as handlers receive them, and what handlers return. */
-import type { Batch } from "../../../protocol/core/model/batch.js";
-import { epochKey } from "../../../protocol/core/model/message.js";
-import type { HearsayError } from "../errors.js";
-import { type Note, type NoteOptions, readNote } from "../messages/message-note.js";
-import { type Bytes, viewOf } from "../messages/payload.js";
-import { ReceivedMessage } from "../messages/received-message.js";
-import { sharing } from "../messages/shared-memory.js";
+import type { Batch } from "../../../protocol/core/model/batch.ts";
+import { epochKey } from "../../../protocol/core/model/message.ts";
+import type { HearsayError } from "../errors.ts";
+import { type Note, type NoteOptions, readNote } from "../messages/message-note.ts";
+import { type Bytes, viewOf } from "../messages/payload.ts";
+import { ReceivedMessage } from "../messages/received-message.ts";
+import { sharing } from "../messages/shared-memory.ts";
 
 /** A call of `ask` or `request`, as a responder receives it. */
 export interface Question<Value = unknown> extends ReceivedMessage<Value> {

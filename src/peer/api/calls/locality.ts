@@ -1,6 +1,6 @@
 /** Prefers nearby responders, until queueing there would take longer than the round trip to a distant one. */
-import type { PeerRequests } from "../runner.js";
-import type { Provider } from "./providers.js";
+import type { PeerRequests } from "../runner.ts";
+import type { Provider } from "./providers.ts";
 
 /** Round trips within a region differ by less than this. */
 const sameRegionMs = 20;

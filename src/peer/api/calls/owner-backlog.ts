@@ -1,9 +1,9 @@
 /** Keyed requests that wait at their caller, because the owner of their key is busy. No other peer may run them. */
 
-import { Heap } from "../../../protocol/core/collections/heap.js";
-import { backoffMs } from "../../../protocol/core/timing/backoff.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { OwnerOverload, RecentPeak } from "./owner-overload.js";
+import { Heap } from "../../../protocol/core/collections/heap.ts";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { OwnerOverload, RecentPeak } from "./owner-overload.ts";
 
 /** The pause between two rounds. It doubles after each round with a refusal, up to {@link pauseMaxMs}. */
 const pauseMinMs = 25;

@@ -1,17 +1,17 @@
 /** A *provider* is a peer that may take requests or jobs. It advertises its handlers in the topic table. */
 
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Random } from "../../../protocol/core/random.js";
-import type { TopicSet } from "../../../protocol/core/topics/topic-set.js";
-import type { NativePeerState } from "../membership/peer-filter.js";
-import type { NoReplyReason } from "../outbound/unicast.js";
-import type { CallContext } from "./context.js";
-import { type Control, contentOf } from "./control.js";
-import { FailureAccrual } from "./failure-accrual.js";
-import type { OwnerBacklog } from "./owner-backlog.js";
-import { ResponderLoad } from "./responder-load.js";
-import { ZonePreference } from "./zone-preference.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Random } from "../../../protocol/core/random.ts";
+import type { TopicSet } from "../../../protocol/core/topics/topic-set.ts";
+import type { NativePeerState } from "../membership/peer-filter.ts";
+import type { NoReplyReason } from "../outbound/unicast.ts";
+import type { CallContext } from "./context.ts";
+import { type Control, contentOf } from "./control.ts";
+import { FailureAccrual } from "./failure-accrual.ts";
+import type { OwnerBacklog } from "./owner-backlog.ts";
+import { ResponderLoad } from "./responder-load.ts";
+import { ZonePreference } from "./zone-preference.ts";
 
 /** How long the first calls wait at most to learn of other peers' responders and workers. */
 const startMaxMs = 1_000;

@@ -1,21 +1,21 @@
 /** Turns what a handler returns or throws into replies. */
 
-import { smallMaxBytes } from "../../../protocol/core/session/reliable-sender.js";
-import { detailOf, HearsayError } from "../errors.js";
-import { type Note, noteOf, writeNote } from "../messages/message-note.js";
-import { joined, PayloadCopies, text, WithPayload } from "../messages/payload.js";
-import { redactPayload, withoutPasswords } from "../messages/redaction.js";
-import { errorCharactersMax, textOf } from "../messages/thrown.js";
-import { AnswerWait, internalReplyWait } from "../outbound/unicast.js";
-import { defaultTimeoutMs } from "./call.js";
-import { ChunkWindows } from "./chunk-windows.js";
-import type { CallContext } from "./context.js";
-import { streamEnded } from "./control.js";
-import type { InboundCall, Reply, Returned } from "./inbound-call.js";
-import { RecentResults, type SentReply } from "./jobs/recent-results.js";
-import { type ReturnedStream, streamOf } from "./returned-stream.js";
-import { keyOf, type Run } from "./run.js";
-import { HandlerCost, RunQueue } from "./run-queue.js";
+import { smallMaxBytes } from "../../../protocol/core/session/reliable-sender.ts";
+import { detailOf, HearsayError } from "../errors.ts";
+import { type Note, noteOf, writeNote } from "../messages/message-note.ts";
+import { joined, PayloadCopies, text, WithPayload } from "../messages/payload.ts";
+import { redactPayload, withoutPasswords } from "../messages/redaction.ts";
+import { errorCharactersMax, textOf } from "../messages/thrown.ts";
+import { AnswerWait, internalReplyWait } from "../outbound/unicast.ts";
+import { defaultTimeoutMs } from "./call.ts";
+import { ChunkWindows } from "./chunk-windows.ts";
+import type { CallContext } from "./context.ts";
+import { streamEnded } from "./control.ts";
+import type { InboundCall, Reply, Returned } from "./inbound-call.ts";
+import { RecentResults, type SentReply } from "./jobs/recent-results.ts";
+import { type ReturnedStream, streamOf } from "./returned-stream.ts";
+import { keyOf, type Run } from "./run.ts";
+import { HandlerCost, RunQueue } from "./run-queue.ts";
 
 /** The changes to a run's state that sending its replies can cause. */
 export interface RunLifecycle {

@@ -3,19 +3,19 @@
  * busy of two random responders (Mitzenmacher, *The power of two choices*, 2001), and nearby responders are preferred.
  */
 
-import type { PeerState } from "../../../protocol/core/model/record.js";
-import type { Random } from "../../../protocol/core/random.js";
-import { HearsayError } from "../errors.js";
-import { ownerOf } from "../membership/ownership.js";
-import { type Note, writeNote } from "../messages/message-note.js";
-import type { Bytes } from "../messages/payload.js";
-import { Answer, type NoReplyReason } from "../outbound/unicast.js";
-import type { PeerRequests } from "../runner.js";
-import { AnswerStream } from "./answer-stream.js";
-import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
-import { nearest } from "./locality.js";
-import { OwnerBacklog } from "./owner-backlog.js";
-import type { Provider } from "./providers.js";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
+import type { Random } from "../../../protocol/core/random.ts";
+import { HearsayError } from "../errors.ts";
+import { ownerOf } from "../membership/ownership.ts";
+import { type Note, writeNote } from "../messages/message-note.ts";
+import type { Bytes } from "../messages/payload.ts";
+import { Answer, type NoReplyReason } from "../outbound/unicast.ts";
+import type { PeerRequests } from "../runner.ts";
+import { AnswerStream } from "./answer-stream.ts";
+import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.ts";
+import { nearest } from "./locality.ts";
+import { OwnerBacklog } from "./owner-backlog.ts";
+import type { Provider } from "./providers.ts";
 
 /** The validated arguments of `request`. */
 export interface RequestArguments extends CallRequest {

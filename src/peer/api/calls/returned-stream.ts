@@ -1,5 +1,5 @@
 /** Wraps the streams that handlers return. The peer owns them, so it must close them and handle their errors. */
-import type { Returned } from "./inbound-call.js";
+import type { Returned } from "./inbound-call.ts";
 
 /** An async iterable, a stream of Node.js, or a web stream. */
 export interface ReturnedStream {

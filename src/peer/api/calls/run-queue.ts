@@ -2,8 +2,8 @@
  * Runs responders and workers in `HandlerQueue` order, and sheds requests that would time out while queued. The
  * queueing delay is estimated from how long each handler has blocked the event loop before.
  */
-import type { QueuedCall } from "../scheduling/handler-queue.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import type { QueuedCall } from "../scheduling/handler-queue.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
 
 /** A wait of up to about one slice is normal, and never causes load shedding. */
 const negligibleWaitMs = 10;

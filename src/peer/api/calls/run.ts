@@ -1,7 +1,7 @@
 /** The state of one inbound call, which `runs.ts` and `reply-sender.ts` share. */
-import type { InboundCall, QuestionHandler, Worker } from "./inbound-call.js";
-import type { ReturnedStream } from "./returned-stream.js";
-import type { HandlerCost, QueuedTask } from "./run-queue.js";
+import type { InboundCall, QuestionHandler, Worker } from "./inbound-call.ts";
+import type { ReturnedStream } from "./returned-stream.ts";
+import type { HandlerCost, QueuedTask } from "./run-queue.ts";
 
 /** A responder or worker. */
 export interface Handler {

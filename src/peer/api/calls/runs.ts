@@ -1,13 +1,13 @@
 /** Queues, starts, cancels and ends the runs of responders and workers. `reply-sender.ts` sends their results. */
-import { HearsayError } from "../errors.js";
-import { isExpired, writeNote } from "../messages/message-note.js";
-import { AbsentCallers } from "./absent-callers.js";
-import { defaultTimeoutMs } from "./call.js";
-import type { CallContext } from "./context.js";
-import type { InboundCall, QuestionHandler } from "./inbound-call.js";
-import { ReplySender, type RunLifecycle } from "./reply-sender.js";
-import { type Handler, keyOf, Run } from "./run.js";
-import { RunQueue, type Task } from "./run-queue.js";
+import { HearsayError } from "../errors.ts";
+import { isExpired, writeNote } from "../messages/message-note.ts";
+import { AbsentCallers } from "./absent-callers.ts";
+import { defaultTimeoutMs } from "./call.ts";
+import type { CallContext } from "./context.ts";
+import type { InboundCall, QuestionHandler } from "./inbound-call.ts";
+import { ReplySender, type RunLifecycle } from "./reply-sender.ts";
+import { type Handler, keyOf, Run } from "./run.ts";
+import { RunQueue, type Task } from "./run-queue.ts";
 
 /** A handler can be removed while a request is queued for it, so the route is checked again before it starts. */
 export interface Routing {

@@ -1,26 +1,26 @@
 /** The serving side of a peer: registers responders and workers, and routes inbound requests to them. */
 
-import { saysGone } from "../../../protocol/core/failure/accuser-quorum.js";
-import type { Batch } from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { epochKey, type TopicRole } from "../../../protocol/core/model/message.js";
-import { workersMax } from "../../../protocol/core/topics/own-topics.js";
-import { exact } from "../../../protocol/core/topics/topic-set.js";
-import { HearsayError } from "../errors.js";
-import { json } from "../messages/payload.js";
-import type { DeclaredPause } from "../scheduling/declared-pause.js";
-import type { Abilities } from "../topics/topic.js";
-import { controlTopic, isBroad, isInternal } from "../topics/topic.js";
-import type { TopicState } from "../topics/topic-counts.js";
-import { pausedDispatcherMs } from "./absent-callers.js";
-import type { CallContext } from "./context.js";
-import { type Control, type Credit, contentOf, divertedTopic, readControl } from "./control.js";
-import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.js";
-import { Isolation } from "./jobs/isolation.js";
-import { WorkerSlots } from "./jobs/worker-slots.js";
-import type { Handler } from "./run.js";
-import { HandlerCost } from "./run-queue.js";
-import { Runs } from "./runs.js";
+import { saysGone } from "../../../protocol/core/failure/accuser-quorum.ts";
+import type { Batch } from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { epochKey, type TopicRole } from "../../../protocol/core/model/message.ts";
+import { workersMax } from "../../../protocol/core/topics/own-topics.ts";
+import { exact } from "../../../protocol/core/topics/topic-set.ts";
+import { HearsayError } from "../errors.ts";
+import { json } from "../messages/payload.ts";
+import type { DeclaredPause } from "../scheduling/declared-pause.ts";
+import type { Abilities } from "../topics/topic.ts";
+import { controlTopic, isBroad, isInternal } from "../topics/topic.ts";
+import type { TopicState } from "../topics/topic-counts.ts";
+import { pausedDispatcherMs } from "./absent-callers.ts";
+import type { CallContext } from "./context.ts";
+import { type Control, type Credit, contentOf, divertedTopic, readControl } from "./control.ts";
+import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.ts";
+import { Isolation } from "./jobs/isolation.ts";
+import { WorkerSlots } from "./jobs/worker-slots.ts";
+import type { Handler } from "./run.ts";
+import { HandlerCost } from "./run-queue.ts";
+import { Runs } from "./runs.ts";
 
 /** What the server needs from its peer. */
 export interface ServerSources extends CallContext {

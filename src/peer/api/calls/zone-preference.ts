@@ -4,7 +4,7 @@
  * Some answers take long wherever they run, and would dominate an average. So a responder counts as slow only after a
  * run of slow answers, and one prompt answer ends that.
  */
-import type { ResponderLoad } from "./responder-load.js";
+import type { ResponderLoad } from "./responder-load.ts";
 
 /** The parts of a `Provider` that the preference uses. */
 interface Responder {

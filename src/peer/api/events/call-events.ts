@@ -1,5 +1,5 @@
 /** The events about requests and jobs. */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
 
 /** A local responder or worker has thrown something other than an `AnswerError`, or its result can't be sent. */
 export interface HandlerErrorEvent {

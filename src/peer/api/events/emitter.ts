@@ -5,12 +5,12 @@
  * listener becomes an unhandled rejection, which Node.js reports, and the other listeners still run.
  */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { closedError } from "../errors.js";
-import { HandlerQueue, type QueuedCall, resumeMicrotasks } from "../scheduling/handler-queue.js";
-import { HandlerSlices } from "../scheduling/handler-slices.js";
-import { abortable, onAbort } from "../scheduling/waiting.js";
-import { type GapOptions, handlesOwnGaps } from "./gap-event.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { closedError } from "../errors.ts";
+import { HandlerQueue, type QueuedCall, resumeMicrotasks } from "../scheduling/handler-queue.ts";
+import { HandlerSlices } from "../scheduling/handler-slices.ts";
+import { abortable, onAbort } from "../scheduling/waiting.ts";
+import { type GapOptions, handlesOwnGaps } from "./gap-event.ts";
 
 /** Options for listening to events. */
 export interface ListenOptions {

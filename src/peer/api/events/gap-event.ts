@@ -1,5 +1,5 @@
 /** What logs and warnings say about a `gap`, and the mark of adapters that recover from one by themselves. */
-import type { Gap } from "../../../protocol/core/peer-events.js";
+import type { Gap } from "../../../protocol/core/peer-events.ts";
 
 /**
  * An internal option of `listen` and of `on("gap")`, for an adapter that recovers from a gap. A loss for its listener

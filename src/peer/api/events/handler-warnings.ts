@@ -1,7 +1,7 @@
 /** Warns about the errors and results of handlers that would otherwise leave no trace. */
-import type { Schedule } from "../scheduling/schedule.js";
-import type { HandlerErrorEvent } from "./call-events.js";
-import { WarningLimit } from "./warning-limit.js";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { HandlerErrorEvent } from "./call-events.ts";
+import { WarningLimit } from "./warning-limit.ts";
 
 /** What the warnings need from their peer. */
 export interface WarningSources {

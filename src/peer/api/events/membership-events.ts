@@ -1,7 +1,7 @@
 /** The events about key ownership and elections. */
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { PeerState } from "../../../protocol/core/model/record.js";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
 
 /**
  * A result of `Peer.owners` may have changed, under any filter. That includes a suspicion, which moves keys only if the

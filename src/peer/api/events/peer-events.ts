@@ -1,14 +1,14 @@
 /** The events that `Peer.on` delivers. */
 
-import { listenedEvents, type PeerEvent } from "../../../protocol/core/peer-events.js";
-import { HearsayError } from "../errors.js";
-import type { AttemptFailedEvent } from "./attempt-failed-event.js";
-import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
-import type { DuplicateNameEvent, ElectedEvent, OwnershipEvent } from "./membership-events.js";
-import type { QueueTroubleEvent } from "./queue-trouble-event.js";
-import type { UnicastEvent, UnsentEvent } from "./send-events.js";
-import type { StorageEvent } from "./storage-event.js";
-import type { UnclaimedEvent } from "./unclaimed-event.js";
+import { listenedEvents, type PeerEvent } from "../../../protocol/core/peer-events.ts";
+import { HearsayError } from "../errors.ts";
+import type { AttemptFailedEvent } from "./attempt-failed-event.ts";
+import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.ts";
+import type { DuplicateNameEvent, ElectedEvent, OwnershipEvent } from "./membership-events.ts";
+import type { QueueTroubleEvent } from "./queue-trouble-event.ts";
+import type { UnicastEvent, UnsentEvent } from "./send-events.ts";
+import type { StorageEvent } from "./storage-event.ts";
+import type { UnclaimedEvent } from "./unclaimed-event.ts";
 
 /** A subscription lost messages because its buffer was full. One event for each turn of the event loop. */
 export interface OverflowEvent {

@@ -1,6 +1,6 @@
 /** Events about messages that this peer has sent. */
-import type { PeerEvent } from "../../../protocol/core/peer-events.js";
-import type { HearsayError } from "../errors.js";
+import type { PeerEvent } from "../../../protocol/core/peer-events.ts";
+import type { HearsayError } from "../errors.ts";
 
 /** Events of a core about direct messages that this peer has sent. */
 export type UnicastEvent = Extract<PeerEvent, { readonly type: "answered" | "unanswered" | "sent" | "send-failed" }>;

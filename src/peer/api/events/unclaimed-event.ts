@@ -1,4 +1,4 @@
-import type { PeerId } from "../../../protocol/core/model/identity.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
 
 /**
  * Direct messages were acknowledged to their sender, and then dropped before any listener or subscription read them.

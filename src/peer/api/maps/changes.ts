@@ -1,7 +1,7 @@
 /** The changes of a shared map, for one reader. */
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { ReaderGate } from "../scheduling/reader-gate.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { ReaderGate } from "../scheduling/reader-gate.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
 
 /** A change of one key. */
 export interface Change<Value> {

@@ -1,14 +1,14 @@
 /** Keeps all `latest` maps of a peer in its data directory. */
 
-import { haveSameValue, nameOf, type StoredEntry } from "../../../protocol/core/maps/entry.js";
-import type { Neighbor } from "../../../protocol/core/model/identity.js";
-import type { Entry } from "../../../protocol/core/model/message.js";
-import { type DataDirectory, processName } from "../data-directory.js";
-import { closedError, HearsayError } from "../errors.js";
-import type { StorageEvent, StorageReport } from "../events/storage-event.js";
-import type { PeerRequests } from "../runner.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { MapFolder } from "./map-folder.js";
+import { haveSameValue, nameOf, type StoredEntry } from "../../../protocol/core/maps/entry.ts";
+import type { Neighbor } from "../../../protocol/core/model/identity.ts";
+import type { Entry } from "../../../protocol/core/model/message.ts";
+import { type DataDirectory, processName } from "../data-directory.ts";
+import { closedError, HearsayError } from "../errors.ts";
+import type { StorageEvent, StorageReport } from "../events/storage-event.ts";
+import type { PeerRequests } from "../runner.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { MapFolder } from "./map-folder.ts";
 
 /** The pause between two saves that nothing waits for. */
 const pauseMs = 1_000;

@@ -1,6 +1,6 @@
 /** What a data directory offers to the `latest` maps. The simulator has a virtual one. */
-import type { Entry } from "../../../protocol/core/model/message.js";
-import type { StorageReport } from "../events/storage-event.js";
+import type { Entry } from "../../../protocol/core/model/message.ts";
+import type { StorageReport } from "../events/storage-event.ts";
 
 /** The maps of the process that uses a {@link MapFolder}. Entries include tombstones. */
 export interface MapFolderUser {

@@ -1,9 +1,9 @@
 /** The maps of one kind that an application uses, and the readers of their changes. */
-import { HearsayError } from "../errors.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { checkTopic, isBroad, isInternal } from "../topics/topic.js";
-import { Changes } from "./changes.js";
-import type { SharedValue } from "./values.js";
+import { HearsayError } from "../errors.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { checkTopic, isBroad, isInternal } from "../topics/topic.ts";
+import { Changes } from "./changes.ts";
+import type { SharedValue } from "./values.ts";
 
 type Reader = Changes<SharedValue>;
 

@@ -1,29 +1,29 @@
 /** Connects the shared maps of an application with its core, its files and its data directory. */
 
-import type { StoredEntry } from "../../../protocol/core/maps/entry.js";
-import { type FlushOutcome, flushTimeoutMs } from "../../../protocol/core/maps/flushes.js";
-import type { EntryRequest } from "../../../protocol/core/maps/replica.js";
-import type { MapsWatcher } from "../../../protocol/core/maps/replicated-maps.js";
-import { keysMax, valuesMaxBytes } from "../../../protocol/core/maps/store.js";
-import type { Neighbor } from "../../../protocol/core/model/identity.js";
-import { type Entry, valueMaxBytes } from "../../../protocol/core/model/message.js";
-import type { PeerState } from "../../../protocol/core/model/record.js";
-import type { DataDirectory } from "../data-directory.js";
-import { closedError, HearsayError } from "../errors.js";
-import type { StorageEvent } from "../events/storage-event.js";
-import { PayloadCopies } from "../messages/payload.js";
-import type { PeerRequests, SavedMap, Snapshot } from "../runner.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { checkTopic, isBroad, isInternal, isWantedTopic } from "../topics/topic.js";
-import type { Changes } from "./changes.js";
-import { DirectoryMaps, type DirectoryTraits } from "./directory-maps.js";
-import { OpenMaps } from "./open-maps.js";
-import { type SharedValue, sharedValueOf } from "./values.js";
-import { Latest, type MapSource, Presence } from "./views.js";
+import type { StoredEntry } from "../../../protocol/core/maps/entry.ts";
+import { type FlushOutcome, flushTimeoutMs } from "../../../protocol/core/maps/flushes.ts";
+import type { EntryRequest } from "../../../protocol/core/maps/replica.ts";
+import type { MapsWatcher } from "../../../protocol/core/maps/replicated-maps.ts";
+import { keysMax, valuesMaxBytes } from "../../../protocol/core/maps/store.ts";
+import type { Neighbor } from "../../../protocol/core/model/identity.ts";
+import { type Entry, valueMaxBytes } from "../../../protocol/core/model/message.ts";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
+import type { DataDirectory } from "../data-directory.ts";
+import { closedError, HearsayError } from "../errors.ts";
+import type { StorageEvent } from "../events/storage-event.ts";
+import { PayloadCopies } from "../messages/payload.ts";
+import type { PeerRequests, SavedMap, Snapshot } from "../runner.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { checkTopic, isBroad, isInternal, isWantedTopic } from "../topics/topic.ts";
+import type { Changes } from "./changes.ts";
+import { DirectoryMaps, type DirectoryTraits } from "./directory-maps.ts";
+import { OpenMaps } from "./open-maps.ts";
+import { type SharedValue, sharedValueOf } from "./values.ts";
+import { Latest, type MapSource, Presence } from "./views.ts";
 
-export type { Change } from "./changes.js";
-export type { Present, SharedValue } from "./values.js";
-export type { Latest, Presence } from "./views.js";
+export type { Change } from "./changes.ts";
+export type { Present, SharedValue } from "./values.ts";
+export type { Latest, Presence } from "./views.ts";
 
 type Kind = Entry["kind"];
 

@@ -1,7 +1,7 @@
 /** The values of shared maps, as applications see them. */
-import type { Entry } from "../../../protocol/core/model/message.js";
-import type { PeerState } from "../../../protocol/core/model/record.js";
-import { type Bytes, copyOf, isTransferred, readJson, readText, WithPayload } from "../messages/payload.js";
+import type { Entry } from "../../../protocol/core/model/message.ts";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
+import { type Bytes, copyOf, isTransferred, readJson, readText, WithPayload } from "../messages/payload.ts";
 
 /**
  * A value keeps its bytes under this symbol. Reactive stores wrap values in proxies, through which a `#private` field

@@ -9,11 +9,11 @@
  * ```
  */
 
-import type { EntryRequest } from "../../../protocol/core/maps/replica.js";
-import type { Entry } from "../../../protocol/core/model/message.js";
-import { checkPlainNames, withCheckedNames } from "../options/option-names.js";
-import type { Change } from "./changes.js";
-import type { Present, SharedValue } from "./values.js";
+import type { EntryRequest } from "../../../protocol/core/maps/replica.ts";
+import type { Entry } from "../../../protocol/core/model/message.ts";
+import { checkPlainNames, withCheckedNames } from "../options/option-names.ts";
+import type { Change } from "./changes.ts";
+import type { Present, SharedValue } from "./values.ts";
 
 type Kind = Entry["kind"];
 

@@ -1,8 +1,8 @@
 /** The peers that may own keys, and the lookups of `Peer.owner`, `Peer.owners` and `Peer.follow` among them. */
-import type { PeerState } from "../../../protocol/core/model/record.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { successionOf } from "./ownership.js";
-import { isWanted, type NativePeerState, type PeersWhere } from "./peer-filter.js";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { successionOf } from "./ownership.ts";
+import { isWanted, type NativePeerState, type PeersWhere } from "./peer-filter.ts";
 
 /** Finds the first `count` owners of a key. */
 export type OwnerLookup = (key: string, count: number) => NativePeerState[];

@@ -4,10 +4,10 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Marks".
  */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Topics } from "../../../protocol/core/topics/topics.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { type Electorate, settleMs } from "./electorate.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Topics } from "../../../protocol/core/topics/topics.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { type Electorate, settleMs } from "./electorate.ts";
 
 /** How long a claim waits for the topics of a live peer, which may show that this peer has the task. */
 const unknownMaxMs = 5_000;

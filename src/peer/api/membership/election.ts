@@ -7,21 +7,21 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Marks".
  */
-import { backoffMs } from "../../../protocol/core/timing/backoff.js";
-import { candidacyTopicOf, phaseTopicOf, runningMark } from "../../../protocol/core/topics/task-marks.js";
-import type { Topics } from "../../../protocol/core/topics/topics.js";
-import { closedError, HearsayError } from "../errors.js";
-import type { ElectedEvent } from "../events/membership-events.js";
-import type { DrainTask } from "../scheduling/drain-hooks.js";
-import { Claim } from "./claim.js";
-import { Electorate, type ElectorateSources, type ElectorateState } from "./electorate.js";
-import type { Exclusion } from "./exclusion.js";
-import { KeptLock } from "./kept-lock.js";
-import type { LeaseState } from "./lease.js";
-import { ownerOf } from "./ownership.js";
-import type { NativePeerState } from "./peer-filter.js";
-import { noticeMaxMs } from "./pings.js";
-import { markOfRun, type Standing } from "./seniority.js";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import { candidacyTopicOf, phaseTopicOf, runningMark } from "../../../protocol/core/topics/task-marks.ts";
+import type { Topics } from "../../../protocol/core/topics/topics.ts";
+import { closedError, HearsayError } from "../errors.ts";
+import type { ElectedEvent } from "../events/membership-events.ts";
+import type { DrainTask } from "../scheduling/drain-hooks.ts";
+import { Claim } from "./claim.ts";
+import { Electorate, type ElectorateSources, type ElectorateState } from "./electorate.ts";
+import type { Exclusion } from "./exclusion.ts";
+import { KeptLock } from "./kept-lock.ts";
+import type { LeaseState } from "./lease.ts";
+import { ownerOf } from "./ownership.ts";
+import type { NativePeerState } from "./peer-filter.ts";
+import { noticeMaxMs } from "./pings.ts";
+import { markOfRun, type Standing } from "./seniority.ts";
 
 /** The task of `Peer.elect`. It has to stop when the signal is aborted. */
 export type ElectedTask = (signal: AbortSignal) => unknown;

@@ -1,21 +1,21 @@
 /** The elections that one peer takes part in through `Peer.elect`. */
 
-import { phaseTopicOf, runningMark } from "../../../protocol/core/topics/task-marks.js";
-import type { Topics } from "../../../protocol/core/topics/topics.js";
-import { HearsayError } from "../errors.js";
-import type { ElectedEvent } from "../events/membership-events.js";
-import { WarningLimit } from "../events/warning-limit.js";
-import { withoutPasswords } from "../messages/redaction.js";
-import { errorCharactersMax, textOf } from "../messages/thrown.js";
-import { checkNames } from "../options/option-names.js";
-import type { DrainHooks, DrainTask } from "../scheduling/drain-hooks.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { checkTopic } from "../topics/topic.js";
-import type { Candidates } from "./candidates.js";
-import { type ElectedTask, Election, type ElectionSources, leaderAmong, rivalsAmong } from "./election.js";
-import type { Exclusion } from "./exclusion.js";
-import type { NativePeerState } from "./peer-filter.js";
-import { type PingSources, Pings } from "./pings.js";
+import { phaseTopicOf, runningMark } from "../../../protocol/core/topics/task-marks.ts";
+import type { Topics } from "../../../protocol/core/topics/topics.ts";
+import { HearsayError } from "../errors.ts";
+import type { ElectedEvent } from "../events/membership-events.ts";
+import { WarningLimit } from "../events/warning-limit.ts";
+import { withoutPasswords } from "../messages/redaction.ts";
+import { errorCharactersMax, textOf } from "../messages/thrown.ts";
+import { checkNames } from "../options/option-names.ts";
+import type { DrainHooks, DrainTask } from "../scheduling/drain-hooks.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { checkTopic } from "../topics/topic.ts";
+import type { Candidates } from "./candidates.ts";
+import { type ElectedTask, Election, type ElectionSources, leaderAmong, rivalsAmong } from "./election.ts";
+import type { Exclusion } from "./exclusion.ts";
+import type { NativePeerState } from "./peer-filter.ts";
+import { type PingSources, Pings } from "./pings.ts";
 
 /** Options of `Peer.elect`. */
 export interface ElectOptions {

@@ -1,9 +1,9 @@
 /** The option `atLeast` of one election: whether enough candidates are in contact for this process to take part. */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { Candidates } from "./candidates.js";
-import { leaseMs, type Pings } from "./pings.js";
-import { Quorum } from "./quorum.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { Candidates } from "./candidates.ts";
+import { leaseMs, type Pings } from "./pings.ts";
+import { Quorum } from "./quorum.ts";
 
 /**
  * After a partition, single peers answer before gossip has said who runs the task by now. A process that took part at

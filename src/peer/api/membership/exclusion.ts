@@ -15,14 +15,14 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Locks".
  */
-import type { Topics } from "../../../protocol/core/topics/topics.js";
-import { loadStorage } from "../../load-storage.js";
-import { type DataDirectory, keyStores, type LeaderStore, queueStorage } from "../data-directory.js";
-import { HearsayError } from "../errors.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { Candidates } from "./candidates.js";
-import { commonStore, type StoreChoice, storeOfService } from "./leader-stores.js";
-import type { NativePeerState } from "./peer-filter.js";
+import type { Topics } from "../../../protocol/core/topics/topics.ts";
+import { loadStorage } from "../../load-storage.ts";
+import { type DataDirectory, keyStores, type LeaderStore, queueStorage } from "../data-directory.ts";
+import { HearsayError } from "../errors.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { Candidates } from "./candidates.ts";
+import { commonStore, type StoreChoice, storeOfService } from "./leader-stores.ts";
+import type { NativePeerState } from "./peer-filter.ts";
 
 /** The mark of a process that uses a store. Its value says which. */
 const storeMark = "\u0001hearsay/locks";

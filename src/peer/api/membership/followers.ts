@@ -1,7 +1,7 @@
 /** The listeners of `Peer.follow`. After a membership change, all of them are rechecked in one pass. */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { NativePeerState } from "./peer-filter.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { NativePeerState } from "./peer-filter.ts";
 
 interface Follower {
   readonly findOwner: () => NativePeerState | undefined;

@@ -6,11 +6,11 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Locks".
  */
-import type { LeaderStore, StoreLock } from "../data-directory.js";
-import type { HearsayError } from "../errors.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { type Exclusion, retryMs, storeWaitMs } from "./exclusion.js";
-import { Lease, type LeaseState, type Permit } from "./lease.js";
+import type { LeaderStore, StoreLock } from "../data-directory.ts";
+import type { HearsayError } from "../errors.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { type Exclusion, retryMs, storeWaitMs } from "./exclusion.ts";
+import { Lease, type LeaseState, type Permit } from "./lease.ts";
 
 /** How long a lock outlasts its last renewal. Its holder keeps it through a change of the store's leader. */
 export const lockTtlMs = 8_000;

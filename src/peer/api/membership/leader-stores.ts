@@ -1,5 +1,5 @@
 /** The stores that hold the locks of elections, shards and cron runs. */
-import { wordOfText } from "../../../protocol/core/anti-entropy/digest-index.js";
+import { wordOfText } from "../../../protocol/core/anti-entropy/digest-index.ts";
 
 /** A store, and the number by which a process tells the others that it uses it. */
 export interface StoreChoice {

@@ -1,5 +1,5 @@
 /** How long a process may run an elected task or its shards, without hearing from others. */
-import type { Schedule } from "../scheduling/schedule.js";
+import type { Schedule } from "../scheduling/schedule.ts";
 
 /**
  * - `held`: no other process can have replaced this one.

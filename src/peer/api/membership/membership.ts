@@ -1,15 +1,15 @@
 /** Connects key ownership and elections to the changes of the member list and the topic table. */
-import type { Topics } from "../../../protocol/core/topics/topics.js";
-import type { Emitter } from "../events/emitter.js";
-import type { DuplicateNameEvent } from "../events/membership-events.js";
-import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.js";
-import type { DeclaredPause } from "../scheduling/declared-pause.js";
-import { Candidates } from "./candidates.js";
-import { Elections, type ElectionsSources } from "./elections.js";
-import { Exclusion, type Surroundings } from "./exclusion.js";
-import { Followers } from "./followers.js";
-import { Namesakes } from "./namesakes.js";
-import { OwnershipChanges } from "./ownership-changes.js";
+import type { Topics } from "../../../protocol/core/topics/topics.ts";
+import type { Emitter } from "../events/emitter.ts";
+import type { DuplicateNameEvent } from "../events/membership-events.ts";
+import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.ts";
+import type { DeclaredPause } from "../scheduling/declared-pause.ts";
+import { Candidates } from "./candidates.ts";
+import { Elections, type ElectionsSources } from "./elections.ts";
+import { Exclusion, type Surroundings } from "./exclusion.ts";
+import { Followers } from "./followers.ts";
+import { Namesakes } from "./namesakes.ts";
+import { OwnershipChanges } from "./ownership-changes.ts";
 
 /** What these services need from their peer. */
 export interface MembershipSources extends ElectionsSources {

@@ -1,8 +1,8 @@
 /** Reports another live process with this peer's stable name. */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { DuplicateNameEvent } from "../events/membership-events.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { NativePeerState } from "./peer-filter.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { DuplicateNameEvent } from "../events/membership-events.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { NativePeerState } from "./peer-filter.ts";
 
 /** How long two processes may share a name in silence. A deployment may start the new one before it stops the old one. */
 const overlapMaxMs = 30_000;

@@ -1,9 +1,9 @@
 /** Turns the many kinds of membership change into the one event `ownership`. */
-import type { Topics } from "../../../protocol/core/topics/topics.js";
-import type { Emitter } from "../events/emitter.js";
-import type { OwnershipEvent } from "../events/membership-events.js";
-import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import type { Topics } from "../../../protocol/core/topics/topics.ts";
+import type { Emitter } from "../events/emitter.ts";
+import type { OwnershipEvent } from "../events/membership-events.ts";
+import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
 
 /** What the event needs from its peer. */
 export interface OwnershipSources {

@@ -6,10 +6,10 @@
  * comes from its stable name, or else from its id.
  */
 
-import { type Digest, hashOf, idOfText } from "../../../protocol/core/anti-entropy/digest-index.js";
-import { Heap } from "../../../protocol/core/collections/heap.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { PeerState } from "../../../protocol/core/model/record.js";
+import { type Digest, hashOf, idOfText } from "../../../protocol/core/anti-entropy/digest-index.ts";
+import { Heap } from "../../../protocol/core/collections/heap.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
 
 /** Takes the place of a peer's id where only the key is hashed. */
 const nobody = "0".repeat(32) as PeerId;

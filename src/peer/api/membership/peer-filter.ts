@@ -1,13 +1,13 @@
 /** The option `where`: chooses peers from the member list. */
 
-import type { Dialect } from "../../../protocol/core/effects.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../../../protocol/core/model/record.js";
-import { maxPauseLimitMs, reservedTags, withReservedTags } from "../../../protocol/core/model/reserved-tags.js";
-import { HearsayError } from "../errors.js";
-import { checkNames, choice } from "../options/option-names.js";
-import { checkStableName } from "./stable-name.js";
-import { checkZone } from "./zones.js";
+import type { Dialect } from "../../../protocol/core/effects.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../../../protocol/core/model/record.ts";
+import { maxPauseLimitMs, reservedTags, withReservedTags } from "../../../protocol/core/model/reserved-tags.ts";
+import { HearsayError } from "../errors.ts";
+import { checkNames, choice } from "../options/option-names.ts";
+import { checkStableName } from "./stable-name.ts";
+import { checkZone } from "./zones.ts";
 
 /** The state of a peer that speaks the native protocol, and so has an id. */
 export interface NativePeerState extends PeerState {

@@ -1,7 +1,7 @@
 /** The pings of one peer's elections. A peer may lead a thousand of them, so they share each ping. */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { type Pong, pingIntervalMs } from "./quorum.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { type Pong, pingIntervalMs } from "./quorum.ts";
 
 /** How long an answer counts, from the sending of its ping. It outlasts a few lost packets. */
 export const leaseMs = 4_000;

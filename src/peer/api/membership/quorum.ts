@@ -6,8 +6,8 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Leases".
  */
-import type { Schedule } from "../scheduling/schedule.js";
-import { Lease, type LeaseState, type Permit } from "./lease.js";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { Lease, type LeaseState, type Permit } from "./lease.ts";
 
 /** How often a lease is renewed. */
 export const pingIntervalMs = 1_000;

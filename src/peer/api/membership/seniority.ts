@@ -4,7 +4,7 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Marks".
  */
-import { runningMark } from "../../../protocol/core/topics/task-marks.js";
+import { runningMark } from "../../../protocol/core/topics/task-marks.ts";
 
 /**
  * What a run can claim for itself, from the weakest to the strongest:

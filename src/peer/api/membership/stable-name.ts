@@ -1,6 +1,6 @@
 /** Checks the option `stableName`. */
-import { tagTextMaxBytes } from "../../../protocol/core/model/record.js";
-import { HearsayError } from "../errors.js";
+import { tagTextMaxBytes } from "../../../protocol/core/model/record.ts";
+import { HearsayError } from "../errors.ts";
 
 /** Whether a value is a valid stable name. */
 export function isStableName(name: unknown): name is string {

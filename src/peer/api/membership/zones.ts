@@ -1,6 +1,6 @@
 /** Checks the option `zone`, and spreads the owners of a key over zones. */
-import type { PeerState } from "../../../protocol/core/model/record.js";
-import { HearsayError } from "../errors.js";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
+import { HearsayError } from "../errors.ts";
 
 /** What {@link isZone} accepts, for error messages. */
 export const zoneRule = "a name of 1 to 63 letters, digits, dots, hyphens and underscores, such as eu-west-1a";

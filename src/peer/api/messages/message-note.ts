@@ -3,7 +3,7 @@
  *
  * Specification: docs/internals/protocol/calls.md, "Notes".
  */
-import { type ErrorDetail, HearsayError } from "../errors.js";
+import { type ErrorDetail, HearsayError } from "../errors.ts";
 
 /** String headers that travel with a message. Names are case-sensitive. */
 export type MessageHeaders = Readonly<Record<string, string>>;

@@ -6,8 +6,8 @@
  * await peer.publish("prices", json({ apple: 3 }));
  * ```
  */
-import { HearsayError } from "../errors.js";
-import { emptiedPartOf, plainDataAdvice } from "./emptied-json.js";
+import { HearsayError } from "../errors.ts";
+import { emptiedPartOf, plainDataAdvice } from "./emptied-json.ts";
 
 const encoder = new TextEncoder();
 // `ignoreBOM` keeps a byte order mark in the text, so that subscribers read exactly the published text.

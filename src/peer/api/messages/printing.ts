@@ -3,7 +3,7 @@
  * printed.
  */
 
-import { readJson, readText } from "./payload.js";
+import { readJson, readText } from "./payload.ts";
 
 interface Printable {
   readonly id?: string;

@@ -1,10 +1,10 @@
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { Batch, BatchHead, Envelope } from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
-import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
-import { makePrintable } from "./printing.js";
-import { sharing } from "./shared-memory.js";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { Batch, BatchHead, Envelope } from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.ts";
+import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.ts";
+import { makePrintable } from "./printing.ts";
+import { sharing } from "./shared-memory.ts";
 
 /** Makes a readable id for logs: `1704067200.123:10.0.0.1:5000:#7` has the time, the publisher's address, and `seq`. */
 export function printMessageId(message: Pick<BatchHead, "publishedAt" | "address" | "seq">): string {

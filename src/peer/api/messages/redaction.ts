@@ -1,5 +1,5 @@
 /** Keeps payloads out of logs and traces. Parsers, validators and applications all quote their input in errors. */
-import { isTransferred } from "./payload.js";
+import { isTransferred } from "./payload.ts";
 
 const placeholder = "[payload]";
 /** Searching a larger payload would stall the event loop, so the whole message is withheld. */

@@ -6,7 +6,7 @@
  * untransferable, as Node.js does with the pool behind its own small Buffers. A transfer then throws. Where the mark
  * does not work, as in browsers, nothing is shared.
  */
-import type { Sharing } from "../../../protocol/core/model/batch.js";
+import type { Sharing } from "../../../protocol/core/model/batch.ts";
 
 /**
  * Larger payloads have a buffer of their own. Transferring those is worthwhile, and allocating is cheap compared with

@@ -1,5 +1,5 @@
 /** Checks the options that are counts or timeouts. */
-import { HearsayError } from "../errors.js";
+import { HearsayError } from "../errors.ts";
 
 /** Returns a `timeoutMs`. @throws HearsayError `bad-option` unless it is above 0 */
 export function timeLimit(timeoutMs: number): number {

@@ -1,6 +1,6 @@
 /** Rejects unknown options and values. They are probably misspelled, and would have no effect. */
-import { HearsayError } from "../errors.js";
-import { nearestName } from "./nearest-name.js";
+import { HearsayError } from "../errors.ts";
+import { nearestName } from "./nearest-name.ts";
 
 /** A table of all the option names of a type, so that the compiler reports a name that it lacks. */
 export type Known<Options> = { readonly [Name in keyof Required<Options>]: true };

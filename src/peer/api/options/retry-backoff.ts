@@ -1,8 +1,8 @@
 /** The `backoff` option of `dispatch` and of queues. */
-import type { Random } from "../../../protocol/core/random.js";
-import { backoffMs } from "../../../protocol/core/timing/backoff.js";
-import { HearsayError } from "../errors.js";
-import { checkNames } from "./option-names.js";
+import type { Random } from "../../../protocol/core/random.ts";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import { HearsayError } from "../errors.ts";
+import { checkNames } from "./option-names.ts";
 
 /** Exponential backoff between the attempts of a job. Jitter shortens each delay by up to a quarter. */
 export interface BackoffOptions {

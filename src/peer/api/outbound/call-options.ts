@@ -1,11 +1,11 @@
 /** The options of the methods that send, query or close. */
 
-import { HearsayError } from "../errors.js";
-import type { PeersWhere } from "../membership/peer-filter.js";
-import type { NoteOptions } from "../messages/message-note.js";
-import { checkNames, type Known } from "../options/option-names.js";
-import type { BackoffOptions } from "../options/retry-backoff.js";
-import type { Abilities } from "../topics/topic.js";
+import { HearsayError } from "../errors.ts";
+import type { PeersWhere } from "../membership/peer-filter.ts";
+import type { NoteOptions } from "../messages/message-note.ts";
+import { checkNames, type Known } from "../options/option-names.ts";
+import type { BackoffOptions } from "../options/retry-backoff.ts";
+import type { Abilities } from "../topics/topic.ts";
 
 /** Options of `Peer.send`. */
 export interface SendOptions extends NoteOptions {

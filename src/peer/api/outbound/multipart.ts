@@ -5,19 +5,19 @@
  * and the index.
  */
 
-import { lruSet } from "../../../protocol/core/collections/lru.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
 import {
   type Batch,
   type Content,
   type EpochId,
   NewBatch,
   unretainedSeqMin,
-} from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Gap } from "../../../protocol/core/peer-events.js";
-import { HearsayError } from "../errors.js";
-import { type Note, readNote, writeNote } from "../messages/message-note.js";
-import { joined } from "../messages/payload.js";
+} from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Gap } from "../../../protocol/core/peer-events.ts";
+import { HearsayError } from "../errors.ts";
+import { type Note, readNote, writeNote } from "../messages/message-note.ts";
+import { joined } from "../messages/payload.ts";
 
 /** Size limit of a multipart message. Each receiver briefly needs several times that much memory. */
 export const multipartMaxBytes = 67_108_864;

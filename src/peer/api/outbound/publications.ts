@@ -14,15 +14,15 @@ import {
   type Content,
   hasRoomForNotes,
   type MessageId,
-} from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { PeerEvent } from "../../../protocol/core/peer-events.js";
-import type { PublishRequest } from "../../../protocol/core/publish/publisher.js";
-import { closedError, HearsayError } from "../errors.js";
-import { printMessageId } from "../messages/received-message.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { Wait } from "../scheduling/waiting.js";
-import type { TopicCounts } from "../topics/topic-counts.js";
+} from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { PeerEvent } from "../../../protocol/core/peer-events.ts";
+import type { PublishRequest } from "../../../protocol/core/publish/publisher.ts";
+import { closedError, HearsayError } from "../errors.ts";
+import { printMessageId } from "../messages/received-message.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { Wait } from "../scheduling/waiting.ts";
+import type { TopicCounts } from "../topics/topic-counts.ts";
 
 /** A published message. Subscribers see the same `origin`, `epoch` and `seq`. */
 export interface Published extends MessageId {

@@ -2,12 +2,12 @@
  * Notices calls that confuse a topic with a durable queue of the same name. `enqueue`, `dispatch` and `work` sound as
  * if they belonged to a queue, and nothing fails when they are mixed with one: the jobs just never run.
  */
-import type { TopicRole } from "../../../protocol/core/model/message.js";
-import type { NoWorkerEvent } from "../events/call-events.js";
-import type { SharedMaps } from "../maps/shared-maps.js";
-import { warnOnce } from "../options/process-warning.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { isWantedTopic } from "../topics/topic.js";
+import type { TopicRole } from "../../../protocol/core/model/message.ts";
+import type { NoWorkerEvent } from "../events/call-events.ts";
+import type { SharedMaps } from "../maps/shared-maps.ts";
+import { warnOnce } from "../options/process-warning.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { isWantedTopic } from "../topics/topic.ts";
 
 /** The prefix of a queue's internal presence list and topic. */
 export const queuePrefix = "\u0001hearsay/queue/";

@@ -13,12 +13,12 @@
  * | a chunk of a stream | its stream, which is not read beyond the reader's credit | 2 MiB for each stream |
  */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { Content } from "../../../protocol/core/model/batch.js";
-import { HearsayError } from "../errors.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import type { Wait } from "../scheduling/waiting.js";
-import type { Published } from "./publications.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { Content } from "../../../protocol/core/model/batch.ts";
+import { HearsayError } from "../errors.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import type { Wait } from "../scheduling/waiting.ts";
+import type { Published } from "./publications.ts";
 
 /** Each message costs this much besides its payload, so that limits in bytes also limit the count. */
 const messageCost = 1_000;

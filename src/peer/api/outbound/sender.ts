@@ -11,23 +11,23 @@
  * The first ack settles the promise. `calls/caller.ts` describes the path of requests and jobs.
  */
 
-import { classicTopic } from "../../../protocol/core/classic.js";
-import type { Content } from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { abortError, closedError, HearsayError, rejectionWithCaller } from "../errors.js";
-import type { UnsentEvent } from "../events/send-events.js";
-import { noteOf, writeNote } from "../messages/message-note.js";
-import { checkPayload, PayloadCopies, text } from "../messages/payload.js";
-import { choice } from "../options/option-names.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { abortable, type Wait } from "../scheduling/waiting.js";
-import { checkTopic } from "../topics/topic.js";
-import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options.js";
-import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.js";
-import { type BatchOptions, fillsBatch, type Publications, type Published } from "./publications.js";
-import { Burst, Outgoing, SendBuffer, type Transmit } from "./send-buffer.js";
-import { StrandedMessages } from "./stranded-messages.js";
-import type { Unicast } from "./unicast.js";
+import { classicTopic } from "../../../protocol/core/classic.ts";
+import type { Content } from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { abortError, closedError, HearsayError, rejectionWithCaller } from "../errors.ts";
+import type { UnsentEvent } from "../events/send-events.ts";
+import { noteOf, writeNote } from "../messages/message-note.ts";
+import { checkPayload, PayloadCopies, text } from "../messages/payload.ts";
+import { choice } from "../options/option-names.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { abortable, type Wait } from "../scheduling/waiting.ts";
+import { checkTopic } from "../topics/topic.ts";
+import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options.ts";
+import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.ts";
+import { type BatchOptions, fillsBatch, type Publications, type Published } from "./publications.ts";
+import { Burst, Outgoing, SendBuffer, type Transmit } from "./send-buffer.ts";
+import { StrandedMessages } from "./stranded-messages.ts";
+import type { Unicast } from "./unicast.ts";
 
 /** A message in the queue of `Peer.enqueue`. */
 export interface Queued {

@@ -4,7 +4,7 @@
  * finds its network, and reported if it closes before that.
  */
 
-import type { Schedule } from "../scheduling/schedule.js";
+import type { Schedule } from "../scheduling/schedule.ts";
 
 /** Further topics are not counted. The cause is the same for all, and an application may use any number of them. */
 const topicsMax = 16;

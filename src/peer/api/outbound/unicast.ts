@@ -9,23 +9,23 @@
  * `ask` resolves when each peer has answered, died, left or timed out. So each missing answer has a peer and a reason.
  */
 
-import { BusyMap } from "../../../protocol/core/collections/busy-map.js";
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { Content } from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Direct, DirectKind } from "../../../protocol/core/model/message.js";
-import type { PeerState } from "../../../protocol/core/model/record.js";
-import type { DirectFailure, UnansweredReason } from "../../../protocol/core/peer-events.js";
-import type { OrderingKey, ReliableMessages } from "../../../protocol/core/session/reliable-sender.js";
-import { closedError, type ErrorDetail, HearsayError } from "../errors.js";
-import type { UnicastEvent } from "../events/send-events.js";
-import type { NativePeerState } from "../membership/peer-filter.js";
-import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "../messages/message-note.js";
-import { type Bytes, viewOf, WithPayload } from "../messages/payload.js";
-import { makePrintable } from "../messages/printing.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { abortable, type Wait } from "../scheduling/waiting.js";
-import { controlTopic } from "../topics/topic.js";
+import { BusyMap } from "../../../protocol/core/collections/busy-map.ts";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { Content } from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Direct, DirectKind } from "../../../protocol/core/model/message.ts";
+import type { PeerState } from "../../../protocol/core/model/record.ts";
+import type { DirectFailure, UnansweredReason } from "../../../protocol/core/peer-events.ts";
+import type { OrderingKey, ReliableMessages } from "../../../protocol/core/session/reliable-sender.ts";
+import { closedError, type ErrorDetail, HearsayError } from "../errors.ts";
+import type { UnicastEvent } from "../events/send-events.ts";
+import type { NativePeerState } from "../membership/peer-filter.ts";
+import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "../messages/message-note.ts";
+import { type Bytes, viewOf, WithPayload } from "../messages/payload.ts";
+import { makePrintable } from "../messages/printing.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { abortable, type Wait } from "../scheduling/waiting.ts";
+import { controlTopic } from "../topics/topic.ts";
 
 /** The answer of one peer. `Value`: the type of its JSON. */
 export class Answer<Value = unknown> extends WithPayload<Value> {

@@ -14,8 +14,8 @@
  * And a call without a sender waits for all earlier ones: a local event such as `handler-error`, or the acknowledgement
  * of a `publish` if this peer listens to that topic.
  */
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { sliceMs } from "./handler-slices.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { sliceMs } from "./handler-slices.ts";
 
 /** What determines the order of a call. */
 export interface OrderedCall {

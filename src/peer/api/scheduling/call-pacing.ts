@@ -5,7 +5,7 @@
  * The time between calls counts toward the handlers' time slice. Once the slice is used up, a call still does its work
  * at once, but its promise settles only after the next turn of the event loop.
  */
-import type { HandlerSlices } from "./handler-slices.js";
+import type { HandlerSlices } from "./handler-slices.ts";
 
 /** Checking the time slice may cost a `setImmediate`, so it is done only once per this many calls. */
 const callsPerCheck = 4;

@@ -3,7 +3,7 @@
  * computes for seconds looks frozen. A long pause for every peer would delay the detection of each real freeze, so only
  * a peer that takes on such work declares one.
  */
-import type { Schedule } from "./schedule.js";
+import type { Schedule } from "./schedule.ts";
 
 /** The pause of a worker without the option `maxPauseMs`. BullMQ on Redis locks a job for as long. */
 export const workPauseMs = 30_000;

@@ -1,6 +1,6 @@
 /** Work outside of Hearsay's handlers that `Peer.drain` waits for. */
-import { closedError, HearsayError } from "../errors.js";
-import type { Schedule } from "./schedule.js";
+import { closedError, HearsayError } from "../errors.ts";
+import type { Schedule } from "./schedule.ts";
 
 /** See `Peer.onDrain`. The signal fires when the peer has closed, so that nothing waits for the hook any more. */
 export type DrainHook = (signal: AbortSignal) => unknown;

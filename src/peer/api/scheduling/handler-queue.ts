@@ -2,8 +2,8 @@
  * The one path from the network to the application's code: messages, events, changes of maps, requests and replies.
  * `call-order.ts` decides their order.
  */
-import { CallOrder, type OrderedCall, type QueueEntry } from "./call-order.js";
-import { type HandlerSlices, sliceMs } from "./handler-slices.js";
+import { CallOrder, type OrderedCall, type QueueEntry } from "./call-order.ts";
+import { type HandlerSlices, sliceMs } from "./handler-slices.ts";
 
 /** A queued call into the application. */
 export interface QueuedCall extends OrderedCall {

@@ -8,8 +8,8 @@
  * Slices can't make room for reads when other code blocks the event loop. Each turn then reads one socket receive
  * buffer per sender, which on Linux starts at 128 KiB (`net.ipv4.tcp_rmem`).
  */
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { PeerRunner } from "../runner.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { PeerRunner } from "../runner.ts";
 
 /**
  * The length of a slice. It is far below a probe's timeout, and long enough that the event loop turns between slices

@@ -8,9 +8,9 @@
  * `drop-oldest`, and otherwise catches up afterwards. Items that arrive together after code outside of the handlers has
  * blocked count toward the buffer's limits like any burst.
  */
-import { type QueuedCall, resumeMicrotasks } from "./handler-queue.js";
-import { sliceMs } from "./handler-slices.js";
-import type { Schedule } from "./schedule.js";
+import { type QueuedCall, resumeMicrotasks } from "./handler-queue.ts";
+import { sliceMs } from "./handler-slices.ts";
+import type { Schedule } from "./schedule.ts";
 
 /** What a gate needs from its iterator. */
 export interface GatedReader {

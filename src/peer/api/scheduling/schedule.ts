@@ -2,12 +2,12 @@
  * Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended.
  */
 
-import { closedError } from "../errors.js";
-import type { PeerRunner } from "../runner.js";
-import { CallPacing } from "./call-pacing.js";
-import { HandlerQueue } from "./handler-queue.js";
-import { HandlerSlices } from "./handler-slices.js";
-import { abortable, type Wait } from "./waiting.js";
+import { closedError } from "../errors.ts";
+import type { PeerRunner } from "../runner.ts";
+import { CallPacing } from "./call-pacing.ts";
+import { HandlerQueue } from "./handler-queue.ts";
+import { HandlerSlices } from "./handler-slices.ts";
+import { abortable, type Wait } from "./waiting.ts";
 
 /**
  * The timers and queues of one peer's API. It is usable once `PeerServices` has set `runner`, and until {@link end}.

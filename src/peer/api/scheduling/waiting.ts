@@ -1,5 +1,5 @@
 /** Helpers for promises that an `AbortSignal` cancels. */
-import { abortError, rejectionWithCaller } from "../errors.js";
+import { abortError, rejectionWithCaller } from "../errors.ts";
 
 /** The functions that settle a promise. Only the first call has an effect. */
 export interface Wait<Value> {

@@ -1,8 +1,8 @@
 /** One connection of the short path. */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Pipe, PipeListener } from "../data-directory.js";
-import type { Bytes } from "../messages/payload.js";
-import { encodeFrame, type Frame, FrameReader, frameMaxBytes, noBytes, type ReadFrame } from "./frames.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Pipe, PipeListener } from "../data-directory.ts";
+import type { Bytes } from "../messages/payload.ts";
+import { encodeFrame, type Frame, FrameReader, frameMaxBytes, noBytes, type ReadFrame } from "./frames.ts";
 
 /** Another process. */
 export interface Remote {

@@ -12,11 +12,11 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The short path".
  */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { type DataDirectory, type Pipe, processName } from "../data-directory.js";
-import type { PeerRequests } from "../runner.js";
-import { Channel, type ChannelListener, isSame, type Remote } from "./channel.js";
-import type { ReadFrame } from "./frames.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { type DataDirectory, type Pipe, processName } from "../data-directory.ts";
+import type { PeerRequests } from "../runner.ts";
+import { Channel, type ChannelListener, isSame, type Remote } from "./channel.ts";
+import type { ReadFrame } from "./frames.ts";
 
 /** What the channels need of their peer. It gets the frames of the open channels. */
 export interface ChannelOwner extends ChannelListener {

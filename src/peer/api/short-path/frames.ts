@@ -3,7 +3,7 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The short path".
  */
-import { type Bytes, joined, viewOf } from "../messages/payload.js";
+import { type Bytes, joined, viewOf } from "../messages/payload.ts";
 
 /** The kinds of frames. The index is the code. */
 const kinds = ["hello", "welcome", "request", "answer", "failed", "declined"] as const;

@@ -12,18 +12,18 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The short path".
  */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { divertedTopic } from "../calls/control.js";
-import type { InboundCall } from "../calls/inbound-call.js";
-import type { Server } from "../calls/server.js";
-import type { DataDirectory } from "../data-directory.js";
-import { writeNote } from "../messages/message-note.js";
-import { type Bytes, copyOf } from "../messages/payload.js";
-import type { Unicast } from "../outbound/unicast.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { type Channel, type ChannelListener, isSame, type Remote } from "./channel.js";
-import { Channels } from "./channels.js";
-import { callMax, noBytes, type ReadFrame } from "./frames.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { divertedTopic } from "../calls/control.ts";
+import type { InboundCall } from "../calls/inbound-call.ts";
+import type { Server } from "../calls/server.ts";
+import type { DataDirectory } from "../data-directory.ts";
+import { writeNote } from "../messages/message-note.ts";
+import { type Bytes, copyOf } from "../messages/payload.ts";
+import type { Unicast } from "../outbound/unicast.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { type Channel, type ChannelListener, isSame, type Remote } from "./channel.ts";
+import { Channels } from "./channels.ts";
+import { callMax, noBytes, type ReadFrame } from "./frames.ts";
 
 const ticketTopic = "\u0001hearsay/short-path/ticket";
 /** The timeout for a ticket, and for the acknowledgement of a diverted answer. Both end earlier if the peer dies. */

@@ -1,7 +1,7 @@
 /** Formats the work that a drain is waiting for, for log messages. */
 
-import type { PeerServices } from "../peer-services.js";
-import type { DrainTask } from "../scheduling/drain-hooks.js";
+import type { PeerServices } from "../peer-services.ts";
+import type { DrainTask } from "../scheduling/drain-hooks.ts";
 
 /** Thousands of tasks may be unfinished, so a log line names only this many. */
 const namesMax = 5;

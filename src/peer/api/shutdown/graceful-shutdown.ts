@@ -1,13 +1,13 @@
 /** The steps of `drain` and `close`: what a peer waits for before it leaves. */
 
-import type { PeerProcess } from "../../../protocol/core/session/remote-process.js";
-import { type DataDirectory, processName } from "../data-directory.js";
-import { HearsayError } from "../errors.js";
-import { memberListEvents } from "../events/peer-events.js";
-import type { CloseOptions } from "../outbound/call-options.js";
-import type { PeerServices } from "../peer-services.js";
-import type { PeerRunner } from "../runner.js";
-import { describeOpenWork, describeTasks } from "./drain-report.js";
+import type { PeerProcess } from "../../../protocol/core/session/remote-process.ts";
+import { type DataDirectory, processName } from "../data-directory.ts";
+import { HearsayError } from "../errors.ts";
+import { memberListEvents } from "../events/peer-events.ts";
+import type { CloseOptions } from "../outbound/call-options.ts";
+import type { PeerServices } from "../peer-services.ts";
+import type { PeerRunner } from "../runner.ts";
+import { describeOpenWork, describeTasks } from "./drain-report.ts";
 
 /** Default timeout for running responders, and for each further acknowledgement. */
 const stepTimeoutMs = 500;

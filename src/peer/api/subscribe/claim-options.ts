@@ -3,9 +3,9 @@
  * later listener: see `unclaimed-messages.ts`. They are symbols, so that a wrapper of a peer passes them on or ignores
  * them.
  */
-import type { GapOptions } from "../events/gap-event.js";
+import type { GapOptions } from "../events/gap-event.ts";
 
-export { handlesOwnGaps } from "../events/gap-event.js";
+export { handlesOwnGaps } from "../events/gap-event.ts";
 
 /**
  * A test of whether the listener passes a topic on to anybody. The Redis server listens to all topics, so without this

@@ -2,8 +2,8 @@
  * Notices when every reader of a direct message has ended without reading it. The sender was told that the message was
  * delivered, so that loss must be reported. It is no loss while one reader has passed the message on, or still may.
  */
-import { isExpired } from "../messages/message-note.js";
-import type { ReceivedMessage } from "../messages/received-message.js";
+import { isExpired } from "../messages/message-note.ts";
+import type { ReceivedMessage } from "../messages/received-message.ts";
 
 /** Counts the readers of some direct messages with consecutive numbers, such as those of one batch. */
 export class DirectDelivery {

@@ -3,11 +3,11 @@
  * that time, the replay lacks messages that the core has received, and so never reports as lost.
  */
 
-import { intersect, subtract, union } from "../../../protocol/core/collections/ranges.js";
-import { gapOf } from "../../../protocol/core/history/history.js";
-import { type Batch, type EpochId, lastOfBatch } from "../../../protocol/core/model/batch.js";
-import { epochKey, type Ranges } from "../../../protocol/core/model/message.js";
-import type { PeerEventMap } from "../events/peer-events.js";
+import { intersect, subtract, union } from "../../../protocol/core/collections/ranges.ts";
+import { gapOf } from "../../../protocol/core/history/history.ts";
+import { type Batch, type EpochId, lastOfBatch } from "../../../protocol/core/model/batch.ts";
+import { epochKey, type Ranges } from "../../../protocol/core/model/message.ts";
+import type { PeerEventMap } from "../events/peer-events.ts";
 
 interface Sources {
   /** Events are held until the application has had the chance to subscribe. */

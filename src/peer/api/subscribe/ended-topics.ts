@@ -3,8 +3,8 @@
  * that has ended, which must not abort the next task. It may also be the reply that the next reader is about to await.
  * Only the application knows which, so the next reader gets the message if it asks for history.
  */
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import type { TopicFilter } from "./topic-filter.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import type { TopicFilter } from "./topic-filter.ts";
 
 /**
  * How many exact topics, and how many filters with patterns, are remembered. A message on a forgotten topic waits like

@@ -5,7 +5,7 @@
  * indexed by `:room:7`, and `user:*:7` by `:7` once another pattern has taken `user:`. A lookup takes the name's
  * substrings of each indexed length, and tests only the patterns found under them.
  */
-import { type GlobLiteral, globLiterals, globMatcher } from "./glob.js";
+import { type GlobLiteral, globLiterals, globMatcher } from "./glob.ts";
 
 /** Longer literals are truncated, which bounds the number of lengths that a lookup tries. Two UUIDs fit. */
 const literalLengthMax = 80;

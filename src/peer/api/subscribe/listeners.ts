@@ -7,19 +7,19 @@
  *
  * All listeners of a peer share one queue, so a publisher's order holds across topics and listeners.
  */
-import type { Batch } from "../../../protocol/core/model/batch.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { handlesOwnGaps } from "../events/gap-event.js";
-import type { Interceptors } from "../interceptors.js";
-import { isExpired } from "../messages/message-note.js";
-import { copiesOf, type ReceivedMessage } from "../messages/received-message.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { onAbort } from "../scheduling/waiting.js";
-import { type ClaimOptions, claimsTopic, dropsLateMessages } from "./claim-options.js";
-import type { SubscriptionRequest } from "./subscription.js";
-import type { Reader, SubscriptionIndex } from "./subscription-index.js";
-import type { TopicMatch } from "./topic-filter.js";
-import type { UnclaimedMessages } from "./unclaimed-messages.js";
+import type { Batch } from "../../../protocol/core/model/batch.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { handlesOwnGaps } from "../events/gap-event.ts";
+import type { Interceptors } from "../interceptors.ts";
+import { isExpired } from "../messages/message-note.ts";
+import { copiesOf, type ReceivedMessage } from "../messages/received-message.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { onAbort } from "../scheduling/waiting.ts";
+import { type ClaimOptions, claimsTopic, dropsLateMessages } from "./claim-options.ts";
+import type { SubscriptionRequest } from "./subscription.ts";
+import type { Reader, SubscriptionIndex } from "./subscription-index.ts";
+import type { TopicMatch } from "./topic-filter.ts";
+import type { UnclaimedMessages } from "./unclaimed-messages.ts";
 
 /** Gets each message. The next call does not wait for a promise that it returns. */
 export type MessageHandler<Value = unknown> = (message: ReceivedMessage<Value>, delivery: Delivery) => unknown;

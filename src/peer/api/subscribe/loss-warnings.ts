@@ -1,11 +1,11 @@
 /** Warns of lost messages that the application would otherwise never learn of. */
-import { unretainedSeqMin } from "../../../protocol/core/model/batch.js";
-import type { Gap } from "../../../protocol/core/peer-events.js";
-import { gapText } from "../events/gap-event.js";
-import type { ApplicationEvent } from "../events/peer-events.js";
-import { WarningLimit } from "../events/warning-limit.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { adminReaders, type Reader, type SubscriptionIndex } from "./subscription-index.js";
+import { unretainedSeqMin } from "../../../protocol/core/model/batch.ts";
+import type { Gap } from "../../../protocol/core/peer-events.ts";
+import { gapText } from "../events/gap-event.ts";
+import type { ApplicationEvent } from "../events/peer-events.ts";
+import { WarningLimit } from "../events/warning-limit.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { adminReaders, type Reader, type SubscriptionIndex } from "./subscription-index.ts";
 
 /** What {@link LossWarnings} needs from its peer. */
 export interface LossSources {

@@ -5,12 +5,12 @@
  * Replayed messages don't count toward the limits, because the peer retains their batches in memory anyway.
  */
 
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { Batch, Content } from "../../../protocol/core/model/batch.js";
-import { isExpired, readNote } from "../messages/message-note.js";
-import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
-import { backlogMax } from "../scheduling/handler-queue.js";
-import type { TopicFilter } from "./topic-filter.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { Batch, Content } from "../../../protocol/core/model/batch.ts";
+import { isExpired, readNote } from "../messages/message-note.ts";
+import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.ts";
+import { backlogMax } from "../scheduling/handler-queue.ts";
+import type { TopicFilter } from "./topic-filter.ts";
 
 /** What happens when the buffer of a subscription is full. */
 export type Overflow =

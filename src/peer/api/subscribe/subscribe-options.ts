@@ -1,12 +1,12 @@
 /** The options of `listen` and `subscribe`, with their defaults and checks. */
 
-import { peerDefaults } from "../../../protocol/core/config.js";
-import { type GapOptions, handlesOwnGaps } from "../events/gap-event.js";
-import { limit } from "../options/limits.js";
-import { choice, type Known } from "../options/option-names.js";
-import type { MessageListenOptions } from "./listeners.js";
-import type { SubscribeOptions, SubscriptionRequest } from "./subscription.js";
-import { TopicFilter, topicMatches } from "./topic-filter.js";
+import { peerDefaults } from "../../../protocol/core/config.ts";
+import { type GapOptions, handlesOwnGaps } from "../events/gap-event.ts";
+import { limit } from "../options/limits.ts";
+import { choice, type Known } from "../options/option-names.ts";
+import type { MessageListenOptions } from "./listeners.ts";
+import type { SubscribeOptions, SubscriptionRequest } from "./subscription.ts";
+import { TopicFilter, topicMatches } from "./topic-filter.ts";
 
 /** The names of the options that each method accepts. */
 export const readerOptionsOf = {

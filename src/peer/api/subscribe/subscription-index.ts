@@ -1,9 +1,9 @@
 /** Finds the subscriptions and listeners that get the messages of a batch. */
-import type { Batch, Envelope } from "../../../protocol/core/model/batch.js";
-import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
-import type { DirectDelivery } from "./direct-delivery.js";
-import { GlobIndex } from "./glob-index.js";
-import type { TopicFilter } from "./topic-filter.js";
+import type { Batch, Envelope } from "../../../protocol/core/model/batch.ts";
+import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.ts";
+import type { DirectDelivery } from "./direct-delivery.ts";
+import { GlobIndex } from "./glob-index.ts";
+import type { TopicFilter } from "./topic-filter.ts";
 
 /** A subscription or a listener. */
 export interface Reader {

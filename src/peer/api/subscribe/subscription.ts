@@ -8,17 +8,17 @@
  * ```
  */
 
-import type { Batch } from "../../../protocol/core/model/batch.js";
-import { abortError, HearsayError } from "../errors.js";
-import { isExpired } from "../messages/message-note.js";
-import type { ReceivedMessage } from "../messages/received-message.js";
-import { ReaderGate } from "../scheduling/reader-gate.js";
-import type { Schedule } from "../scheduling/schedule.js";
-import { onAbort, type Wait } from "../scheduling/waiting.js";
-import type { DirectDelivery } from "./direct-delivery.js";
-import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
-import { adminReaders, type SubscriptionIndex, type Reader as TopicReader } from "./subscription-index.js";
-import type { TopicFilter, TopicMatch } from "./topic-filter.js";
+import type { Batch } from "../../../protocol/core/model/batch.ts";
+import { abortError, HearsayError } from "../errors.ts";
+import { isExpired } from "../messages/message-note.ts";
+import type { ReceivedMessage } from "../messages/received-message.ts";
+import { ReaderGate } from "../scheduling/reader-gate.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
+import { onAbort, type Wait } from "../scheduling/waiting.ts";
+import type { DirectDelivery } from "./direct-delivery.ts";
+import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.ts";
+import { adminReaders, type SubscriptionIndex, type Reader as TopicReader } from "./subscription-index.ts";
+import type { TopicFilter, TopicMatch } from "./topic-filter.ts";
 
 /** Options of `peer.subscribe`. */
 export interface SubscribeOptions {

@@ -1,8 +1,8 @@
 /** The topics that one subscription or listener reads. */
 
-import { checkTopic } from "../topics/topic.js";
-import { globPrefix } from "./glob.js";
-import { GlobIndex } from "./glob-index.js";
+import { checkTopic } from "../topics/topic.ts";
+import { globPrefix } from "./glob.ts";
+import { GlobIndex } from "./glob-index.ts";
 
 /**
  * How a subscribed name is matched against topics:

@@ -4,7 +4,7 @@
  * A program may add a pattern for each task, while the late messages of thousands of earlier tasks wait. Testing all of
  * their topics for each new pattern would take quadratic time. So the topics are sorted, and searched by bisection.
  */
-import { partitionPoint } from "../../../protocol/core/collections/binary-search.js";
+import { partitionPoint } from "../../../protocol/core/collections/binary-search.ts";
 
 /** The sorted list is kept until this many topics have been added. A search tests each of those. */
 const unsortedMax = 256;

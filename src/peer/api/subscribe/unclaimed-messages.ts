@@ -8,14 +8,14 @@
  * listener while no client subscribes to that channel. A multipart message is kept once it is whole.
  */
 
-import type { Batch } from "../../../protocol/core/model/batch.js";
-import { isExpired, readNote } from "../messages/message-note.js";
-import { messagesOf } from "../messages/received-message.js";
-import { type DeliverySources, DirectDelivery } from "./direct-delivery.js";
-import { EndedTopics, type LateHandling } from "./ended-topics.js";
-import { adminReaders, claims, type Reader, type SubscriptionIndex } from "./subscription-index.js";
-import { type Loss, type ReportSources, UnclaimedReports } from "./unclaimed-reports.js";
-import { unclaimedLimits, type Waiting, WaitingMessages, withNote } from "./waiting-messages.js";
+import type { Batch } from "../../../protocol/core/model/batch.ts";
+import { isExpired, readNote } from "../messages/message-note.ts";
+import { messagesOf } from "../messages/received-message.ts";
+import { type DeliverySources, DirectDelivery } from "./direct-delivery.ts";
+import { EndedTopics, type LateHandling } from "./ended-topics.ts";
+import { adminReaders, claims, type Reader, type SubscriptionIndex } from "./subscription-index.ts";
+import { type Loss, type ReportSources, UnclaimedReports } from "./unclaimed-reports.ts";
+import { unclaimedLimits, type Waiting, WaitingMessages, withNote } from "./waiting-messages.ts";
 
 /** Why a message is dropped, in the words of its report. */
 const causes = {

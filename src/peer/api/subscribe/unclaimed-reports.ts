@@ -1,8 +1,8 @@
 /** Reports direct messages that were acknowledged to their sender, and then dropped. */
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { UnclaimedEvent } from "../events/unclaimed-event.js";
-import { WarningLimit } from "../events/warning-limit.js";
-import type { Schedule } from "../scheduling/schedule.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { UnclaimedEvent } from "../events/unclaimed-event.ts";
+import { WarningLimit } from "../events/warning-limit.ts";
+import type { Schedule } from "../scheduling/schedule.ts";
 
 /** After a report of single messages, further ones with that sender, topic and cause are collected for this long. */
 const collectMs = 1_000;

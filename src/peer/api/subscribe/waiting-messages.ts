@@ -1,9 +1,9 @@
 /** Stores the direct messages that wait for a reader, within a limit. `unclaimed-messages.ts` decides their fate. */
-import { readNote } from "../messages/message-note.js";
-import { ReceivedMessage } from "../messages/received-message.js";
-import { globPrefix } from "./glob.js";
-import type { TopicFilter } from "./topic-filter.js";
-import { TopicsByPrefix } from "./topics-by-prefix.js";
+import { readNote } from "../messages/message-note.ts";
+import { ReceivedMessage } from "../messages/received-message.ts";
+import { globPrefix } from "./glob.ts";
+import type { TopicFilter } from "./topic-filter.ts";
+import { TopicsByPrefix } from "./topics-by-prefix.ts";
 
 /**
  * How long a message waits, and how much may wait. Once the count or the bytes are reached, late messages give way, and

@@ -2,7 +2,7 @@
  * The types of payloads by topic, for `createPeer<Topics>()`. They exist only for the compiler: nothing is checked when
  * a message arrives.
  */
-import type { Json } from "../messages/payload.js";
+import type { Json } from "../messages/payload.ts";
 
 declare const exchange: unique symbol;
 

@@ -1,5 +1,5 @@
 /** Checks topics, and compares them with those that subscribers want. */
-import { HearsayError } from "../errors.js";
+import { HearsayError } from "../errors.ts";
 
 /** Maximum length of a topic, in bytes of UTF-8. */
 export const topicBytesMax = 255;

@@ -2,9 +2,9 @@
 
 import { once } from "node:events";
 import type { Server } from "node:net";
-import type { DialectOptions } from "../driver/dialect-options.js";
-import { ListenError } from "../errors.js";
-import { checkListenPermission } from "../platform/permissions.js";
+import type { DialectOptions } from "../driver/dialect-options.ts";
+import { ListenError } from "../errors.ts";
+import { checkListenPermission } from "../platform/permissions.ts";
 
 /**
  * Resolves when the server listens, on the first free port of the range. Rejects with a {@link ListenError} if it

@@ -6,10 +6,10 @@
  * thread. Names that have resolved quickly have a lane of their own, or dials to live members would wait behind the others.
  */
 import { isIP } from "node:net";
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
-import { resolverThreads } from "./resolver-threads.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
+import { resolverThreads } from "./resolver-threads.ts";
 
 /**
  * Up to this many names, or as many as there are threads, are resolved side by side. So one that hangs does not delay the

@@ -6,8 +6,8 @@
  * itself.
  */
 import type { LookupFunction } from "node:net";
-import { type Random, sample } from "../../../protocol/core/random.js";
-import { sharedLookup } from "./shared-lookup.js";
+import { type Random, sample } from "../../../protocol/core/random.ts";
+import { sharedLookup } from "./shared-lookup.ts";
 
 /**
  * A `lookup` for `socket.connect`. It shuffles the addresses, so that peers that start together don't all dial the same

@@ -1,8 +1,8 @@
 /** Tells connections to other machines from those within this one. */
 
-import { canonicalIp, isLoopback } from "../../../protocol/core/model/address.js";
-import { now } from "../platform/clock.js";
-import { knownInterfaces } from "./interfaces.js";
+import { canonicalIp, isLoopback } from "../../../protocol/core/model/address.ts";
+import { now } from "../platform/clock.ts";
+import { knownInterfaces } from "./interfaces.ts";
 
 /** A seed accepts thousands of connections a second, and listing the interfaces for each would slow it down. */
 const ownIpsLifeMs = 1_000;

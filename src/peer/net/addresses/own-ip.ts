@@ -8,11 +8,11 @@
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP } from "node:net";
-import { canonicalIp, isLoopback } from "../../../protocol/core/model/address.js";
-import { isolated } from "../platform/async-context.js";
-import { netDenial } from "../platform/permissions.js";
-import { knownInterfaces } from "./interfaces.js";
-import { isBridgeIp, isEverywhere, isLocalIp, likelyIp } from "./socket-address.js";
+import { canonicalIp, isLoopback } from "../../../protocol/core/model/address.ts";
+import { isolated } from "../platform/async-context.ts";
+import { netDenial } from "../platform/permissions.ts";
+import { knownInterfaces } from "./interfaces.ts";
+import { isBridgeIp, isEverywhere, isLocalIp, likelyIp } from "./socket-address.ts";
 
 const discardPort = 9;
 /** An IP change must be noticed before the neighbors suspect this peer, which takes them at least two seconds. */

@@ -1,5 +1,5 @@
 /** How many DNS lookups Node.js runs at a time. It has no API for that. */
-import { isVisibleVariable } from "../platform/read-variable.js";
+import { isVisibleVariable } from "../platform/read-variable.ts";
 
 const poolSize = { unset: 4, max: 1_024 } as const;
 

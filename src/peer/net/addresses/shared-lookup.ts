@@ -6,8 +6,8 @@
  */
 import { type LookupAddress, type LookupOptions, lookup } from "node:dns";
 import type { LookupFunction } from "node:net";
-import { netDenial } from "../platform/permissions.js";
-import { inLane } from "./lookup-lanes.js";
+import { netDenial } from "../platform/permissions.ts";
+import { inLane } from "./lookup-lanes.ts";
 
 /** Pending lookups, shared by all peers in the process. Results are not cached, so the next dial resolves again. */
 const underWay = new Map<string, Promise<readonly LookupAddress[]>>();

@@ -10,9 +10,9 @@ import {
   isLoopback,
   joinAddress,
   splitAddress,
-} from "../../../protocol/core/model/address.js";
-import { knownInterfaces } from "./interfaces.js";
-import { isLocalIp, isOuter } from "./socket-address.js";
+} from "../../../protocol/core/model/address.ts";
+import { knownInterfaces } from "./interfaces.ts";
+import { isLocalIp, isOuter } from "./socket-address.ts";
 
 /** A process on this machine that listens on all of `ips`, at the port of `address`. */
 export interface MultihomedProcess {

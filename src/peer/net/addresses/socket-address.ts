@@ -2,10 +2,10 @@
 
 import { isIP, type Server } from "node:net";
 import type { NetworkInterfaceInfo } from "node:os";
-import type { DownReason } from "../../../protocol/core/effects.js";
-import { type Address, canonicalIp, isWildcard, joinAddress } from "../../../protocol/core/model/address.js";
-import { isDenial } from "../platform/permissions.js";
-import { knownInterfaces } from "./interfaces.js";
+import type { DownReason } from "../../../protocol/core/effects.ts";
+import { type Address, canonicalIp, isWildcard, joinAddress } from "../../../protocol/core/model/address.ts";
+import { isDenial } from "../platform/permissions.ts";
+import { knownInterfaces } from "./interfaces.ts";
 
 /** Address of the other side; undefined if the socket is closed already. */
 export function remoteAddress(socket: {

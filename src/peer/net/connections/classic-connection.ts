@@ -4,13 +4,13 @@
  */
 
 import type { Socket } from "node:net";
-import { fromOutside } from "../../../protocol/classic/loopback.js";
-import type { ClassicMessage } from "../../../protocol/core/classic.js";
-import type { LinkId } from "../../../protocol/core/effects.js";
-import { type Address, isWildcard, splitAddress, withIp } from "../../../protocol/core/model/address.js";
-import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../../../protocol/wire/classic.js";
-import { hasNodeSockets } from "../../api/js-runtime.js";
-import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
+import { fromOutside } from "../../../protocol/classic/loopback.ts";
+import type { ClassicMessage } from "../../../protocol/core/classic.ts";
+import type { LinkId } from "../../../protocol/core/effects.ts";
+import { type Address, isWildcard, splitAddress, withIp } from "../../../protocol/core/model/address.ts";
+import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../../../protocol/wire/classic.ts";
+import { hasNodeSockets } from "../../api/js-runtime.ts";
+import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.ts";
 
 /** With more unsent bytes than this, the other side is evidently not reading, and the connection is reset. */
 const maxUnreadBytes = 262_144;

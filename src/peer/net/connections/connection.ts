@@ -8,18 +8,18 @@
  */
 
 import type { Socket } from "node:net";
-import { isLoopbackAddress } from "../../../protocol/classic/loopback.js";
-import type { ClassicMessage } from "../../../protocol/core/classic.js";
-import type { Dialect, DownReason, LinkId } from "../../../protocol/core/effects.js";
-import { type Address, canonicalIp } from "../../../protocol/core/model/address.js";
-import type { Message } from "../../../protocol/core/model/message.js";
-import { outerIpOf } from "../addresses/outer-ip.js";
-import { downReasonOf } from "../addresses/socket-address.js";
-import { isDenial } from "../platform/permissions.js";
-import { warnOnce } from "../platform/process-warning.js";
-import type { Proof } from "../security/security.js";
-import { onBytes } from "./direct-reads.js";
-import type { Refusal } from "./refusals.js";
+import { isLoopbackAddress } from "../../../protocol/classic/loopback.ts";
+import type { ClassicMessage } from "../../../protocol/core/classic.ts";
+import type { Dialect, DownReason, LinkId } from "../../../protocol/core/effects.ts";
+import { type Address, canonicalIp } from "../../../protocol/core/model/address.ts";
+import type { Message } from "../../../protocol/core/model/message.ts";
+import { outerIpOf } from "../addresses/outer-ip.ts";
+import { downReasonOf } from "../addresses/socket-address.ts";
+import { isDenial } from "../platform/permissions.ts";
+import { warnOnce } from "../platform/process-warning.ts";
+import type { Proof } from "../security/security.ts";
+import { onBytes } from "./direct-reads.ts";
+import type { Refusal } from "./refusals.ts";
 
 /** A message on a link: native or classic, like the dialect of the link. */
 export type AnyMessage = Message | ClassicMessage;

@@ -1,8 +1,8 @@
 /** Cuts frames into the fragments that the core asks for: see `core/links/send-queue.ts`. */
-import { Queue } from "../../../protocol/core/collections/queue.js";
-import type { Message } from "../../../protocol/core/model/message.js";
-import { fragmentCode, fragmentMaxBytes } from "../../../protocol/wire/native/fragments.js";
-import { FrameWriter } from "../../../protocol/wire/native.js";
+import { Queue } from "../../../protocol/core/collections/queue.ts";
+import type { Message } from "../../../protocol/core/model/message.ts";
+import { fragmentCode, fragmentMaxBytes } from "../../../protocol/wire/native/fragments.ts";
+import { FrameWriter } from "../../../protocol/wire/native.ts";
 
 /**
  * Fragments one frame at a time for a connection, and matches acknowledgements to fragments in FIFO order.

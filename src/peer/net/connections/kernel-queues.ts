@@ -7,8 +7,8 @@
  */
 import { fstatSync } from "node:fs";
 import type { Socket } from "node:net";
-import { readSystemFile } from "../platform/machine.js";
-import { canReadToEnd } from "./read-to-end.js";
+import { readSystemFile } from "../platform/machine.ts";
+import { canReadToEnd } from "./read-to-end.ts";
 
 /** The kernel walks all sockets of the machine to list them, so a caller that polls may spend only a tenth on that. */
 const pauseFactor = 9;

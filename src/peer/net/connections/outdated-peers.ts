@@ -5,15 +5,15 @@
  * Specification: docs/internals/protocol/connections.md#outdated-peers
  */
 
-import { type HelloSelf, helloOf } from "../../../protocol/core/links/hello.js";
-import { type Address, joinAddress } from "../../../protocol/core/model/address.js";
+import { type HelloSelf, helloOf } from "../../../protocol/core/links/hello.ts";
+import { type Address, joinAddress } from "../../../protocol/core/model/address.ts";
 import {
   type Hello,
   heartbeatCapability,
   relayCapability,
   seedCapability,
   straightCapability,
-} from "../../../protocol/core/model/message.js";
+} from "../../../protocol/core/model/message.ts";
 
 /** The address in the hello of a diagnostic tool. It is a dummy, because such a tool is never dialed. */
 export const toolAddress: Address = joinAddress("0.0.0.0", 1)!;

@@ -8,7 +8,7 @@
  */
 
 import { Socket } from "node:net";
-import { hasNodeSockets } from "../../api/js-runtime.js";
+import { hasNodeSockets } from "../../api/js-runtime.ts";
 
 type Written = (error?: Error | null) => void;
 

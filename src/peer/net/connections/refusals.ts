@@ -7,11 +7,11 @@
  * dialed itself or a seed by mistake, or if too many handshakes are open.
  */
 
-import type { SeedEvent } from "../../../protocol/seed/seed-core.js";
-import { expectedForm } from "../../../protocol/wire/classic/expected-forms.js";
-import { type ClassicExpectation, maxClassicMessageBytes } from "../../../protocol/wire/classic.js";
-import type { ClassicRefusal, NativeRefusal } from "../../../protocol/wire/refusals.js";
-import { upgradeStep } from "./outdated-peers.js";
+import type { SeedEvent } from "../../../protocol/seed/seed-core.ts";
+import { expectedForm } from "../../../protocol/wire/classic/expected-forms.ts";
+import { type ClassicExpectation, maxClassicMessageBytes } from "../../../protocol/wire/classic.ts";
+import type { ClassicRefusal, NativeRefusal } from "../../../protocol/wire/refusals.ts";
+import { upgradeStep } from "./outdated-peers.ts";
 
 /** Reasons that have nothing to do with trust. */
 export const nuisances = {

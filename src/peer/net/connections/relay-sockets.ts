@@ -6,8 +6,8 @@
  */
 
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
-import { meetingBytes, meetingNameOf, meetingPreamble } from "../../../protocol/wire/meeting.js";
-import { sharedLookup } from "../addresses/shared-lookup.js";
+import { meetingBytes, meetingNameOf, meetingPreamble } from "../../../protocol/wire/meeting.ts";
+import { sharedLookup } from "../addresses/shared-lookup.ts";
 
 /** A meeting is given up if its sockets have not come within this time. */
 const waitMs = 3_000;

@@ -5,15 +5,15 @@
 
 import { connect, isIP, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { type Address, canonicalIp, splitAddress } from "../../../protocol/core/model/address.js";
-import { type DialOutcome, type Hello, type Message, seedCapability } from "../../../protocol/core/model/message.js";
-import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../../protocol/wire/native.js";
-import { lookupAll, sharedLookup } from "../addresses/shared-lookup.js";
-import { endWith } from "../connections/end-with.js";
-import { dialTestCapabilities, isOutdatedPeer } from "../connections/outdated-peers.js";
-import { authorityName } from "../security/secret.js";
-import type { Proof, Security } from "../security/security.js";
-import { clientHello } from "./directory-query.js";
+import { type Address, canonicalIp, splitAddress } from "../../../protocol/core/model/address.ts";
+import { type DialOutcome, type Hello, type Message, seedCapability } from "../../../protocol/core/model/message.ts";
+import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../../protocol/wire/native.ts";
+import { lookupAll, sharedLookup } from "../addresses/shared-lookup.ts";
+import { endWith } from "../connections/end-with.ts";
+import { dialTestCapabilities, isOutdatedPeer } from "../connections/outdated-peers.ts";
+import { authorityName } from "../security/secret.ts";
+import type { Proof, Security } from "../security/security.ts";
+import { clientHello } from "./directory-query.ts";
 
 /** How the probe connects and identifies itself. */
 export interface ProbeOptions {

@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import { connect } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
-import { helloOf } from "../../../protocol/core/links/hello.js";
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
-import { type PeerId, parsePeerId } from "../../../protocol/core/model/identity.js";
+import { helloOf } from "../../../protocol/core/links/hello.ts";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
+import { type PeerId, parsePeerId } from "../../../protocol/core/model/identity.ts";
 import {
   type DirectoryEntry,
   type DirectoryPage,
@@ -14,16 +14,16 @@ import {
   type Hello,
   type Message,
   seedCapability,
-} from "../../../protocol/core/model/message.js";
-import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../../protocol/wire/native.js";
-import { HearsayError } from "../../api/errors.js";
-import { abortable } from "../../api/scheduling/waiting.js";
-import { sharedLookup } from "../addresses/shared-lookup.js";
-import { downReasonOf } from "../addresses/socket-address.js";
-import { endWith } from "../connections/end-with.js";
-import { toolAddress } from "../connections/outdated-peers.js";
-import { now } from "../platform/clock.js";
-import { distrustText, type Proof, type Security } from "../security/security.js";
+} from "../../../protocol/core/model/message.ts";
+import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../../protocol/wire/native.ts";
+import { HearsayError } from "../../api/errors.ts";
+import { abortable } from "../../api/scheduling/waiting.ts";
+import { sharedLookup } from "../addresses/shared-lookup.ts";
+import { downReasonOf } from "../addresses/socket-address.ts";
+import { endWith } from "../connections/end-with.ts";
+import { toolAddress } from "../connections/outdated-peers.ts";
+import { now } from "../platform/clock.ts";
+import { distrustText, type Proof, type Security } from "../security/security.ts";
 
 /** The address to ask, and how. */
 export interface DirectoryQuery {

@@ -1,11 +1,11 @@
 /** The timeouts that the driver enforces itself, independently of the core's. */
 
-import type { LocalLoad } from "../../../protocol/core/timing/local-load.js";
-import { ClassicConnection } from "../connections/classic-connection.js";
-import type { Connection } from "../connections/connection.js";
-import { Deadlines } from "../connections/deadlines.js";
-import { HandshakeDeadlines, handshakeMaxMs } from "../handshakes/handshake-deadlines.js";
-import type { DialectOptions } from "./dialect-options.js";
+import type { LocalLoad } from "../../../protocol/core/timing/local-load.ts";
+import { ClassicConnection } from "../connections/classic-connection.ts";
+import type { Connection } from "../connections/connection.ts";
+import { Deadlines } from "../connections/deadlines.ts";
+import { HandshakeDeadlines, handshakeMaxMs } from "../handshakes/handshake-deadlines.ts";
+import type { DialectOptions } from "./dialect-options.ts";
 
 /**
  * The deadlines of one driver's connections. After starting one, call `CoreLoop.onDeadlineStarted`.

@@ -1,8 +1,8 @@
 /** Maps the core's link ids to connections. */
 
-import type { LinkId } from "../../../protocol/core/effects.js";
-import type { Connection } from "../connections/connection.js";
-import { NativeConnection } from "../connections/native-connection.js";
+import type { LinkId } from "../../../protocol/core/effects.ts";
+import type { Connection } from "../connections/connection.ts";
+import { NativeConnection } from "../connections/native-connection.ts";
 
 /**
  * The connections of one driver. A connection stays here until its socket closes, which can be after the core has

@@ -1,13 +1,13 @@
 /** What the inbound and the outbound side of a driver share. */
 
-import type { OwnIp } from "../addresses/own-ip.js";
-import type { RelaySockets } from "../connections/relay-sockets.js";
-import type { FaultInjection } from "../faults/fault-injection.js";
-import type { ConnectionDeadlines } from "./connection-deadlines.js";
-import type { ConnectionTable } from "./connection-table.js";
-import type { CoreLoop } from "./core-loop.js";
-import type { DialectOptions } from "./dialect-options.js";
-import type { LinkEvents } from "./link-events.js";
+import type { OwnIp } from "../addresses/own-ip.ts";
+import type { RelaySockets } from "../connections/relay-sockets.ts";
+import type { FaultInjection } from "../faults/fault-injection.ts";
+import type { ConnectionDeadlines } from "./connection-deadlines.ts";
+import type { ConnectionTable } from "./connection-table.ts";
+import type { CoreLoop } from "./core-loop.ts";
+import type { DialectOptions } from "./dialect-options.ts";
+import type { LinkEvents } from "./link-events.ts";
 
 /** TCP keepalive delay. NATs and firewalls forget idle connections, some within a minute. */
 export const keepAliveMs = 20_000;

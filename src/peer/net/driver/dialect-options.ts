@@ -1,9 +1,9 @@
 /** Options of a driver about the protocols that it speaks. */
 
-import type { Dialect } from "../../../protocol/core/effects.js";
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { Security } from "../security/security.js";
-import type { DriverOptions } from "./driver-options.js";
+import type { Dialect } from "../../../protocol/core/effects.ts";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { Security } from "../security/security.ts";
+import type { DriverOptions } from "./driver-options.ts";
 
 /** Options of a driver that speaks more than the classic dialect. */
 export interface DialectOptions extends DriverOptions {

@@ -1,5 +1,5 @@
 /** Where a driver listens, and its limits. */
-import type { Wires } from "../faults/wires.js";
+import type { Wires } from "../faults/wires.ts";
 
 /** Where to listen, and the limits on sockets. */
 export interface DriverOptions {

@@ -2,21 +2,21 @@
 
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { Dialect } from "../../../protocol/core/effects.js";
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { LocalLoad } from "../../../protocol/core/timing/local-load.js";
-import { distrustNotice } from "../../../protocol/wire/native.js";
-import { remoteAddress } from "../addresses/socket-address.js";
-import type { Connection } from "../connections/connection.js";
-import { endWith } from "../connections/end-with.js";
-import type { Refusal } from "../connections/refusals.js";
-import { type DetectionOwner, ProtocolDetection } from "../handshakes/protocol-detection.js";
-import { TlsAcceptor, type TlsAcceptorOwner } from "../handshakes/tls-acceptor.js";
-import { now } from "../platform/clock.js";
-import type { Proof } from "../security/security.js";
-import type { DriverContext } from "./context.js";
-import type { CoreLoop } from "./core-loop.js";
-import type { LinkEvents } from "./link-events.js";
+import type { Dialect } from "../../../protocol/core/effects.ts";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { LocalLoad } from "../../../protocol/core/timing/local-load.ts";
+import { distrustNotice } from "../../../protocol/wire/native.ts";
+import { remoteAddress } from "../addresses/socket-address.ts";
+import type { Connection } from "../connections/connection.ts";
+import { endWith } from "../connections/end-with.ts";
+import type { Refusal } from "../connections/refusals.ts";
+import { type DetectionOwner, ProtocolDetection } from "../handshakes/protocol-detection.ts";
+import { TlsAcceptor, type TlsAcceptorOwner } from "../handshakes/tls-acceptor.ts";
+import { now } from "../platform/clock.ts";
+import type { Proof } from "../security/security.ts";
+import type { DriverContext } from "./context.ts";
+import type { CoreLoop } from "./core-loop.ts";
+import type { LinkEvents } from "./link-events.ts";
 
 /**
  * One port serves all protocols. The dialer speaks first, so a socket waits in {@link ProtocolDetection} for its first

@@ -2,21 +2,21 @@
 
 import { type Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { Dialect, LinkId } from "../../../protocol/core/effects.js";
-import { type Address, isLoopback, joinAddress, splitAddress } from "../../../protocol/core/model/address.js";
-import { distrustNotice } from "../../../protocol/wire/native.js";
-import { lookupOthers } from "../addresses/lookup-others.js";
-import { downReasonOf, isLocalIp, leadsBack, localAddressFor } from "../addresses/socket-address.js";
-import type { Connection } from "../connections/connection.js";
-import { endWith } from "../connections/end-with.js";
-import { TlsHandshakes } from "../handshakes/tls-handshakes.js";
-import { isolated } from "../platform/async-context.js";
-import { now } from "../platform/clock.js";
-import { systemRandom } from "../platform/random.js";
-import type { Security } from "../security/security.js";
-import { type DriverContext, keepAliveMs } from "./context.js";
-import type { CoreLoop } from "./core-loop.js";
-import type { LinkEvents } from "./link-events.js";
+import type { Dialect, LinkId } from "../../../protocol/core/effects.ts";
+import { type Address, isLoopback, joinAddress, splitAddress } from "../../../protocol/core/model/address.ts";
+import { distrustNotice } from "../../../protocol/wire/native.ts";
+import { lookupOthers } from "../addresses/lookup-others.ts";
+import { downReasonOf, isLocalIp, leadsBack, localAddressFor } from "../addresses/socket-address.ts";
+import type { Connection } from "../connections/connection.ts";
+import { endWith } from "../connections/end-with.ts";
+import { TlsHandshakes } from "../handshakes/tls-handshakes.ts";
+import { isolated } from "../platform/async-context.ts";
+import { now } from "../platform/clock.ts";
+import { systemRandom } from "../platform/random.ts";
+import type { Security } from "../security/security.ts";
+import { type DriverContext, keepAliveMs } from "./context.ts";
+import type { CoreLoop } from "./core-loop.ts";
+import type { LinkEvents } from "./link-events.ts";
 
 /**
  * A dial may first wait for a relay, or behind another TLS handshake with the same address. It then connects, completes

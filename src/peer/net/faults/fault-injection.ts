@@ -1,9 +1,9 @@
 /** Simulates faults on real sockets, for `hearsay up` and for tests: a frozen process, and cut paths (see wires.ts). */
 import type { Socket } from "node:net";
-import type { ClassicMessage } from "../../../protocol/core/classic.js";
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
-import type { Connection } from "../connections/connection.js";
-import type { Wires } from "./wires.js";
+import type { ClassicMessage } from "../../../protocol/core/classic.ts";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
+import type { Connection } from "../connections/connection.ts";
+import type { Wires } from "./wires.ts";
 
 /** What fault injection needs of a driver. */
 export interface FaultTarget {

@@ -6,7 +6,7 @@
  *
  * A program is identified by the port that it listens on. Dialers report which port a connection comes from.
  */
-import type { Wiretap } from "./wiretap.js";
+import type { Wiretap } from "./wiretap.ts";
 
 /** Paths that can be cut. Drivers with the same object are on the same network. */
 export class Wires {

@@ -4,9 +4,9 @@
  * A classic text does not name its sender, and each comes on a new connection from a random port. So only the dialer
  * can say whose connection it is.
  */
-import type { ClassicMessage } from "../../../protocol/core/classic.js";
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
+import type { ClassicMessage } from "../../../protocol/core/classic.ts";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
 
 /** Limit for remembered dials. A program that crashes does not report the end of its connections. */
 const dialsMax = 65_536;

@@ -4,7 +4,7 @@
  * An overloaded process can't tell whether the other side is silent, has sent bytes that are still unread, or is
  * competing for the same CPU cores. If it closed the connection, the other side would dial again, and add to the load.
  */
-import type { LocalLoad } from "../../../protocol/core/timing/local-load.js";
+import type { LocalLoad } from "../../../protocol/core/timing/local-load.ts";
 
 /** Overload extends a timeout up to this. It outlasts a burst of load, and still frees the socket of a dead remote. */
 export const handshakeMaxMs = 30_000;

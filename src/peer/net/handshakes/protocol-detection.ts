@@ -7,12 +7,12 @@
  * their first packets.
  */
 import type { Socket } from "node:net";
-import type { Dialect } from "../../../protocol/core/effects.js";
-import type { Address } from "../../../protocol/core/model/address.js";
-import type { LocalLoad } from "../../../protocol/core/timing/local-load.js";
-import { dialectBytes, dialectOf } from "../../../protocol/wire/dialect.js";
-import type { Refusal } from "../connections/refusals.js";
-import { HandshakeDeadlines } from "./handshake-deadlines.js";
+import type { Dialect } from "../../../protocol/core/effects.ts";
+import type { Address } from "../../../protocol/core/model/address.ts";
+import type { LocalLoad } from "../../../protocol/core/timing/local-load.ts";
+import { dialectBytes, dialectOf } from "../../../protocol/wire/dialect.ts";
+import type { Refusal } from "../connections/refusals.ts";
+import { HandshakeDeadlines } from "./handshake-deadlines.ts";
 
 /** A connection that has not shown its dialect yet. */
 interface PendingSocket {

@@ -1,17 +1,17 @@
 /** Answers TLS handshakes on a port that several dialects share. */
 import type { Socket } from "node:net";
 import type { Server, TLSSocket } from "node:tls";
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
-import type { LocalLoad } from "../../../protocol/core/timing/local-load.js";
-import { distrustNotice } from "../../../protocol/wire/native.js";
-import { remoteAddress } from "../addresses/socket-address.js";
-import { endWith } from "../connections/end-with.js";
-import type { Refusal } from "../connections/refusals.js";
-import { now } from "../platform/clock.js";
-import { inNextTurn } from "../platform/next-turn.js";
-import type { Proof, Security } from "../security/security.js";
-import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.js";
-import { HandshakeDeadlines } from "./handshake-deadlines.js";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
+import type { LocalLoad } from "../../../protocol/core/timing/local-load.ts";
+import { distrustNotice } from "../../../protocol/wire/native.ts";
+import { remoteAddress } from "../addresses/socket-address.ts";
+import { endWith } from "../connections/end-with.ts";
+import type { Refusal } from "../connections/refusals.ts";
+import { now } from "../platform/clock.ts";
+import { inNextTurn } from "../platform/next-turn.ts";
+import type { Proof, Security } from "../security/security.ts";
+import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.ts";
+import { HandshakeDeadlines } from "./handshake-deadlines.ts";
 
 /** Timeout for the dialer's part of a handshake: one round trip, plus a margin for retransmissions. */
 const handshakeTimeoutMs = 5_000;

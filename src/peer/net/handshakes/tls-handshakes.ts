@@ -8,9 +8,9 @@
  * time.
  */
 import { isIP } from "node:net";
-import type { LinkId } from "../../../protocol/core/effects.js";
-import { type Address, splitAddress } from "../../../protocol/core/model/address.js";
-import type { Connection } from "../connections/connection.js";
+import type { LinkId } from "../../../protocol/core/effects.ts";
+import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
+import type { Connection } from "../connections/connection.ts";
 
 interface Handshake {
   readonly connection: Connection;

@@ -6,8 +6,8 @@
  * gossip for the same port, while all timers are punctual. The kernel does not show that queue. But a port that accepts
  * a connection in every turn has one.
  */
-import { now } from "../platform/clock.js";
-import { inNextTurn } from "../platform/next-turn.js";
+import { now } from "../platform/clock.ts";
+import { inNextTurn } from "../platform/next-turn.ts";
 
 /** A port that has accepted a connection in each of the latest turns. */
 interface Streak {

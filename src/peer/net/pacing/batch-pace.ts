@@ -3,9 +3,9 @@
  * nearly as much as one of hundreds, so batches grow when a publisher outruns its rate limit or its receivers.
  */
 
-import { TokenBucket } from "../../../protocol/core/timing/rate-limits.js";
-import type { PeerRunner } from "../../api/runner.js";
-import type { PublishLoop } from "./publish-loop.js";
+import { TokenBucket } from "../../../protocol/core/timing/rate-limits.ts";
+import type { PeerRunner } from "../../api/runner.ts";
+import type { PublishLoop } from "./publish-loop.ts";
 
 /** Rate limit for batches that close without delay. Signing this many takes a tenth of a slow CPU core. */
 const perSecondMax = 1_000;

@@ -4,7 +4,7 @@
  * The rate of batches is not enough to tell. A loop that writes each batch to many readers is slow because of these
  * writes, and would never reach the rate at which they are coalesced.
  */
-import { afterMicrotasks } from "../platform/next-turn.js";
+import { afterMicrotasks } from "../platform/next-turn.ts";
 
 /** A few awaited calls in a row are not a loop. */
 const roundsMin = 8;

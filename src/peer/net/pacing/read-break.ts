@@ -7,7 +7,7 @@
  * starve the handlers.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { nextTurn } from "../platform/next-turn.js";
+import { nextTurn } from "../platform/next-turn.ts";
 
 /**
  * The longest break, and the silence that ends a break early, as fractions of the time for which handlers have blocked

@@ -7,8 +7,8 @@
  * Only `setImmediate` can tell that the loop has turned, and a single large message should not pay for one. So the time
  * of bulk reads is summed up first, and a slice begins when that sum is large enough to matter.
  */
-import { inNextTurn } from "../platform/next-turn.js";
-import type { StallWatch } from "./stall-watch.js";
+import { inNextTurn } from "../platform/next-turn.ts";
+import type { StallWatch } from "./stall-watch.ts";
 
 /** Bulk reads take about this long in one turn. */
 const sliceMs = 10;

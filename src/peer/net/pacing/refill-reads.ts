@@ -8,9 +8,9 @@
  */
 import { readSync } from "node:fs";
 import type { Socket } from "node:net";
-import { canReadToEnd } from "../connections/read-to-end.js";
-import { inNextTurn } from "../platform/next-turn.js";
-import type { StallWatch } from "./stall-watch.js";
+import { canReadToEnd } from "../connections/read-to-end.ts";
+import { inNextTurn } from "../platform/next-turn.ts";
+import type { StallWatch } from "./stall-watch.ts";
 
 /** These reads may take this fraction of the time for which the event loop was blocked. They never wait for data. */
 const stallShare = 0.1;

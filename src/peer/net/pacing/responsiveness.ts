@@ -9,9 +9,9 @@
  * takes samples in between, until the process is nearly idle again.
  */
 import { performance } from "node:perf_hooks";
-import { blockMinMs } from "../../../protocol/core/effects.js";
-import { stallResolutionMs } from "../../../protocol/core/timing/ack-delay.js";
-import { Ticker } from "./ticker.js";
+import { blockMinMs } from "../../../protocol/core/effects.ts";
+import { stallResolutionMs } from "../../../protocol/core/timing/ack-delay.ts";
+import { Ticker } from "./ticker.ts";
 
 /** Inputs can be microseconds apart. Sampling only this often keeps the cost out of their path. */
 const sampleIntervalMs = 10;

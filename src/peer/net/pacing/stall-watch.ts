@@ -9,8 +9,8 @@
  * seconds apart. If each fragment restarted the timer, its ack would report an assumed stall instead of a measured one,
  * and the sender would never notice the queue on the link.
  */
-import { stallResolutionMs as tickMs } from "../../../protocol/core/timing/ack-delay.js";
-import { isolatedTimeout } from "../platform/async-context.js";
+import { stallResolutionMs as tickMs } from "../../../protocol/core/timing/ack-delay.ts";
+import { isolatedTimeout } from "../platform/async-context.ts";
 
 /** Timers can be this late without a stall. */
 const slackMs = 10;

@@ -1,5 +1,5 @@
-import { isolatedTimeout } from "../platform/async-context.js";
-import { now } from "../platform/clock.js";
+import { isolatedTimeout } from "../platform/async-context.ts";
+import { now } from "../platform/clock.ts";
 
 /** Gets the time of a tick, and by how much it is late. */
 export type TickListener = (now: number, lateMs: number) => void;

@@ -3,7 +3,7 @@
  * a busy connection writes at most once per millisecond. A write costs the sender and the receiver about 10 µs each,
  * whether it carries one message or hundreds.
  */
-import type { NativeConnection } from "../connections/native-connection.js";
+import type { NativeConnection } from "../connections/native-connection.ts";
 
 /** Shortest time between two writes on a link, in milliseconds. */
 const pauseMs = 1;

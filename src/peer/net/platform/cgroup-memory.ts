@@ -7,8 +7,8 @@
  *
  * See https://docs.kernel.org/admin-guide/cgroup-v1/memory.html and https://docs.kernel.org/admin-guide/cgroup-v2.html.
  */
-import { readSystemFile } from "./machine.js";
-import { mountsIn } from "./mounts.js";
+import { readSystemFile } from "./machine.ts";
+import { mountsIn } from "./mounts.ts";
 
 /** Returns the text of a file, or an empty string if it is missing or hidden. */
 export type ReadFile = (path: string) => string;

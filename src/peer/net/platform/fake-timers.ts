@@ -1,6 +1,6 @@
 /** Detects the fake timers of test runners. A peer on real sockets hangs while its timers don't advance. */
-import { isFake } from "../../api/scheduling/is-fake.js";
-import { warnOnce } from "./process-warning.js";
+import { isFake } from "../../api/scheduling/is-fake.ts";
+import { warnOnce } from "./process-warning.ts";
 
 let checkedTimeout: unknown;
 let checkedImmediate: unknown;

@@ -2,8 +2,8 @@
 
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
-import { mayReadProc } from "../../api/js-runtime.js";
-import { mayReadHostName, mayReadSystemFiles } from "./permissions.js";
+import { mayReadProc } from "../../api/js-runtime.ts";
+import { mayReadHostName, mayReadSystemFiles } from "./permissions.ts";
 
 let id: string | undefined;
 

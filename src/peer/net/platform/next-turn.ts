@@ -6,7 +6,7 @@
  */
 
 import { setImmediate as immediate, setTimeout as sleep } from "node:timers/promises";
-import { pollsAfterImmediate } from "../../api/js-runtime.js";
+import { pollsAfterImmediate } from "../../api/js-runtime.ts";
 
 /** Resolves in the next turn of the event loop. On Deno that takes about 2 ms. */
 export const nextTurn: () => Promise<void> = pollsAfterImmediate ? immediate : () => immediate().then(() => sleep(1));

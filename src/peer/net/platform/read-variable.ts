@@ -1,5 +1,5 @@
 /** Reads environment variables. The command line's help loads this file, so it imports nothing of Node.js. */
-import { warnOnce } from "./process-warning.js";
+import { warnOnce } from "./process-warning.ts";
 
 interface DenoGlobal {
   readonly permissions: { querySync(permission: { name: "env"; variable?: string }): { readonly state: string } };

@@ -2,8 +2,8 @@
 
 import { closeSync, createReadStream, openSync, readSync } from "node:fs";
 import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
-import { whenUnlocked } from "./file-locks.js";
-import { isDenial } from "./permissions.js";
+import { whenUnlocked } from "./file-locks.ts";
+import { isDenial } from "./permissions.ts";
 
 /** Default limit. A bundle of all public authorities has about 200 KB. */
 const defaultMaxBytes = 16_777_216;

@@ -1,15 +1,15 @@
 /** Reads and checks the files of a certificate from an authority. Reads them again when they change. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import type { CredentialsEvent } from "../../../protocol/core/peer-events.js";
-import { HearsayError } from "../../api/errors.js";
-import { readTextFile } from "../platform/text-file.js";
-import { pollCredentials } from "./file-polling.js";
-import { hasKey, pemIn, shownFileName } from "./key-text.js";
-import { encryptedKeyFault, pemBlocks, privateKeyBlock } from "./pem.js";
-import { fingerprintOf } from "./secret.js";
-import { type Credentials, hasExpired, type Security } from "./security.js";
-import type { TlsOptions } from "./security-options.js";
-import { anchorsOf, isIssuedBy } from "./trust-anchors.js";
+import type { CredentialsEvent } from "../../../protocol/core/peer-events.ts";
+import { HearsayError } from "../../api/errors.ts";
+import { readTextFile } from "../platform/text-file.ts";
+import { pollCredentials } from "./file-polling.ts";
+import { hasKey, pemIn, shownFileName } from "./key-text.ts";
+import { encryptedKeyFault, pemBlocks, privateKeyBlock } from "./pem.ts";
+import { fingerprintOf } from "./secret.ts";
+import { type Credentials, hasExpired, type Security } from "./security.ts";
+import type { TlsOptions } from "./security-options.ts";
+import { anchorsOf, isIssuedBy } from "./trust-anchors.ts";
 
 /** The end of a connection that a certificate must be good for. Peers dial, so they are clients; seeds are servers. */
 export type TlsRole = "client" | "server";

@@ -3,7 +3,7 @@
  * Tests read the result with OpenSSL.
  */
 import { createHash, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
-import { pemOf } from "./pem.js";
+import { pemOf } from "./pem.ts";
 
 /** The content of a certificate. */
 export interface CertificateClaims {

@@ -1,7 +1,7 @@
 /** The one check for a network's secret, the token of an admin endpoint, and the password of the Redis port. */
-import { HearsayError } from "../../api/errors.js";
-import { publicTextFault, type Remedies } from "./public-text.js";
-import { type Warn, warnOfQuotes } from "./quotes.js";
+import { HearsayError } from "../../api/errors.ts";
+import { publicTextFault, type Remedies } from "./public-text.ts";
+import { type Warn, warnOfQuotes } from "./quotes.ts";
 
 /**
  * Refuses a credential that others could guess, and warns of quotation marks around it. No message repeats the text.

@@ -1,7 +1,7 @@
 /** Finds the two tokens of an admin endpoint in the environment, and reloads tokens whose files change. */
-import { HearsayError } from "../../api/errors.js";
-import { warnOfQuotes } from "./quotes.js";
-import { type FollowedToken, followTokenFile, readTokenFileSync, tokenIn } from "./token.js";
+import { HearsayError } from "../../api/errors.ts";
+import { warnOfQuotes } from "./quotes.ts";
+import { type FollowedToken, followTokenFile, readTokenFileSync, tokenIn } from "./token.ts";
 
 /** The variable with the admin token. With the suffix `_FILE`, it names a file. */
 export const adminTokenVariable = "HEARSAY_HTTP_TOKEN";

@@ -3,11 +3,11 @@
  * connects only within that machine, unless `insecure` allows links without encryption.
  */
 
-import { type Address, isLoopback, splitAddress } from "../../../protocol/core/model/address.js";
-import { HearsayError } from "../../api/errors.js";
-import { ExposedError } from "../errors.js";
-import { hasCredentials } from "./options.js";
-import type { SecurityOptions } from "./security-options.js";
+import { type Address, isLoopback, splitAddress } from "../../../protocol/core/model/address.ts";
+import { HearsayError } from "../../api/errors.ts";
+import { ExposedError } from "../errors.ts";
+import { hasCredentials } from "./options.ts";
+import type { SecurityOptions } from "./security-options.ts";
 
 /** Addresses that may belong to other machines, or can be reached from there. */
 export interface Exposure {

@@ -1,6 +1,6 @@
 /** Polls secret and certificate files for changes, because not every file system supports watching. */
 import { stat } from "node:fs/promises";
-import type { Security } from "./security.js";
+import type { Security } from "./security.ts";
 
 /** The polling interval, in milliseconds. */
 const pollIntervalMs = 5_000;

@@ -7,7 +7,7 @@
 
 import { Duplex } from "node:stream";
 import tls, { type SecureContext } from "node:tls";
-import { hasOpenSsl } from "../../api/js-runtime.js";
+import { hasOpenSsl } from "../../api/js-runtime.ts";
 
 /** OpenSSL's names for the groups of TLS 1.3, by their numbers in RFC 8446, 4.2.7. None is post-quantum. */
 const groupNames: Readonly<Record<number, string>> = {

@@ -3,7 +3,7 @@
  * private key, nobody can pretend to be this peer.
  */
 import { createHash, createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
-import { type PeerId, parsePeerId, peerIdBytes } from "../../../protocol/core/model/identity.js";
+import { type PeerId, parsePeerId, peerIdBytes } from "../../../protocol/core/model/identity.ts";
 
 /** A peer's key, and its id. */
 export interface Identity {

@@ -1,20 +1,20 @@
 /** The options that decide who may link to a peer or seed. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { HearsayError } from "../../api/errors.js";
-import { checkNames, checkPlainNames } from "../../api/options/option-names.js";
-import { readVariable } from "../platform/read-variable.js";
-import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
-import { trustCertificates } from "./certificate-trust.js";
-import { pollCredentials } from "./file-polling.js";
-import type { Identity } from "./keys.js";
-import { type Warn, warnOfQuotes } from "./quotes.js";
-import { checkRuntime } from "./runtime-support.js";
-import { authorityOf } from "./secret.js";
-import { readSecrets, secretIn } from "./secret-texts.js";
-import { trustSecrets } from "./secret-trust.js";
-import { hasExpired, Security, type Trust } from "./security.js";
-import type { SecurityOptions, TlsOptions } from "./security-options.js";
+import { HearsayError } from "../../api/errors.ts";
+import { checkNames, checkPlainNames } from "../../api/options/option-names.ts";
+import { readVariable } from "../platform/read-variable.ts";
+import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.ts";
+import { trustCertificates } from "./certificate-trust.ts";
+import { pollCredentials } from "./file-polling.ts";
+import type { Identity } from "./keys.ts";
+import { type Warn, warnOfQuotes } from "./quotes.ts";
+import { checkRuntime } from "./runtime-support.ts";
+import { authorityOf } from "./secret.ts";
+import { readSecrets, secretIn } from "./secret-texts.ts";
+import { trustSecrets } from "./secret-trust.ts";
+import { hasExpired, Security, type Trust } from "./security.ts";
+import type { SecurityOptions, TlsOptions } from "./security-options.ts";
 
 /** The authority's clock may be a little ahead, so startup waits up to this long for a certificate to become valid. */
 const validityWaitMaxMs = 5_000;

@@ -4,8 +4,8 @@
  * example, one in 64 base64 secrets begins with a slash, like a path.
  */
 
-import { isVisibleFile } from "../platform/permissions.js";
-import { hasKey, isPathLike, pemIn } from "./key-text.js";
+import { isVisibleFile } from "../platform/permissions.ts";
+import { hasKey, isPathLike, pemIn } from "./key-text.ts";
 
 /** The note that `hearsay secret` prints on stderr. Files that were written up to release 0.5 say "mark". */
 const note = /^Its\s(?:fingerprint|mark)\sis\s[0-9a-f]{16}\.\s/;

@@ -1,5 +1,5 @@
 /** Warns of the quotation marks that an env file leaves around a value. */
-import { warnOnce } from "../platform/process-warning.js";
+import { warnOnce } from "../platform/process-warning.ts";
 
 /** Gets a warning as a sentence. */
 export type Warn = (message: string) => void;

@@ -2,8 +2,8 @@
  * Replaces links whose proof is no longer valid, because a secret or an authority is no longer accepted, or a
  * certificate has expired. It replaces one link at a time, so that a peer always has others left.
  */
-import type { Connection } from "../connections/connection.js";
-import type { Security } from "./security.js";
+import type { Connection } from "../connections/connection.ts";
+import type { Security } from "./security.ts";
 
 /** The pause between replacing one link and the next. */
 const pauseMs = 500;

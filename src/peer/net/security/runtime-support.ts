@@ -1,7 +1,7 @@
 /** Older versions of Bun and Deno can't complete Hearsay's TLS handshake. A peer would start there, and stay alone. */
 
-import { HearsayError } from "../../api/errors.js";
-import { runtimeVersions } from "../../api/js-runtime.js";
+import { HearsayError } from "../../api/errors.ts";
+import { runtimeVersions } from "../../api/js-runtime.ts";
 
 /** The first versions on which two peers connect with each option. Those for `secret` are the oldest supported ones. */
 const runtimes = [

@@ -1,11 +1,11 @@
 /** Reads the secrets of an option, a variable or a file, and refuses public text. */
-import { HearsayError } from "../../api/errors.js";
-import { readTextFile } from "../platform/text-file.js";
-import { checkCredential } from "./credential.js";
-import { hasKey, shownFileName } from "./key-text.js";
-import { isOwnNote, type Remedies, withoutOwnNote } from "./public-text.js";
-import type { Warn } from "./quotes.js";
-import { secretPrefix } from "./secret.js";
+import { HearsayError } from "../../api/errors.ts";
+import { readTextFile } from "../platform/text-file.ts";
+import { checkCredential } from "./credential.ts";
+import { hasKey, shownFileName } from "./key-text.ts";
+import { isOwnNote, type Remedies, withoutOwnNote } from "./public-text.ts";
+import type { Warn } from "./quotes.ts";
+import { secretPrefix } from "./secret.ts";
 
 const remedies: Remedies = {
   path: "give the secret itself, or name its file with secret: { file }, --secret-file or HEARSAY_SECRET_FILE",

@@ -7,11 +7,11 @@
  */
 import { createPublicKey, X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { certifiedKeyOf, issueCertificate } from "./certificate.js";
-import { type Identity, idOfKey, idOfKeyBytes } from "./keys.js";
-import { type Authority, authorityName } from "./secret.js";
-import type { AuthFailure, Credentials, Proof, Trust } from "./security.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { certifiedKeyOf, issueCertificate } from "./certificate.ts";
+import { type Identity, idOfKey, idOfKeyBytes } from "./keys.ts";
+import { type Authority, authorityName } from "./secret.ts";
+import type { AuthFailure, Credentials, Proof, Trust } from "./security.ts";
 
 /** Trusts peers certified by one of these authorities. There must be at least one: the first certifies this peer. */
 export function trustSecrets(identity: Identity, authorities: readonly Authority[]): Trust {

@@ -1,9 +1,9 @@
 /** A network's secret. All peers derive the same certificate authority from it: see secret-trust.ts. */
 import { createHash, createPublicKey, hkdfSync, type KeyObject, randomBytes, scrypt } from "node:crypto";
 import { promisify } from "node:util";
-import { HearsayError } from "../../api/errors.js";
-import { issueCertificate } from "./certificate.js";
-import { ed25519KeyOf } from "./keys.js";
+import { HearsayError } from "../../api/errors.ts";
+import { issueCertificate } from "./certificate.ts";
+import { ed25519KeyOf } from "./keys.ts";
 
 /** The certificate authority that is derived from a secret. */
 export interface Authority {

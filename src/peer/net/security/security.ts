@@ -18,11 +18,11 @@ import {
   type Server,
   type TLSSocket,
 } from "node:tls";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import type { Hello } from "../../../protocol/core/model/message.js";
-import { secretDigits, secretsMax } from "../../../protocol/core/model/record.js";
-import type { CredentialsEvent } from "../../../protocol/core/peer-events.js";
-import { preferredGroups } from "./key-exchange.js";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { Hello } from "../../../protocol/core/model/message.ts";
+import { secretDigits, secretsMax } from "../../../protocol/core/model/record.ts";
+import type { CredentialsEvent } from "../../../protocol/core/peer-events.ts";
+import { preferredGroups } from "./key-exchange.ts";
 
 /** What a handshake has proven about the other side. */
 export interface Proof {

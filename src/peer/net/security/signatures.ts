@@ -3,14 +3,14 @@
  * so others can check it without knowing the peer.
  */
 import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
-import { lruSet } from "../../../protocol/core/collections/lru.js";
-import type { PeerId } from "../../../protocol/core/model/identity.js";
-import { proofBytes } from "../../../protocol/core/model/record.js";
-import type { Signatures, Verdict } from "../../../protocol/core/model/signatures.js";
-import { sealedBatch } from "../../../protocol/wire/native/batch.js";
-import { signedPartOf, withProof } from "../../../protocol/wire/native/signed.js";
-import { now } from "../platform/clock.js";
-import { type Identity, idOfKeyBytes } from "./keys.js";
+import { lruSet } from "../../../protocol/core/collections/lru.ts";
+import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { proofBytes } from "../../../protocol/core/model/record.ts";
+import type { Signatures, Verdict } from "../../../protocol/core/model/signatures.ts";
+import { sealedBatch } from "../../../protocol/wire/native/batch.ts";
+import { signedPartOf, withProof } from "../../../protocol/wire/native/signed.ts";
+import { now } from "../platform/clock.ts";
+import { type Identity, idOfKeyBytes } from "./keys.ts";
 
 const keyBytes = 32;
 

@@ -1,10 +1,10 @@
 /** Validates the token of an admin endpoint, and reads the file that holds it. */
-import { HearsayError } from "../../api/errors.js";
-import { readTextFile, readTextFileSync, type TextFileError } from "../platform/text-file.js";
-import { checkCredential } from "./credential.js";
-import { pollPeriodically } from "./file-polling.js";
-import { shownFileName } from "./key-text.js";
-import { type Remedies, withoutOwnNote } from "./public-text.js";
+import { HearsayError } from "../../api/errors.ts";
+import { readTextFile, readTextFileSync, type TextFileError } from "../platform/text-file.ts";
+import { checkCredential } from "./credential.ts";
+import { pollPeriodically } from "./file-polling.ts";
+import { shownFileName } from "./key-text.ts";
+import { type Remedies, withoutOwnNote } from "./public-text.ts";
 
 /** Shortest accepted token, in characters. Shorter ones can be guessed. */
 const tokenMinLength = 16;

@@ -1,9 +1,9 @@
 /** Makes TLS accept an intermediate authority without its root. Vault and cert-manager often hand out only that one. */
 
 import type { X509Certificate } from "node:crypto";
-import { hasOpenSsl } from "../../api/js-runtime.js";
-import { pemOf } from "./pem.js";
-import type { Credentials } from "./security.js";
+import { hasOpenSsl } from "../../api/js-runtime.ts";
+import { pemOf } from "./pem.ts";
+import type { Credentials } from "./security.ts";
 
 /** An authority in the option `ca`. */
 export interface ListedAuthority {

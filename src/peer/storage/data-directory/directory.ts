@@ -9,21 +9,21 @@ import type {
   DirectoryProfile,
   PipeTaker,
   ProcessListener,
-} from "../../api/data-directory.js";
-import { HearsayError } from "../../api/errors.js";
-import type { StorageReport } from "../../api/events/storage-event.js";
-import type { MapFolder, MapFolderUser } from "../../api/maps/map-folder.js";
-import { fileTrouble } from "../file-trouble.js";
-import type { ProcessEntry } from "./entries.js";
-import { createOnce, directoryError, isDataDirectory, layoutOf, prepareDirectory } from "./layout.js";
-import { Listing } from "./listing.js";
-import { isHolderName, passLock, readLock } from "./lock.js";
-import { MapFiles } from "./map-files.js";
-import { Newcomers } from "./newcomers.js";
-import type { ProcessList } from "./processes.js";
-import type { ProfileKeeper } from "./profile.js";
-import { readRetiring, writeRetiring } from "./retiring.js";
-import { socketNameOf } from "./sockets.js";
+} from "../../api/data-directory.ts";
+import { HearsayError } from "../../api/errors.ts";
+import type { StorageReport } from "../../api/events/storage-event.ts";
+import type { MapFolder, MapFolderUser } from "../../api/maps/map-folder.ts";
+import { fileTrouble } from "../file-trouble.ts";
+import type { ProcessEntry } from "./entries.ts";
+import { createOnce, directoryError, isDataDirectory, layoutOf, prepareDirectory } from "./layout.ts";
+import { Listing } from "./listing.ts";
+import { isHolderName, passLock, readLock } from "./lock.ts";
+import { MapFiles } from "./map-files.ts";
+import { Newcomers } from "./newcomers.ts";
+import type { ProcessList } from "./processes.ts";
+import type { ProfileKeeper } from "./profile.ts";
+import { readRetiring, writeRetiring } from "./retiring.ts";
+import { socketNameOf } from "./sockets.ts";
 
 /**
  * The directory is polled at this interval, because file systems can't be watched reliably. Nothing that a check finds

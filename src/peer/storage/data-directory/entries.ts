@@ -6,9 +6,9 @@
  */
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseWireAddress } from "../../../protocol/core/model/address.js";
-import { type Contact, parsePeerId } from "../../../protocol/core/model/identity.js";
-import { removeIfPossible } from "./layout.js";
+import { parseWireAddress } from "../../../protocol/core/model/address.ts";
+import { type Contact, parsePeerId } from "../../../protocol/core/model/identity.ts";
+import { removeIfPossible } from "./layout.ts";
 
 /** What a process tells the others of itself. */
 export interface ProcessEntry extends Contact {

@@ -4,12 +4,12 @@ import { randomUUID } from "node:crypto";
 import { existsSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { link } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { HearsayError } from "../../api/errors.js";
-import { readTextFile } from "../../net/platform/text-file.js";
-import { fileTrouble } from "../file-trouble.js";
-import { createFolder, writeWhole } from "../whole-file.js";
-import { gitIgnore, ignoreStores } from "./git-ignore.js";
-import { UnfitFolderError } from "./unfit-folder.js";
+import { HearsayError } from "../../api/errors.ts";
+import { readTextFile } from "../../net/platform/text-file.ts";
+import { fileTrouble } from "../file-trouble.ts";
+import { createFolder, writeWhole } from "../whole-file.ts";
+import { gitIgnore, ignoreStores } from "./git-ignore.ts";
+import { UnfitFolderError } from "./unfit-folder.ts";
 
 const format = 1;
 

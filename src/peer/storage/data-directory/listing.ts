@@ -1,11 +1,11 @@
 /** The files by which others find this process: its socket, its heartbeat and its entry. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { StorageReport } from "../../api/events/storage-event.js";
-import { entryFileOf, hiddenNameOf, type ProcessEntry, writeEntry } from "./entries.js";
-import { heartbeatIntervalMs, renewHeartbeat, startHeartbeat } from "./heartbeat.js";
-import type { ProcessList } from "./processes.js";
-import { ProcessSocket, type SocketOwner, socketNameOf } from "./sockets.js";
+import type { StorageReport } from "../../api/events/storage-event.ts";
+import { entryFileOf, hiddenNameOf, type ProcessEntry, writeEntry } from "./entries.ts";
+import { heartbeatIntervalMs, renewHeartbeat, startHeartbeat } from "./heartbeat.ts";
+import type { ProcessList } from "./processes.ts";
+import { ProcessSocket, type SocketOwner, socketNameOf } from "./sockets.ts";
 
 /** One listing of this process. If the directory is deleted, the process needs a new one. */
 export class Listing {

@@ -9,9 +9,9 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DirectoryLock } from "../../api/data-directory.js";
-import { removeFile } from "../remove-file.js";
-import { removeIfPossible } from "./layout.js";
+import type { DirectoryLock } from "../../api/data-directory.ts";
+import { removeFile } from "../remove-file.ts";
+import { removeIfPossible } from "./layout.ts";
 
 const free = "free";
 const lockName = /^([0-9a-f]{16})\.(.*)$/s;

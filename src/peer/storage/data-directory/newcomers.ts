@@ -7,8 +7,8 @@
  * broken during a stall. A process that does not stall never pauses.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ProcessEntry } from "./entries.js";
-import type { ProcessList } from "./processes.js";
+import type { ProcessEntry } from "./entries.ts";
+import type { ProcessList } from "./processes.ts";
 
 /** A process counts as busy for this long after a stall. */
 const busyMs = 10_000;

@@ -3,15 +3,15 @@ import { readdirSync, statSync } from "node:fs";
 import { uptime } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PipeTaker, ProcessListener } from "../../api/data-directory.js";
-import { isolated } from "../../net/platform/async-context.js";
-import { machineId } from "../../net/platform/machine.js";
-import { realPathOf } from "../real-path.js";
-import { entryFileOf, hiddenNameOf, listProcesses, type ProcessEntry, readEntry } from "./entries.js";
-import { heartbeatFileOf, heartbeatIntervalMs, lastHeartbeatOf, silenceMsOf } from "./heartbeat.js";
-import { layoutOf, removeIfPossible } from "./layout.js";
-import { pipeOver } from "./socket-pipe.js";
-import { connectTo, type SocketEnd, socketNameOf } from "./sockets.js";
+import type { PipeTaker, ProcessListener } from "../../api/data-directory.ts";
+import { isolated } from "../../net/platform/async-context.ts";
+import { machineId } from "../../net/platform/machine.ts";
+import { realPathOf } from "../real-path.ts";
+import { entryFileOf, hiddenNameOf, listProcesses, type ProcessEntry, readEntry } from "./entries.ts";
+import { heartbeatFileOf, heartbeatIntervalMs, lastHeartbeatOf, silenceMsOf } from "./heartbeat.ts";
+import { layoutOf, removeIfPossible } from "./layout.ts";
+import { pipeOver } from "./socket-pipe.ts";
+import { connectTo, type SocketEnd, socketNameOf } from "./sockets.ts";
 
 /** A process creates its socket just before its entry, so a socket this old without an entry is an orphan. */
 const orphanedMs = 60_000;

@@ -8,10 +8,10 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync, utimesSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
-import { type DirectoryProfile, isSameProfile } from "../../api/data-directory.js";
-import { isServiceName, servicesMax, withService } from "../../api/service.js";
-import { createFolder, writeWhole } from "../whole-file.js";
-import { createOnce, layoutOf, mustOwn, removeIfPossible } from "./layout.js";
+import { type DirectoryProfile, isSameProfile } from "../../api/data-directory.ts";
+import { isServiceName, servicesMax, withService } from "../../api/service.ts";
+import { createFolder, writeWhole } from "../whole-file.ts";
+import { createOnce, layoutOf, mustOwn, removeIfPossible } from "./layout.ts";
 
 const createdFile = "created";
 const serviceFile = /^service-[0-9a-f]{16}$/;

@@ -4,8 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { createFolder, removeFile } from "../whole-file.js";
-import { createOnce, layoutOf } from "./layout.js";
+import { createFolder, removeFile } from "../whole-file.ts";
+import { createOnce, layoutOf } from "./layout.ts";
 
 const pathIn = (directory: string): string => join(layoutOf(directory).profile, "retiring");
 

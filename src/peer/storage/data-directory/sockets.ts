@@ -10,11 +10,11 @@ import { createHash, randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, symlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
-import type { PipeTaker } from "../../api/data-directory.js";
-import { mayReadProc } from "../../api/js-runtime.js";
-import type { Bytes } from "../../api/messages/payload.js";
-import { explainRefusal, removeIfPossible } from "./layout.js";
-import { pipeOver } from "./socket-pipe.js";
+import type { PipeTaker } from "../../api/data-directory.ts";
+import { mayReadProc } from "../../api/js-runtime.ts";
+import type { Bytes } from "../../api/messages/payload.ts";
+import { explainRefusal, removeIfPossible } from "./layout.ts";
+import { pipeOver } from "./socket-pipe.ts";
 
 /** The path of a socket has at most 103 bytes on macOS, and a longer one is cut off without an error. */
 const pathMaxBytes = 100;

@@ -1,5 +1,5 @@
 /** Explains why a folder that takes plain files can't be a data directory. */
-import { fileTrouble } from "../file-trouble.js";
+import { fileTrouble } from "../file-trouble.ts";
 
 /** What to do about an {@link UnfitFolderError}. */
 export const unfitRemedy = "use a local disk or a volume, and with Docker Desktop a named volume";

@@ -7,8 +7,8 @@
  * few ids are left, they exchange a digest per id (`versions`), and then the data that differs.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
+import type { ComponentContext } from "../component.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
 import {
   type Ask,
   listMax,
@@ -18,12 +18,12 @@ import {
   type Sums,
   setNames,
   type VersionsOf,
-} from "../model/message.js";
-import { nearly } from "../random.js";
-import { IdleDetector } from "../timing/idle-detector.js";
-import type { Timer } from "../timing/timers.js";
-import { longAgo } from "../timing/timers.js";
-import type { Digest, DigestSource } from "./digest-index.js";
+} from "../model/message.ts";
+import { nearly } from "../random.ts";
+import { IdleDetector } from "../timing/idle-detector.ts";
+import type { Timer } from "../timing/timers.ts";
+import { longAgo } from "../timing/timers.ts";
+import type { Digest, DigestSource } from "./digest-index.ts";
 
 /** A set that anti-entropy keeps equal between neighbors. */
 export interface ReplicatedSet {

@@ -10,9 +10,9 @@
  * one, and hide a difference from its own neighbors.
  */
 
-import type { PeerId } from "../model/identity.js";
-import type { PrefixSums } from "../model/message.js";
-import type { Writable } from "../writable.js";
+import type { PeerId } from "../model/identity.ts";
+import type { PrefixSums } from "../model/message.ts";
+import type { Writable } from "../writable.ts";
 
 /** 64 bits, as two unsigned 32-bit numbers. */
 export interface Digest {

@@ -8,9 +8,9 @@
  * The wait for a silent neighbor ends with its link, never with a timer.
  */
 
-import type { Neighbor } from "../model/identity.js";
-import type { Timer, TimerName, Timers } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
+import type { Neighbor } from "../model/identity.ts";
+import type { Timer, TimerName, Timers } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
 
 /**
  * Time between two checks. A busy peer sends its distance only then, because each update costs a frame on every link.

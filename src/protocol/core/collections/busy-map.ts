@@ -1,4 +1,4 @@
-import type { Writable } from "../writable.js";
+import type { Writable } from "../writable.ts";
 
 /**
  * A map whose entries come and go thousands of times a second.

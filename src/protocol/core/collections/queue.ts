@@ -1,5 +1,5 @@
 /** A first-in, first-out queue in a ring buffer. `Array.shift` copies a long array at each call. */
-import type { Writable } from "../writable.js";
+import type { Writable } from "../writable.ts";
 
 /** Capacities are powers of two, so that an index wraps with a mask. */
 const capacityMin = 4;

@@ -3,8 +3,8 @@
  * number of ranges only. So a claim of 2⁵³ messages costs no more than a claim of two.
  */
 
-import type { Ranges } from "../model/message.js";
-import type { Writable } from "../writable.js";
+import type { Ranges } from "../model/message.ts";
+import type { Writable } from "../writable.ts";
 
 /** The most ranges in one {@link Ranges} on the wire. */
 export const rangesMax = 256;

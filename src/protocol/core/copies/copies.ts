@@ -6,21 +6,21 @@
  * A copy needs an alarm (`loss-alarm.ts`), room in the budget (`copy-budget.ts`), and a process that keeps up.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { History } from "../history/history.js";
-import { repairOf } from "../history/repair-sender.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { Batch, MessageId } from "../model/batch.js";
-import type { Neighbor } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import type { CopyControl } from "../model/message.js";
-import type { CopyRules } from "../plumtree/plumtree.js";
-import { sample } from "../random.js";
-import { lateMinMs } from "../session/loss-detector.js";
-import type { CallCopies, NudgedSession } from "../session/nudger.js";
-import type { SessionContext } from "../session/session.js";
-import { CopyBudget } from "./copy-budget.js";
-import { LossAlarm } from "./loss-alarm.js";
+import type { ComponentContext } from "../component.ts";
+import type { History } from "../history/history.ts";
+import { repairOf } from "../history/repair-sender.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { Batch, MessageId } from "../model/batch.ts";
+import type { Neighbor } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import type { CopyControl } from "../model/message.ts";
+import type { CopyRules } from "../plumtree/plumtree.ts";
+import { sample } from "../random.ts";
+import { lateMinMs } from "../session/loss-detector.ts";
+import type { CallCopies, NudgedSession } from "../session/nudger.ts";
+import type { SessionContext } from "../session/session.ts";
+import { CopyBudget } from "./copy-budget.ts";
+import { LossAlarm } from "./loss-alarm.ts";
 
 /** Limit for the payload of a copy. More takes several packets, which reveal each other's loss. */
 const payloadMaxBytes = 4_096;

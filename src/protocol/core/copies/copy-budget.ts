@@ -16,15 +16,15 @@
  * Otherwise it is *silent*, and is repeated. A very long queue is silent too, so only two repeats follow in a row.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import { isSameHost } from "../model/address.js";
-import type { Contact } from "../model/identity.js";
-import { lateMinMs } from "../session/loss-detector.js";
-import { backoffMs } from "../timing/backoff.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { longAgo, type Timer } from "../timing/timers.js";
+import type { ComponentContext } from "../component.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import { isSameHost } from "../model/address.ts";
+import type { Contact } from "../model/identity.ts";
+import { lateMinMs } from "../session/loss-detector.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { longAgo, type Timer } from "../timing/timers.ts";
 
 /** How a sample is taken. */
 interface Step {

@@ -3,11 +3,11 @@
  * the sender tells them in an *alarm*.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import type { Alarm } from "../model/message.js";
-import { longAgo } from "../timing/timers.js";
+import type { ComponentContext } from "../component.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import type { Alarm } from "../model/message.ts";
+import { longAgo } from "../timing/timers.ts";
 
 /** How long an alarm lasts. Copies don't hide a loss from its detection, so a lasting loss renews the alarm. */
 const lastsMs = 30_000;

@@ -7,10 +7,10 @@
  * direct neighbors.
  */
 
-import { InitialSync, type Progress, type SyncRules } from "../anti-entropy/initial-sync.js";
-import type { ComponentContext } from "../component.js";
-import type { Neighbor } from "../model/identity.js";
-import { never } from "../timing/timers.js";
+import { InitialSync, type Progress, type SyncRules } from "../anti-entropy/initial-sync.ts";
+import type { ComponentContext } from "../component.ts";
+import type { Neighbor } from "../model/identity.ts";
+import { never } from "../timing/timers.ts";
 
 const rules: SyncRules = { timer: "check-join", distanceMin: 0, distanceMax: 1, searchMinMs: 0, searchMaxMs: never };
 /** A neighbor whose process is younger than this may still be joining itself, and know only part of the member list. */

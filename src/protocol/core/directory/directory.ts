@@ -7,15 +7,15 @@
  * forwards accusations and stores the verdict. A peer that leaves announces it, and never counts as dead.
  */
 
-import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
-import { type Digest, type DigestIndex, noDigests } from "../anti-entropy/digest-index.js";
-import type { ComponentContext, ComponentSelf } from "../component.js";
-import type { PeerConfig } from "../config.js";
-import { isConfirmed, isSettledAsGone } from "../failure/accuser-quorum.js";
-import { accusersMax, isAbout, outweighs, type SuspicionEvent, saysUnresponsive } from "../failure/suspicion.js";
-import type { Address } from "../model/address.js";
-import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import type { News } from "../model/message.js";
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.ts";
+import { type Digest, type DigestIndex, noDigests } from "../anti-entropy/digest-index.ts";
+import type { ComponentContext, ComponentSelf } from "../component.ts";
+import type { PeerConfig } from "../config.ts";
+import { isConfirmed, isSettledAsGone } from "../failure/accuser-quorum.ts";
+import { accusersMax, isAbout, outweighs, type SuspicionEvent, saysUnresponsive } from "../failure/suspicion.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact, Neighbor, PeerId } from "../model/identity.ts";
+import type { News } from "../model/message.ts";
 import {
   type Accusation,
   canBeOutdone,
@@ -23,15 +23,15 @@ import {
   type PeerProfile,
   type PeerRecord,
   type Tags,
-} from "../model/record.js";
-import { withoutPause, withPause, withRelays } from "../model/reserved-tags.js";
-import type { Signatures, Statement } from "../model/signatures.js";
-import type { IdleDetector } from "../timing/idle-detector.js";
-import { DirectoryGossip, type RecordKind } from "./gossip.js";
-import { JoinRateLimiter } from "./join-rate-limiter.js";
-import { OwnRecord } from "./own-record.js";
-import { type PartitionEvent, Partitions } from "./partitions.js";
-import { type Changed, type ChangeType, DirectoryTable } from "./table.js";
+} from "../model/record.ts";
+import { withoutPause, withPause, withRelays } from "../model/reserved-tags.ts";
+import type { Signatures, Statement } from "../model/signatures.ts";
+import type { IdleDetector } from "../timing/idle-detector.ts";
+import { DirectoryGossip, type RecordKind } from "./gossip.ts";
+import { JoinRateLimiter } from "./join-rate-limiter.ts";
+import { OwnRecord } from "./own-record.ts";
+import { type PartitionEvent, Partitions } from "./partitions.ts";
+import { type Changed, type ChangeType, DirectoryTable } from "./table.ts";
 
 /** Events of the member list. */
 export type DirectoryEvent =

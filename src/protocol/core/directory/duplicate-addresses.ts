@@ -7,15 +7,15 @@
  * because the last record of a dead process may arrive late, as after a partition.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { Address } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import type { PeerRecord } from "../model/record.js";
-import { isUndialable } from "../model/reserved-tags.js";
-import type { PeerEventOf } from "../peer-events.js";
-import { longAgo } from "../timing/timers.js";
-import type { DirectoryTable } from "./table.js";
+import { lruSet } from "../collections/lru.ts";
+import type { Address } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import type { PeerRecord } from "../model/record.ts";
+import { isUndialable } from "../model/reserved-tags.ts";
+import type { PeerEventOf } from "../peer-events.ts";
+import { longAgo } from "../timing/timers.ts";
+import type { DirectoryTable } from "./table.ts";
 
 /** What {@link DuplicateAddresses} reads from other components. */
 export interface DuplicateAddressSources {

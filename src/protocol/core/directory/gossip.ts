@@ -4,14 +4,14 @@
  * what is lost.
  */
 
-import type { ComponentContext } from "../component.js";
-import { isSurplus, saysGone } from "../failure/accuser-quorum.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { type Ended, listMax, type News } from "../model/message.js";
-import { type Accusation, isNewer, type PeerRecord, proofBytes, recordBytes } from "../model/record.js";
-import { Throttle } from "../timing/rate-limits.js";
-import type { Timer } from "../timing/timers.js";
-import type { DirectoryTable } from "./table.js";
+import type { ComponentContext } from "../component.ts";
+import { isSurplus, saysGone } from "../failure/accuser-quorum.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { type Ended, listMax, type News } from "../model/message.ts";
+import { type Accusation, isNewer, type PeerRecord, proofBytes, recordBytes } from "../model/record.ts";
+import { Throttle } from "../timing/rate-limits.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { DirectoryTable } from "./table.ts";
 
 /** Why a record is gossiped, which sets its priority. A refutation must beat a deadline, while a join can wait. */
 export type RecordKind = "join" | "change" | "refutation";

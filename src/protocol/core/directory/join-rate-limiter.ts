@@ -13,9 +13,9 @@
  * This only bounds the rate: of thousands of identities that an attacker invents, hundreds still enter the member list.
  */
 
-import type { Neighbor } from "../model/identity.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { longAgo } from "../timing/timers.js";
+import type { Neighbor } from "../model/identity.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { longAgo } from "../timing/timers.ts";
 
 /** The average number of new peers that a neighbor may add per second. */
 const perSecond = 20;

@@ -3,12 +3,12 @@
  * than any that was claimed for it.
  */
 
-import type { ComponentSelf } from "../component.js";
-import { type PeerProfile, type PeerRecord, profileOf } from "../model/record.js";
-import type { Signatures } from "../model/signatures.js";
-import type { Timer, Timers } from "../timing/timers.js";
-import { longAgo } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
+import type { ComponentSelf } from "../component.ts";
+import { type PeerProfile, type PeerRecord, profileOf } from "../model/record.ts";
+import type { Signatures } from "../model/signatures.ts";
+import type { Timer, Timers } from "../timing/timers.ts";
+import { longAgo } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
 const pauseMinMs = 100;

@@ -5,14 +5,14 @@
  * network busy until others take it for dead. So a token bucket limits the number of entries that are read.
  */
 
-import { partitionPoint } from "../collections/binary-search.js";
-import type { Address } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../model/message.js";
-import { emptyProfile, type PeerState, profileOf, recordBytes } from "../model/record.js";
-import { withDrainingTag, withRelays, withReservedTags, withTasksTag } from "../model/reserved-tags.js";
-import type { NeighborState } from "../peer-events.js";
-import { TokenBucket } from "../timing/rate-limits.js";
+import { partitionPoint } from "../collections/binary-search.ts";
+import type { Address } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import { type DirectoryEntry, type DirectoryPage, entryKey, pageMax } from "../model/message.ts";
+import { emptyProfile, type PeerState, profileOf, recordBytes } from "../model/record.ts";
+import { withDrainingTag, withRelays, withReservedTags, withTasksTag } from "../model/reserved-tags.ts";
+import type { NeighborState } from "../peer-events.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
 
 /** Entries read per second on average. This takes a few percent of one CPU core. */
 const entriesPerSecond = 1_000_000;

@@ -10,11 +10,11 @@
  * One link heals the partition, so this peer then dials a peer on the other side.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { Contact, PeerId } from "../model/identity.js";
-import type { IdleDetector } from "../timing/idle-detector.js";
-import type { Timer } from "../timing/timers.js";
-import type { DirectoryTable } from "./table.js";
+import type { ComponentContext } from "../component.ts";
+import type { Contact, PeerId } from "../model/identity.ts";
+import type { IdleDetector } from "../timing/idle-detector.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { DirectoryTable } from "./table.ts";
 
 /** A peer belongs to another part of the network. This peer must link to it. */
 export type PartitionEvent = { readonly type: "partition-found"; readonly contact: Contact };

@@ -1,13 +1,13 @@
 /** The member list as applications and member list queries see it: records, with this peer's own observations. */
-import type { ClassicSide } from "../classic.js";
-import type { HealthChecker } from "../failure/health-checker.js";
-import type { Keepalive } from "../links/keepalive.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Message } from "../model/message.js";
-import { type PeerRecord, type PeerState, profileOf } from "../model/record.js";
-import { applicationTags, isObserver, isUndialable, stableNameOf, zoneOf } from "../model/reserved-tags.js";
-import type { Directory } from "./directory.js";
-import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
+import type { ClassicSide } from "../classic.ts";
+import type { HealthChecker } from "../failure/health-checker.ts";
+import type { Keepalive } from "../links/keepalive.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { Message } from "../model/message.ts";
+import { type PeerRecord, type PeerState, profileOf } from "../model/record.ts";
+import { applicationTags, isObserver, isUndialable, stableNameOf, zoneOf } from "../model/reserved-tags.ts";
+import type { Directory } from "./directory.ts";
+import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.ts";
 
 interface Sources {
   readonly directory: Directory;

@@ -6,16 +6,16 @@
  * about the same time, no matter when each heard of it.
  */
 
-import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
-import type { DirectoryConfig } from "../config.js";
-import type { PeerId } from "../model/identity.js";
-import { type Members, mediumNetworkMax, type SizeOverride } from "../model/members.js";
-import type { Summary } from "../model/message.js";
-import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../model/record.js";
-import { applicationTags, isUndialable } from "../model/reserved-tags.js";
-import type { Timer, Timers } from "../timing/timers.js";
-import { longAgo } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
+import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.ts";
+import type { DirectoryConfig } from "../config.ts";
+import type { PeerId } from "../model/identity.ts";
+import { type Members, mediumNetworkMax, type SizeOverride } from "../model/members.ts";
+import type { Summary } from "../model/message.ts";
+import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../model/record.ts";
+import { applicationTags, isUndialable } from "../model/reserved-tags.ts";
+import type { Timer, Timers } from "../timing/timers.ts";
+import { longAgo } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";

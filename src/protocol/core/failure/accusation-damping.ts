@@ -1,9 +1,9 @@
 /** Defenses against false accusers, this peer included. */
 
-import { lruSet } from "../collections/lru.js";
-import type { PeerId } from "../model/identity.js";
-import { backoffMs } from "../timing/backoff.js";
-import { longAgo } from "../timing/timers.js";
+import { lruSet } from "../collections/lru.ts";
+import type { PeerId } from "../model/identity.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { longAgo } from "../timing/timers.ts";
 
 /**
  * After a false accusation, this peer accuses no peer of silence for this long. The time doubles with each further

@@ -3,13 +3,13 @@
  * many peers that could accuse, above all in a crash loop, so it needs only those.
  */
 
-import type { ComponentSelf } from "../component.js";
-import type { DirectoryConfig } from "../config.js";
-import type { PeerId } from "../model/identity.js";
-import { type Members, smallNetworkMax } from "../model/members.js";
-import type { Accusation, PeerRecord } from "../model/record.js";
-import { isUndialable, relaysOf } from "../model/reserved-tags.js";
-import type { UntestedPeers } from "./untested-peers.js";
+import type { ComponentSelf } from "../component.ts";
+import type { DirectoryConfig } from "../config.ts";
+import type { PeerId } from "../model/identity.ts";
+import { type Members, smallNetworkMax } from "../model/members.ts";
+import type { Accusation, PeerRecord } from "../model/record.ts";
+import { isUndialable, relaysOf } from "../model/reserved-tags.ts";
+import type { UntestedPeers } from "./untested-peers.ts";
 
 /** Accusers needed if they say that the process is gone. In a network of two, one is enough. */
 const goneAccusersMin = 2;

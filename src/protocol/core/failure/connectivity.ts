@@ -8,8 +8,8 @@
  * A seed on the same host also answers when that host is cut off, so this peer then takes itself for the last one.
  */
 
-import type { Keepalive } from "../links/keepalive.js";
-import { longAgo } from "../timing/timers.js";
+import type { Keepalive } from "../links/keepalive.ts";
+import { longAgo } from "../timing/timers.ts";
 
 /** A peer that receives nothing for this long counts as cut off: normally something arrives every second. */
 const unheardMs = 5_000;

@@ -6,7 +6,7 @@
  * Specification: docs/internals/protocol/directory.md#leaving-together
  */
 
-import { longAgo } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.ts";
 
 /** This many departures of neighbors in quick succession may have cut a peer off: most of the usual five. */
 const departuresMin = 3;

@@ -15,16 +15,16 @@
  * dead.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { ComponentContext } from "../component.js";
-import type { DirectoryConfig } from "../config.js";
-import type { Keepalive } from "../links/keepalive.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import type { PeerRecord } from "../model/record.js";
-import { maxPauseMsOf } from "../model/reserved-tags.js";
-import { backoffMs } from "../timing/backoff.js";
-import { saysUnresponsive } from "./suspicion.js";
+import { lruSet } from "../collections/lru.ts";
+import type { ComponentContext } from "../component.ts";
+import type { DirectoryConfig } from "../config.ts";
+import type { Keepalive } from "../links/keepalive.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import type { PeerRecord } from "../model/record.ts";
+import { maxPauseMsOf } from "../model/reserved-tags.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { saysUnresponsive } from "./suspicion.ts";
 
 /** A neighbor that was declared dead counts as alive again. */
 export interface FlapDampingEvent {

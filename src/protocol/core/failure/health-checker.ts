@@ -13,27 +13,27 @@
  * does not.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { ComponentContext } from "../component.js";
-import type { DirectoryConfig, PeerConfig } from "../config.js";
-import type { DownReason, LinkId } from "../effects.js";
-import { acceptMs, isChannel } from "../links/channel-mux.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import { type HelloSelf, isOfSameNetwork } from "../links/hello.js";
-import type { Keepalive } from "../links/keepalive.js";
-import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import type { Address } from "../model/address.js";
-import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import type { Message, Summary } from "../model/message.js";
-import type { Evidence, PeerRecord } from "../model/record.js";
-import { isUndialable, maxPauseMsOf } from "../model/reserved-tags.js";
-import { nearly, sample } from "../random.js";
-import { type IdleDetector, idleFactor } from "../timing/idle-detector.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { never, type Timer } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { type Suspicion, type SuspicionSources, suspicionMaxMs } from "./suspicion.js";
+import { lruSet } from "../collections/lru.ts";
+import type { ComponentContext } from "../component.ts";
+import type { DirectoryConfig, PeerConfig } from "../config.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import { acceptMs, isChannel } from "../links/channel-mux.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import { type HelloSelf, isOfSameNetwork } from "../links/hello.ts";
+import type { Keepalive } from "../links/keepalive.ts";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact, Neighbor, PeerId } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import type { Message, Summary } from "../model/message.ts";
+import type { Evidence, PeerRecord } from "../model/record.ts";
+import { isUndialable, maxPauseMsOf } from "../model/reserved-tags.ts";
+import { nearly, sample } from "../random.ts";
+import { type IdleDetector, idleFactor } from "../timing/idle-detector.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { never, type Timer } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { type Suspicion, type SuspicionSources, suspicionMaxMs } from "./suspicion.ts";
 
 /** A checked peer sent the digest of its member list. */
 export interface HealthCheckEvent {

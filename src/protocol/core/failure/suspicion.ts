@@ -13,21 +13,21 @@
  * very narrow link.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { ComponentContext, ComponentSelf } from "../component.js";
-import type { DirectoryConfig } from "../config.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import type { Keepalive } from "../links/keepalive.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import type { Accusation, Evidence, PeerRecord } from "../model/record.js";
-import { isUndialable, maxPauseMsOf } from "../model/reserved-tags.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import { AccusationDamping } from "./accusation-damping.js";
-import { AccuserQuorum, saysGone, silentAccusersMin } from "./accuser-quorum.js";
-import { Connectivity } from "./connectivity.js";
-import { Desertion } from "./desertion.js";
-import type { UntestedPeers } from "./untested-peers.js";
+import { lruSet } from "../collections/lru.ts";
+import type { ComponentContext, ComponentSelf } from "../component.ts";
+import type { DirectoryConfig } from "../config.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import type { Keepalive } from "../links/keepalive.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import type { Accusation, Evidence, PeerRecord } from "../model/record.ts";
+import { isUndialable, maxPauseMsOf } from "../model/reserved-tags.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import { AccusationDamping } from "./accusation-damping.ts";
+import { AccuserQuorum, saysGone, silentAccusersMin } from "./accuser-quorum.ts";
+import { Connectivity } from "./connectivity.ts";
+import { Desertion } from "./desertion.ts";
+import type { UntestedPeers } from "./untested-peers.ts";
 
 /** Events of {@link Suspicion}. */
 export type SuspicionEvent =

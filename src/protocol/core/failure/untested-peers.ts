@@ -1,8 +1,8 @@
 /** Tracks the peers that are new at their address. Such a peer may be behind a NAT, and not have found out yet. */
 
-import { lruSet } from "../collections/lru.js";
-import type { PeerId } from "../model/identity.js";
-import { longAgo } from "../timing/timers.js";
+import { lruSet } from "../collections/lru.ts";
+import type { PeerId } from "../model/identity.ts";
+import { longAgo } from "../timing/timers.ts";
 
 const rememberedMax = 4_096;
 

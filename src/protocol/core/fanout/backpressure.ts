@@ -1,7 +1,7 @@
-import type { BroadcastSender } from "../session/broadcast-sender.js";
-import { broadcastLimits } from "../session/lane.js";
-import type { LocalLoad } from "../timing/local-load.js";
-import { longAgo, type Timer } from "../timing/timers.js";
+import type { BroadcastSender } from "../session/broadcast-sender.ts";
+import { broadcastLimits } from "../session/lane.ts";
+import type { LocalLoad } from "../timing/local-load.ts";
+import { longAgo, type Timer } from "../timing/timers.ts";
 
 /** A subscriber counts as prompt while it acknowledges at least this often. */
 const ackIntervalMaxMs = 500;

@@ -1,6 +1,6 @@
-import type { OutboundBatch } from "../session/broadcast-sender.js";
-import type { LocalLoad } from "../timing/local-load.js";
-import type { Writable } from "../writable.js";
+import type { OutboundBatch } from "../session/broadcast-sender.ts";
+import type { LocalLoad } from "../timing/local-load.ts";
+import type { Writable } from "../writable.ts";
 
 /** The uplink counts as full if an ack takes this long while this many bytes are queued. */
 const lateAckMs = 500;

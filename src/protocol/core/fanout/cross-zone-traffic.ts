@@ -1,7 +1,7 @@
-import type { ByteCounter, LinkId } from "../effects.js";
-import type { PooledConnection } from "../links/connection.js";
-import { zoneOf } from "../model/reserved-tags.js";
-import type { SessionContext } from "../session/session.js";
+import type { ByteCounter, LinkId } from "../effects.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import { zoneOf } from "../model/reserved-tags.ts";
+import type { SessionContext } from "../session/session.ts";
 
 /**
  * Counts the bytes that this peer sends to peers of other zones, which cloud providers bill. The core does not know the

@@ -3,32 +3,32 @@
  * origin, so receivers normally do not relay, announce or verify the batch. Gossip repairs whatever this misses.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { PeerConfig } from "../config.js";
-import type { PooledConnection } from "../links/connection.js";
-import { isSameHost } from "../model/address.js";
-import type { Batch, EpochId } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import type { Hello, InventoryList, Want } from "../model/message.js";
-import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.js";
-import type { PeerProcess } from "../session/remote-process.js";
-import type { Session, SessionContext } from "../session/session.js";
-import type { SessionTable } from "../session/session-table.js";
-import { longAgo, type Timer } from "../timing/timers.js";
-import { bitsOf } from "../topics/topic-set.js";
-import { BandwidthEstimator } from "./bandwidth-estimator.js";
-import { CrossZoneTraffic } from "./cross-zone-traffic.js";
-import { type FanoutEvent, relayEventOf } from "./events.js";
-import { InterestRounds } from "./interest-rounds.js";
-import { PublishedTopics } from "./published-topics.js";
-import { FanoutReceiver } from "./receiver.js";
-import { type FanoutSources, RouteSelector } from "./route-selector.js";
-import { FanoutSender } from "./sender.js";
-import { StallMonitor } from "./stall-monitor.js";
-import { SubscriptionTimes } from "./subscription-times.js";
-import { ZoneForwarder } from "./zone-forwarder.js";
-import { ZoneRelays } from "./zone-relays.js";
+import type { ComponentContext } from "../component.ts";
+import type { PeerConfig } from "../config.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import { isSameHost } from "../model/address.ts";
+import type { Batch, EpochId } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import type { Hello, InventoryList, Want } from "../model/message.ts";
+import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.ts";
+import type { PeerProcess } from "../session/remote-process.ts";
+import type { Session, SessionContext } from "../session/session.ts";
+import type { SessionTable } from "../session/session-table.ts";
+import { longAgo, type Timer } from "../timing/timers.ts";
+import { bitsOf } from "../topics/topic-set.ts";
+import { BandwidthEstimator } from "./bandwidth-estimator.ts";
+import { CrossZoneTraffic } from "./cross-zone-traffic.ts";
+import { type FanoutEvent, relayEventOf } from "./events.ts";
+import { InterestRounds } from "./interest-rounds.ts";
+import { PublishedTopics } from "./published-topics.ts";
+import { FanoutReceiver } from "./receiver.ts";
+import { type FanoutSources, RouteSelector } from "./route-selector.ts";
+import { FanoutSender } from "./sender.ts";
+import { StallMonitor } from "./stall-monitor.ts";
+import { SubscriptionTimes } from "./subscription-times.ts";
+import { ZoneForwarder } from "./zone-forwarder.ts";
+import { ZoneRelays } from "./zone-relays.ts";
 
 /**
  * The entry point of direct fan-out. It connects these parts, and handles changes of subscriptions and membership:

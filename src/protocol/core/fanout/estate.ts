@@ -1,10 +1,10 @@
 /** What a closing peer may be the last to know: recent messages, and which peers have just left. */
 
-import { intersect } from "../collections/ranges.js";
-import type { EpochView, History } from "../history/history.js";
-import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
-import type { PeerId } from "../model/identity.js";
-import type { Want } from "../model/message.js";
+import { intersect } from "../collections/ranges.ts";
+import type { EpochView, History } from "../history/history.ts";
+import { type Batch, type EpochId, lastOfBatch } from "../model/batch.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Want } from "../model/message.ts";
 
 /** After this time, gossip has spread a batch or a departure, even if it had to be repaired. */
 export const spreadMs = 10_000;

@@ -1,9 +1,9 @@
-import type { Batch, MessageId } from "../model/batch.js";
-import type { PeerId } from "../model/identity.js";
-import type { Forward } from "../model/message.js";
-import type { Gap } from "../peer-events.js";
-import { fingerprintOf } from "../session/remote-process.js";
-import type { FanoutSenderEvent } from "./sender.js";
+import type { Batch, MessageId } from "../model/batch.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Forward } from "../model/message.ts";
+import type { Gap } from "../peer-events.ts";
+import { fingerprintOf } from "../session/remote-process.ts";
+import type { FanoutSenderEvent } from "./sender.ts";
 
 /** Events of direct fan-out. */
 export type FanoutEvent =

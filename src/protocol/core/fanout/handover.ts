@@ -6,18 +6,18 @@
  * the news of the departure. If the heir closes soon after, it hands over what it has inherited in the same way.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { Batch, EpochId } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { InventoryList } from "../model/message.js";
-import type { PeerRecord } from "../model/record.js";
-import { isObserver } from "../model/reserved-tags.js";
-import { queuedBytesOf } from "../session/broadcast-receiver.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { longAgo, type Timer } from "../timing/timers.js";
-import { drainingMark } from "../topics/topic-set.js";
-import { recentBatchesOf, spreadMs } from "./estate.js";
-import { type Estate, Heir, type HeirSources } from "./heir.js";
+import type { ComponentContext } from "../component.ts";
+import type { Batch, EpochId } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { InventoryList } from "../model/message.ts";
+import type { PeerRecord } from "../model/record.ts";
+import { isObserver } from "../model/reserved-tags.ts";
+import { queuedBytesOf } from "../session/broadcast-receiver.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { longAgo, type Timer } from "../timing/timers.ts";
+import { drainingMark } from "../topics/topic-set.ts";
+import { recentBatchesOf, spreadMs } from "./estate.ts";
+import { type Estate, Heir, type HeirSources } from "./heir.ts";
 
 /** How long a peer looks for an heir, unless {@link searchTrips} round trips take longer. */
 const searchMs = 1_000;

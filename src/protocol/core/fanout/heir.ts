@@ -1,16 +1,16 @@
-import { intersect, noRanges, subtract } from "../collections/ranges.js";
-import type { ComponentContext } from "../component.js";
-import type { Directory } from "../directory/directory.js";
-import type { Gaps } from "../history/gaps.js";
-import type { RepairSender } from "../history/repair-sender.js";
-import type { Batch, Content, EpochId } from "../model/batch.js";
-import type { Contact, Neighbor } from "../model/identity.js";
-import { epochKey, type InventoryList, type Want } from "../model/message.js";
-import type { Session } from "../session/session.js";
-import type { Sessions } from "../session/sessions.js";
-import { longAgo } from "../timing/timers.js";
-import type { DirectFanout } from "./direct-fanout.js";
-import { type EstateHistory, recentDepartures, recentMessages } from "./estate.js";
+import { intersect, noRanges, subtract } from "../collections/ranges.ts";
+import type { ComponentContext } from "../component.ts";
+import type { Directory } from "../directory/directory.ts";
+import type { Gaps } from "../history/gaps.ts";
+import type { RepairSender } from "../history/repair-sender.ts";
+import type { Batch, Content, EpochId } from "../model/batch.ts";
+import type { Contact, Neighbor } from "../model/identity.ts";
+import { epochKey, type InventoryList, type Want } from "../model/message.ts";
+import type { Session } from "../session/session.ts";
+import type { Sessions } from "../session/sessions.ts";
+import { longAgo } from "../timing/timers.ts";
+import type { DirectFanout } from "./direct-fanout.ts";
+import { type EstateHistory, recentDepartures, recentMessages } from "./estate.ts";
 
 /**
  * The direct message that asks "do you stay?". A closing peer refuses all direct messages, so the acknowledgement is

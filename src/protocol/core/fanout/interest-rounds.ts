@@ -1,8 +1,8 @@
-import type { Content } from "../model/batch.js";
-import type { Session } from "../session/session.js";
-import type { Sessions } from "../session/sessions.js";
-import { encodeSubject } from "../session/subject.js";
-import { never, type Timer } from "../timing/timers.js";
+import type { Content } from "../model/batch.ts";
+import type { Session } from "../session/session.ts";
+import type { Sessions } from "../session/sessions.ts";
+import { encodeSubject } from "../session/subject.ts";
+import { never, type Timer } from "../timing/timers.ts";
 
 interface Round {
   readonly version: number;

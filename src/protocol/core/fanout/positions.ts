@@ -8,9 +8,9 @@
  * Specification: docs/internals/protocol/broadcast.md#positions
  */
 
-import type { Direct } from "../model/message.js";
-import type { ReliableMessages } from "../session/reliable-sender.js";
-import { encodeSubject } from "../session/subject.js";
+import type { Direct } from "../model/message.ts";
+import type { ReliableMessages } from "../session/reliable-sender.ts";
+import { encodeSubject } from "../session/subject.ts";
 
 /** A subscriber's answer. */
 export interface Position {

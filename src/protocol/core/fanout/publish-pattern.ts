@@ -7,12 +7,12 @@
  * subscriber would lose messages. So a burst does not wait for connections to be opened gradually.
  */
 
-import { Queue } from "../collections/queue.js";
-import type { HistoryConfig } from "../config.js";
-import type { Batch, MessageId } from "../model/batch.js";
-import { queuedBytesOf } from "../session/broadcast-receiver.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { longAgo } from "../timing/timers.js";
+import { Queue } from "../collections/queue.ts";
+import type { HistoryConfig } from "../config.ts";
+import type { Batch, MessageId } from "../model/batch.ts";
+import { queuedBytesOf } from "../session/broadcast-receiver.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { longAgo } from "../timing/timers.ts";
 
 /**
  * How a peer publishes retained messages:

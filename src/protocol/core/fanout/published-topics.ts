@@ -6,10 +6,10 @@
  * knew of it. Only the subscriber can tell whether it should have received that: see `subscription-times.ts`.
  */
 
-import { type Batch, unretainedSeqMin } from "../model/batch.js";
-import type { Tally } from "../session/loss-reporter.js";
-import type { Session } from "../session/session.js";
-import type { Sessions } from "../session/sessions.js";
+import { type Batch, unretainedSeqMin } from "../model/batch.ts";
+import type { Tally } from "../session/loss-reporter.ts";
+import type { Session } from "../session/session.ts";
+import type { Sessions } from "../session/sessions.ts";
 
 /** Bounds memory: at this many topics, the older half is merged into one record without topic names. */
 const topicsMax = 1_024;

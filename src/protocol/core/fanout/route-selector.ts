@@ -11,19 +11,19 @@
  * Specification: docs/internals/protocol/broadcast.md#falling-back-to-a-tree
  */
 
-import type { PeerConfig } from "../config.js";
-import type { ByteCounter, LinkId } from "../effects.js";
-import type { Batch, EpochId, MessageId } from "../model/batch.js";
-import type { PeerId } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import { type Forward, listMax } from "../model/message.js";
-import { isObserver, zoneOf } from "../model/reserved-tags.js";
-import type { Session, SessionContext } from "../session/session.js";
-import type { SessionTable } from "../session/session-table.js";
-import type { Sessions } from "../session/sessions.js";
-import type { BandwidthEstimator } from "./bandwidth-estimator.js";
-import { PublishPattern } from "./publish-pattern.js";
-import type { ZoneRelays } from "./zone-relays.js";
+import type { PeerConfig } from "../config.ts";
+import type { ByteCounter, LinkId } from "../effects.ts";
+import type { Batch, EpochId, MessageId } from "../model/batch.ts";
+import type { PeerId } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import { type Forward, listMax } from "../model/message.ts";
+import { isObserver, zoneOf } from "../model/reserved-tags.ts";
+import type { Session, SessionContext } from "../session/session.ts";
+import type { SessionTable } from "../session/session-table.ts";
+import type { Sessions } from "../session/sessions.ts";
+import type { BandwidthEstimator } from "./bandwidth-estimator.ts";
+import { PublishPattern } from "./publish-pattern.ts";
+import type { ZoneRelays } from "./zone-relays.ts";
 
 /** How a retained batch reaches all peers by direct fan-out. */
 export interface FanoutRoute {

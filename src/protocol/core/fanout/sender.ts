@@ -1,20 +1,20 @@
-import type { ComponentContext } from "../component.js";
-import type { PeerConfig } from "../config.js";
-import { transferPauseMs } from "../links/connection.js";
-import type { Batch } from "../model/batch.js";
-import type { Forward } from "../model/message.js";
-import { isObserver } from "../model/reserved-tags.js";
-import { queuedBytesOf } from "../session/broadcast-receiver.js";
-import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.js";
-import type { RemoteProcess } from "../session/remote-process.js";
-import type { Session } from "../session/session.js";
-import type { Sessions } from "../session/sessions.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { Backpressure } from "./backpressure.js";
-import type { BandwidthEstimator } from "./bandwidth-estimator.js";
-import type { FanoutSources } from "./route-selector.js";
-import { TreeBackpressure } from "./tree-backpressure.js";
+import type { ComponentContext } from "../component.ts";
+import type { PeerConfig } from "../config.ts";
+import { transferPauseMs } from "../links/connection.ts";
+import type { Batch } from "../model/batch.ts";
+import type { Forward } from "../model/message.ts";
+import { isObserver } from "../model/reserved-tags.ts";
+import { queuedBytesOf } from "../session/broadcast-receiver.ts";
+import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.ts";
+import type { RemoteProcess } from "../session/remote-process.ts";
+import type { Session } from "../session/session.ts";
+import type { Sessions } from "../session/sessions.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { Backpressure } from "./backpressure.ts";
+import type { BandwidthEstimator } from "./bandwidth-estimator.ts";
+import type { FanoutSources } from "./route-selector.ts";
+import { TreeBackpressure } from "./tree-backpressure.ts";
 
 /** How long a retained batch is buffered for a peer that does not subscribe to it. */
 export const holdMs = 250;

@@ -1,18 +1,18 @@
-import type { ComponentContext } from "../component.js";
-import type { PeerConfig } from "../config.js";
-import { lastOfBatch } from "../model/batch.js";
-import { maxPauseMsOf } from "../model/reserved-tags.js";
-import { ackDelayMs } from "../session/broadcast-receiver.js";
-import type { Dialer } from "../session/dialer.js";
-import type { Session, SessionContext } from "../session/session.js";
-import type { SessionTable } from "../session/session-table.js";
-import { gridMs, type Sessions } from "../session/sessions.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import type { FanoutEvent } from "./events.js";
-import type { InterestRounds } from "./interest-rounds.js";
-import { encodePosition } from "./positions.js";
-import type { FanoutSender } from "./sender.js";
-import type { ZoneRelays } from "./zone-relays.js";
+import type { ComponentContext } from "../component.ts";
+import type { PeerConfig } from "../config.ts";
+import { lastOfBatch } from "../model/batch.ts";
+import { maxPauseMsOf } from "../model/reserved-tags.ts";
+import { ackDelayMs } from "../session/broadcast-receiver.ts";
+import type { Dialer } from "../session/dialer.ts";
+import type { Session, SessionContext } from "../session/session.ts";
+import type { SessionTable } from "../session/session-table.ts";
+import { gridMs, type Sessions } from "../session/sessions.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import type { FanoutEvent } from "./events.ts";
+import type { InterestRounds } from "./interest-rounds.ts";
+import { encodePosition } from "./positions.ts";
+import type { FanoutSender } from "./sender.ts";
+import type { ZoneRelays } from "./zone-relays.ts";
 
 /** If a publisher ends within this time after sending a batch, some receiver may have missed that batch. */
 const recentMs = 60_000;

@@ -6,11 +6,11 @@
  * was published just before `ready()` resolved, when delivery is not yet guaranteed. Reports contain ages, so clocks
  * need not agree. A delayed report makes messages seem newer, which never hides a loss.
  */
-import type { PeerId } from "../model/identity.js";
-import type { Gap } from "../peer-events.js";
-import type { Loss } from "../session/loss-report.js";
-import type { PeerProcess } from "../session/remote-process.js";
-import { longAgo, never } from "../timing/timers.js";
+import type { PeerId } from "../model/identity.ts";
+import type { Gap } from "../peer-events.ts";
+import type { Loss } from "../session/loss-report.ts";
+import type { PeerProcess } from "../session/remote-process.ts";
+import { longAgo, never } from "../timing/timers.ts";
 
 /**
  * Records when each current subscription began, and when each other peer last joined or returned.

@@ -1,17 +1,17 @@
-import { Queue } from "../collections/queue.js";
-import type { PeerConfig } from "../config.js";
-import { type Batch, lastOfBatch } from "../model/batch.js";
-import { queuedBytesOf } from "../session/broadcast-receiver.js";
-import { broadcastLimits } from "../session/lane.js";
-import type { Session } from "../session/session.js";
-import type { SessionTable } from "../session/session-table.js";
-import type { Sessions } from "../session/sessions.js";
-import type { LocalLoad } from "../timing/local-load.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { longAgo, type Timer } from "../timing/timers.js";
-import { silenceMaxMsOf } from "./backpressure.js";
-import { encodePosition, type Position } from "./positions.js";
-import { TreeSubscribers } from "./tree-subscribers.js";
+import { Queue } from "../collections/queue.ts";
+import type { PeerConfig } from "../config.ts";
+import { type Batch, lastOfBatch } from "../model/batch.ts";
+import { queuedBytesOf } from "../session/broadcast-receiver.ts";
+import { broadcastLimits } from "../session/lane.ts";
+import type { Session } from "../session/session.ts";
+import type { SessionTable } from "../session/session-table.ts";
+import type { Sessions } from "../session/sessions.ts";
+import type { LocalLoad } from "../timing/local-load.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { longAgo, type Timer } from "../timing/timers.ts";
+import { silenceMaxMsOf } from "./backpressure.ts";
+import { encodePosition, type Position } from "./positions.ts";
+import { TreeSubscribers } from "./tree-subscribers.ts";
 
 /**
  * The *window* is how far a subscriber may be behind. It fetches what it lacks from the history of other peers, so the

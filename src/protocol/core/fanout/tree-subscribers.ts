@@ -3,8 +3,8 @@
  * itself. So the subscribers that were reached along a tree are noted, and their sessions are told.
  */
 
-import type { PeerId } from "../model/identity.js";
-import type { Session, SessionContext } from "../session/session.js";
+import type { PeerId } from "../model/identity.ts";
+import type { Session, SessionContext } from "../session/session.ts";
 
 /** The last batch that a process may have subscribed to. */
 interface Subscription {

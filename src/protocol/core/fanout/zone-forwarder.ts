@@ -1,10 +1,10 @@
-import type { PooledConnection } from "../links/connection.js";
-import type { Straight } from "../model/message.js";
-import { zoneOf } from "../model/reserved-tags.js";
-import { queuedBytesOf } from "../session/broadcast-receiver.js";
-import { broadcastLimits, LaneQueue } from "../session/lane.js";
-import type { Session, SessionContext } from "../session/session.js";
-import type { Sessions } from "../session/sessions.js";
+import type { PooledConnection } from "../links/connection.ts";
+import type { Straight } from "../model/message.ts";
+import { zoneOf } from "../model/reserved-tags.ts";
+import { queuedBytesOf } from "../session/broadcast-receiver.ts";
+import { broadcastLimits, LaneQueue } from "../session/lane.ts";
+import type { Session, SessionContext } from "../session/session.ts";
+import type { Sessions } from "../session/sessions.ts";
 
 /** The batches that this relay passes on over one connection. */
 interface Outlet {

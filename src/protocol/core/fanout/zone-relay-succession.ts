@@ -6,11 +6,11 @@
  * backlog again, which such an uplink can least afford. Most of the rules below keep that rare.
  */
 
-import type { OutboundBatch } from "../session/broadcast-sender.js";
-import type { Session } from "../session/session.js";
-import { backoffMs } from "../timing/backoff.js";
-import type { LocalLoad } from "../timing/local-load.js";
-import { longAgo, never } from "../timing/timers.js";
+import type { OutboundBatch } from "../session/broadcast-sender.ts";
+import type { Session } from "../session/session.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import type { LocalLoad } from "../timing/local-load.ts";
+import { longAgo, never } from "../timing/timers.ts";
 
 /** An ack is late if it takes this much longer than the zone relay's fastest, plus the time for the upload. */
 const lateMarginMs = 50;

@@ -1,11 +1,11 @@
-import { isObserver, isUndialable, zoneOf } from "../model/reserved-tags.js";
-import type { OutboundBatch } from "../session/broadcast-sender.js";
-import type { Session, SessionContext } from "../session/session.js";
-import type { Sessions } from "../session/sessions.js";
-import type { ZonePath } from "../session/zone-path.js";
-import { backoffMs } from "../timing/backoff.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import { ZoneRelaySuccession } from "./zone-relay-succession.js";
+import { isObserver, isUndialable, zoneOf } from "../model/reserved-tags.ts";
+import type { OutboundBatch } from "../session/broadcast-sender.ts";
+import type { Session, SessionContext } from "../session/session.ts";
+import type { Sessions } from "../session/sessions.ts";
+import type { ZonePath } from "../session/zone-path.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import { ZoneRelaySuccession } from "./zone-relay-succession.ts";
 
 /** A path is in doubt if an ack that should come at once takes this long. */
 const doubtAfterMs = 400;

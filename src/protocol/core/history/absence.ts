@@ -6,10 +6,10 @@
  * reconnected. The loss is reported even if they published nothing, because a freeze looks like a partition.
  */
 
-import type { LinkConfig } from "../config.js";
-import type { EpochId } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { WatermarkList } from "../model/message.js";
+import type { LinkConfig } from "../config.ts";
+import type { EpochId } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { WatermarkList } from "../model/message.ts";
 
 /** A process that went out of reach, and when it last answered. */
 export interface LostTouch extends EpochId {

@@ -5,17 +5,17 @@
  * subscribers, has expired, or was reported as a gap.
  */
 
-import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
-import { lastOf, subtract } from "../collections/ranges.js";
-import type { ComponentContext } from "../component.js";
-import type { ReconcileConfig } from "../config.js";
-import type { EpochId, MessageId } from "../model/batch.js";
-import type { Neighbor } from "../model/identity.js";
-import { type CatchingUp, type EpochInventory, epochKey, type InventoryList, type Ranges } from "../model/message.js";
-import type { PeerEventOf } from "../peer-events.js";
-import type { HistorySources } from "./gaps.js";
-import type { Inventory } from "./inventory.js";
-import type { Sequencer } from "./sequencer.js";
+import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.ts";
+import { lastOf, subtract } from "../collections/ranges.ts";
+import type { ComponentContext } from "../component.ts";
+import type { ReconcileConfig } from "../config.ts";
+import type { EpochId, MessageId } from "../model/batch.ts";
+import type { Neighbor } from "../model/identity.ts";
+import { type CatchingUp, type EpochInventory, epochKey, type InventoryList, type Ranges } from "../model/message.ts";
+import type { PeerEventOf } from "../peer-events.ts";
+import type { HistorySources } from "./gaps.ts";
+import type { Inventory } from "./inventory.ts";
+import type { Sequencer } from "./sequencer.ts";
 
 /** The search for a peer with history is limited to eight hops, which span a network of 10,000 peers. */
 const rules: SyncRules = { timer: "check-catch-up", distanceMin: 0, distanceMax: 8, searchMinMs: 0, searchMaxMs };

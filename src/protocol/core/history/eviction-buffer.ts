@@ -4,10 +4,10 @@
  * messages of other publishers.
  */
 
-import { Queue } from "../collections/queue.js";
-import { intersect, noRanges, SequenceRanges } from "../collections/ranges.js";
-import { type Batch, lastOfBatch } from "../model/batch.js";
-import type { Ranges } from "../model/message.js";
+import { Queue } from "../collections/queue.ts";
+import { intersect, noRanges, SequenceRanges } from "../collections/ranges.ts";
+import { type Batch, lastOfBatch } from "../model/batch.ts";
+import type { Ranges } from "../model/message.ts";
 
 /** How long a batch stays, capacity permitting. By default, a neighbor that is slower than this is disconnected. */
 export const evictionGraceMs = 10_000;

@@ -1,9 +1,9 @@
-import type { ComponentContext } from "../component.js";
-import type { LinkConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { InventoryList } from "../model/message.js";
-import type { CatchUp, CatchUpTarget } from "./catch-up.js";
-import type { HistorySources } from "./gaps.js";
+import type { ComponentContext } from "../component.ts";
+import type { LinkConfig } from "../config.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { InventoryList } from "../model/message.ts";
+import type { CatchUp, CatchUpTarget } from "./catch-up.ts";
+import type { HistorySources } from "./gaps.ts";
 
 /** The timeout of the sync. It is long enough for a frozen neighbor to be declared dead. */
 const syncMaxMs = 5_000;

@@ -15,17 +15,17 @@
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */
 
-import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../collections/ranges.js";
-import type { ComponentContext } from "../component.js";
-import type { PeerConfig } from "../config.js";
-import type { EpochId, MessageId } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { type EpochInventory, epochKey, listMax, type Ranges } from "../model/message.js";
-import type { Gap } from "../peer-events.js";
-import type { Timer } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { type EpochView, gapOf, type History, holeCheckMs } from "./history.js";
-import type { RepairFetcher } from "./repair-fetcher.js";
+import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../collections/ranges.ts";
+import type { ComponentContext } from "../component.ts";
+import type { PeerConfig } from "../config.ts";
+import type { EpochId, MessageId } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { type EpochInventory, epochKey, listMax, type Ranges } from "../model/message.ts";
+import type { Gap } from "../peer-events.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { type EpochView, gapOf, type History, holeCheckMs } from "./history.ts";
+import type { RepairFetcher } from "./repair-fetcher.ts";
 
 /** Events about messages that will never arrive. */
 export type GapsEvent =

@@ -7,20 +7,20 @@
  * digests agree.
  */
 
-import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
-import { partitionPoint } from "../collections/binary-search.js";
-import { lruSet } from "../collections/lru.js";
-import { holesOf, intersect, lastOf, rangesMax, SequenceRanges, union } from "../collections/ranges.js";
-import type { HistoryConfig, HistoryLimits } from "../config.js";
-import { type Batch, lastOfBatch, type MessageId } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { epochKey, type Ranges } from "../model/message.js";
-import type { Gap } from "../peer-events.js";
-import { type Timer, Timers } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { EvictionBuffer, evictionGraceMs } from "./eviction-buffer.js";
-import { EvictionCursor } from "./eviction-cursor.js";
-import { TopicIndex } from "./topic-index.js";
+import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.ts";
+import { partitionPoint } from "../collections/binary-search.ts";
+import { lruSet } from "../collections/lru.ts";
+import { holesOf, intersect, lastOf, rangesMax, SequenceRanges, union } from "../collections/ranges.ts";
+import type { HistoryConfig, HistoryLimits } from "../config.ts";
+import { type Batch, lastOfBatch, type MessageId } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { epochKey, type Ranges } from "../model/message.ts";
+import type { Gap } from "../peer-events.ts";
+import { type Timer, Timers } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { EvictionBuffer, evictionGraceMs } from "./eviction-buffer.ts";
+import { EvictionCursor } from "./eviction-cursor.ts";
+import { TopicIndex } from "./topic-index.ts";
 
 /**
  * Where a batch came from:

@@ -3,15 +3,15 @@
  * to learn what they can fetch, and what is no longer available.
  */
 
-import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
-import { type DigestIndex, noDigests } from "../anti-entropy/digest-index.js";
-import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
-import type { ComponentContext } from "../component.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { type EpochInventory, type InventoryList, listMax } from "../model/message.js";
-import type { GapsEvent, HistorySources } from "./gaps.js";
-import type { History } from "./history.js";
-import { noTree } from "./repair-fetcher.js";
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.ts";
+import { type DigestIndex, noDigests } from "../anti-entropy/digest-index.ts";
+import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.ts";
+import type { ComponentContext } from "../component.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { type EpochInventory, type InventoryList, listMax } from "../model/message.ts";
+import type { GapsEvent, HistorySources } from "./gaps.ts";
+import type { History } from "./history.ts";
+import { noTree } from "./repair-fetcher.ts";
 
 /** A message that a neighbor lists may already be in flight to us, so wait this long before requesting it. */
 const waitMs = 300;

@@ -3,14 +3,14 @@
  * this peer waits first, and then asks one neighbor at a time.
  */
 
-import { holesOf, includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
-import { transferPauseMs } from "../links/connection.js";
-import type { Batch, EpochId, MessageId } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { epochKey, type Ranges } from "../model/message.js";
-import type { Timer } from "../timing/timers.js";
-import type { Timing } from "../timing/timing.js";
-import type { History } from "./history.js";
+import { holesOf, includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.ts";
+import { transferPauseMs } from "../links/connection.ts";
+import type { Batch, EpochId, MessageId } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { epochKey, type Ranges } from "../model/message.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { Timing } from "../timing/timing.ts";
+import type { History } from "./history.ts";
 
 /**
  * How long to wait for an announced batch before requesting it. The wait is shorter if neighbors are near. If batches

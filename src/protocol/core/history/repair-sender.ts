@@ -4,15 +4,15 @@
  * The uplink window paces them. A second window for each neighbor limits the signatures that it must verify at once.
  */
 
-import { intersect, noRanges, subtract, union } from "../collections/ranges.js";
-import type { ComponentContext } from "../component.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import { type Batch, lastOfBatch } from "../model/batch.js";
-import type { Neighbor } from "../model/identity.js";
-import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../model/message.js";
-import { noSignatures, type Signatures } from "../model/signatures.js";
-import type { Timer } from "../timing/timers.js";
-import type { History, Retained } from "./history.js";
+import { intersect, noRanges, subtract, union } from "../collections/ranges.ts";
+import type { ComponentContext } from "../component.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import { type Batch, lastOfBatch } from "../model/batch.ts";
+import type { Neighbor } from "../model/identity.ts";
+import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../model/message.ts";
+import { noSignatures, type Signatures } from "../model/signatures.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { History, Retained } from "./history.ts";
 
 /** Events of the repair sender. */
 export type RepairSenderEvent =

@@ -6,13 +6,13 @@
  * behind it are then released in slices that fit into the subscribers' buffers.
  */
 
-import type { HistoryConfig } from "../config.js";
-import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
-import type { PeerId } from "../model/identity.js";
-import { epochKey, type Ranges } from "../model/message.js";
-import type { Timer, Timers } from "../timing/timers.js";
-import { evictionGraceMs } from "./eviction-buffer.js";
-import type { EpochView, History, Retained } from "./history.js";
+import type { HistoryConfig } from "../config.ts";
+import { type Batch, type EpochId, lastOfBatch } from "../model/batch.ts";
+import type { PeerId } from "../model/identity.ts";
+import { epochKey, type Ranges } from "../model/message.ts";
+import type { Timer, Timers } from "../timing/timers.ts";
+import { evictionGraceMs } from "./eviction-buffer.ts";
+import type { EpochView, History, Retained } from "./history.ts";
 
 /** Callbacks of a {@link Sequencer}. */
 export interface SequencerOwner {

@@ -1,6 +1,6 @@
 /** Finds retained batches by topic, so that a subscription does not pay for the history of other topics. */
 
-import { partitionPoint } from "../collections/binary-search.js";
+import { partitionPoint } from "../collections/binary-search.ts";
 
 /** A page of sorted topics is split above this length. */
 const pageMax = 512;

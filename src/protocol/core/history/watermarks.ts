@@ -8,17 +8,17 @@
  * Watermarks are unsigned and could be forged, so they only cause `gap` events, and never mark messages as seen.
  */
 
-import { lastOf } from "../collections/ranges.js";
-import type { ComponentContext } from "../component.js";
-import type { PeerConfig } from "../config.js";
-import { lastOfBatch } from "../model/batch.js";
-import type { Neighbor } from "../model/identity.js";
-import { epochKey, listMax, type Watermark, type WatermarkList } from "../model/message.js";
-import type { PeerSelf } from "../peer-events.js";
-import type { Timer } from "../timing/timers.js";
-import { Absence } from "./absence.js";
-import type { HistorySources } from "./gaps.js";
-import type { Retained } from "./history.js";
+import { lastOf } from "../collections/ranges.ts";
+import type { ComponentContext } from "../component.ts";
+import type { PeerConfig } from "../config.ts";
+import { lastOfBatch } from "../model/batch.ts";
+import type { Neighbor } from "../model/identity.ts";
+import { epochKey, listMax, type Watermark, type WatermarkList } from "../model/message.ts";
+import type { PeerSelf } from "../peer-events.ts";
+import type { Timer } from "../timing/timers.ts";
+import { Absence } from "./absence.ts";
+import type { HistorySources } from "./gaps.ts";
+import type { Retained } from "./history.ts";
 
 /**
  * Limit for stored watermarks. It far exceeds what a new neighbor is sent, so an evicted one is not relearned as new.

@@ -1,11 +1,11 @@
-import type { DownReason, LinkId } from "../effects.js";
-import type { Address } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import type { Channel } from "../model/message.js";
-import type { Timer } from "../timing/timers.js";
-import type { Timing } from "../timing/timing.js";
-import type { Connection } from "./connection.js";
-import type { LinkOwner } from "./link-owner.js";
+import type { DownReason, LinkId } from "../effects.ts";
+import type { Address } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Channel } from "../model/message.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { Timing } from "../timing/timing.ts";
+import type { Connection } from "./connection.ts";
+import type { LinkOwner } from "./link-owner.ts";
 
 /** The destination of a dial. */
 export interface Target {

@@ -1,11 +1,11 @@
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
-import type { Address } from "../model/address.js";
-import type { Contact, PeerId } from "../model/identity.js";
-import { type Hello, type Message, seedCapability } from "../model/message.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { type HelloSelf, helloOf, isOfSameNetwork } from "./hello.js";
-import { type Exchange, PendingExchanges } from "./pending-exchanges.js";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact, PeerId } from "../model/identity.ts";
+import { type Hello, type Message, seedCapability } from "../model/message.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { type HelloSelf, helloOf, isOfSameNetwork } from "./hello.ts";
+import { type Exchange, PendingExchanges } from "./pending-exchanges.ts";
 
 /** Long enough for TCP to recover from two lost packets. */
 const timeoutMs = 3_000;

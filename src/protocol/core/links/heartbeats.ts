@@ -6,13 +6,13 @@
  *
  * Specification: docs/internals/protocol/connections.md, "Turns".
  */
-import type { ComponentContext } from "../component.js";
-import type { LinkConfig } from "../config.js";
-import type { Neighbor } from "../model/identity.js";
-import type { Heartbeat, Probe } from "../model/message.js";
-import { longAgo, never } from "../timing/timers.js";
-import type { ProbeTurns } from "./probe-turns.js";
-import { isBusy, type Watched } from "./watched-neighbor.js";
+import type { ComponentContext } from "../component.ts";
+import type { LinkConfig } from "../config.ts";
+import type { Neighbor } from "../model/identity.ts";
+import type { Heartbeat, Probe } from "../model/message.ts";
+import { longAgo, never } from "../timing/timers.ts";
+import type { ProbeTurns } from "./probe-turns.ts";
+import { isBusy, type Watched } from "./watched-neighbor.ts";
 
 /** Heartbeats measure no round trip, so a probe turn includes a probe once the last ack is this many rounds old. */
 const measuredRounds = 7.5;

@@ -1,7 +1,7 @@
-import type { DirectoryConfig } from "../config.js";
-import { capabilitiesOf } from "../model/capabilities.js";
-import type { Hello } from "../model/message.js";
-import type { PeerSelf } from "../peer-events.js";
+import type { DirectoryConfig } from "../config.ts";
+import { capabilitiesOf } from "../model/capabilities.ts";
+import type { Hello } from "../model/message.ts";
+import type { PeerSelf } from "../peer-events.ts";
 
 /** The version of the protocol that this code speaks. */
 export const nativeVersion = 1;

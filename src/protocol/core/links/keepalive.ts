@@ -1,15 +1,15 @@
-import type { ComponentContext } from "../component.js";
-import type { LinkConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Ack, Heartbeat, Probe } from "../model/message.js";
-import type { NeighborState } from "../peer-events.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { Heartbeats, type TurnMissedEvent } from "./heartbeats.js";
-import { noncesMax } from "./probe-nonces.js";
-import { ProbeTurns, roundIntervals } from "./probe-turns.js";
-import { type ConfirmedSilentEvent, RoundRobinProbes } from "./round-robin-probes.js";
-import { busyArrivals, isBusy, isCongested, isUnresponsive, newWatched, type Watched } from "./watched-neighbor.js";
+import type { ComponentContext } from "../component.ts";
+import type { LinkConfig } from "../config.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { Ack, Heartbeat, Probe } from "../model/message.ts";
+import type { NeighborState } from "../peer-events.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { Heartbeats, type TurnMissedEvent } from "./heartbeats.ts";
+import { noncesMax } from "./probe-nonces.ts";
+import { ProbeTurns, roundIntervals } from "./probe-turns.ts";
+import { type ConfirmedSilentEvent, RoundRobinProbes } from "./round-robin-probes.ts";
+import { busyArrivals, isBusy, isCongested, isUnresponsive, newWatched, type Watched } from "./watched-neighbor.ts";
 
 /** Neighbors whose probe is due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;

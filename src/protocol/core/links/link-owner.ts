@@ -1,8 +1,8 @@
-import type { Core, LinkId } from "../effects.js";
-import type { Address } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import type { Hello, Message } from "../model/message.js";
-import type { PooledConnection } from "./connection.js";
+import type { Core, LinkId } from "../effects.ts";
+import type { Address } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Hello, Message } from "../model/message.ts";
+import type { PooledConnection } from "./connection.ts";
 
 /**
  * Receives the events of the connection pool. Only {@link requestReverseDial} is reentrant: no other event is delivered

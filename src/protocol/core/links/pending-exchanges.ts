@@ -1,9 +1,9 @@
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
-import type { Address } from "../model/address.js";
-import type { Message } from "../model/message.js";
-import { never, type Timer, type TimerName } from "../timing/timers.js";
-import { type HelloSelf, helloOf } from "./hello.js";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import type { Address } from "../model/address.ts";
+import type { Message } from "../model/message.ts";
+import { never, type Timer, type TimerName } from "../timing/timers.ts";
+import { type HelloSelf, helloOf } from "./hello.ts";
 
 /** The progress of one exchange. */
 export interface Exchange {

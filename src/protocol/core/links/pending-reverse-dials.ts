@@ -1,6 +1,6 @@
-import type { LinkId } from "../effects.js";
-import type { PeerId } from "../model/identity.js";
-import type { Target } from "./channel-mux.js";
+import type { LinkId } from "../effects.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Target } from "./channel-mux.ts";
 
 /**
  * The links to peers that cannot be dialed. Each waits for its peer to connect to us, which `nat/reverse-dials.ts` asks

@@ -1,8 +1,8 @@
-import type { ComponentContext } from "../component.js";
-import type { LinkConfig } from "../config.js";
-import type { Neighbor } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import { longAgo, never } from "../timing/timers.js";
+import type { ComponentContext } from "../component.ts";
+import type { LinkConfig } from "../config.ts";
+import type { Neighbor } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import { longAgo, never } from "../timing/timers.ts";
 
 /** What a peer sends in its probe turns; `off` if it takes none, and probes every silent link. */
 export type TurnMode = "off" | "heartbeats" | "probes";

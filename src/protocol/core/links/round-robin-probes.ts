@@ -10,14 +10,14 @@
  *
  * Specification: docs/internals/protocol/connections.md, "Turns".
  */
-import type { ComponentContext } from "../component.js";
-import type { LinkConfig } from "../config.js";
-import type { Neighbor } from "../model/identity.js";
-import type { Probe } from "../model/message.js";
-import { longAgo } from "../timing/timers.js";
-import { isRoundRobinNonce } from "./probe-nonces.js";
-import type { ProbeTurns } from "./probe-turns.js";
-import type { Watched } from "./watched-neighbor.js";
+import type { ComponentContext } from "../component.ts";
+import type { LinkConfig } from "../config.ts";
+import type { Neighbor } from "../model/identity.ts";
+import type { Probe } from "../model/message.ts";
+import { longAgo } from "../timing/timers.ts";
+import { isRoundRobinNonce } from "./probe-nonces.ts";
+import type { ProbeTurns } from "./probe-turns.ts";
+import type { Watched } from "./watched-neighbor.ts";
 
 /** A probe was not answered in time, and another peer's check has failed too. */
 export interface ConfirmedSilentEvent {

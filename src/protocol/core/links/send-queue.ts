@@ -5,15 +5,15 @@
  * The receiver acknowledges each fragment. After enough unfragmented frames, an empty fragment requests an ack.
  */
 
-import { Queue } from "../collections/queue.js";
-import type { Effects, LinkId } from "../effects.js";
-import type { Batch } from "../model/batch.js";
-import type { Copy, Entries, Message, Straight } from "../model/message.js";
-import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
-import { packetBytes } from "../timing/flow-start-limiter.js";
-import { longAgo } from "../timing/timers.js";
-import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
-import type { Writable } from "../writable.js";
+import { Queue } from "../collections/queue.ts";
+import type { Effects, LinkId } from "../effects.ts";
+import type { Batch } from "../model/batch.ts";
+import type { Copy, Entries, Message, Straight } from "../model/message.ts";
+import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.ts";
+import { packetBytes } from "../timing/flow-start-limiter.ts";
+import { longAgo } from "../timing/timers.ts";
+import type { Flow, UplinkWindow } from "../timing/uplink-window.ts";
+import type { Writable } from "../writable.ts";
 
 /** Limit for unacknowledged bytes: enough for 1 Gbit/s at a round trip of 30 ms. */
 const flowMaxBytes = 4_194_304;

@@ -1,8 +1,8 @@
 /** What the keepalive knows about each neighbor. Its modes share this state. */
-import type { Neighbor } from "../model/identity.js";
-import { longAgo, never } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { LinkBarrier } from "./link-barrier.js";
+import type { Neighbor } from "../model/identity.ts";
+import { longAgo, never } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { LinkBarrier } from "./link-barrier.ts";
 
 /** A link is busy once data has arrived this many times since its last ack. Upkeep alone stays below that. */
 export const busyArrivals = 16;

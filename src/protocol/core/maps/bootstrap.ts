@@ -6,10 +6,10 @@
  * peer has all entries, it copies what all its neighbors have.
  */
 
-import { InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
-import type { ComponentContext } from "../component.js";
-import type { Neighbor } from "../model/identity.js";
-import type { CopyOffer } from "../model/message.js";
+import { InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.ts";
+import type { ComponentContext } from "../component.ts";
+import type { Neighbor } from "../model/identity.ts";
+import type { CopyOffer } from "../model/message.ts";
 
 /**
  * The distance limit assumes that no two peers are 12 hops apart. Newcomers may find each other before they find the

@@ -3,11 +3,11 @@
  * maintained incrementally, and a full id is computed only when it is needed for a frame.
  */
 
-import { type Digest, type DigestSource, hashOf, idOfText, saltedDigest } from "../anti-entropy/digest-index.js";
-import type { PeerId } from "../model/identity.js";
-import type { PrefixSums } from "../model/message.js";
-import type { Writable } from "../writable.js";
-import { nameOf, type StoredEntry } from "./entry.js";
+import { type Digest, type DigestSource, hashOf, idOfText, saltedDigest } from "../anti-entropy/digest-index.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { PrefixSums } from "../model/message.ts";
+import type { Writable } from "../writable.ts";
+import { nameOf, type StoredEntry } from "./entry.ts";
 
 const bucketDigits = 3;
 const bucketShift = 32 - 4 * bucketDigits;

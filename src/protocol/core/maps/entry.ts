@@ -1,6 +1,6 @@
 /** One entry of a shared map, as a peer holds it. */
-import type { Entry } from "../model/message.js";
-import type { PeerState } from "../model/record.js";
+import type { Entry } from "../model/message.ts";
+import type { PeerState } from "../model/record.ts";
 
 /** `unsigned` means that this peer wrote the entry and has yet to sign it. All other entries count as `signed`. */
 export type ProofState = "unsigned" | "signed";

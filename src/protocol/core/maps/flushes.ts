@@ -1,10 +1,10 @@
 /** Tracks which of this peer's writes have reached another peer. */
 
-import type { LocalLoad } from "../timing/local-load.js";
-import type { Timer } from "../timing/timers.js";
-import { longAgo } from "../timing/timers.js";
-import type { StoredEntry } from "./entry.js";
-import type { ReplicationStream } from "./replication-stream.js";
+import type { LocalLoad } from "../timing/local-load.ts";
+import type { Timer } from "../timing/timers.ts";
+import { longAgo } from "../timing/timers.ts";
+import type { StoredEntry } from "./entry.ts";
+import type { ReplicationStream } from "./replication-stream.ts";
 
 /** How a flush ends. `alone`: there is no other peer. `timeout`: there was one, but none has confirmed the writes. */
 export type FlushOutcome = "confirmed" | "alone" | "timeout";

@@ -1,13 +1,13 @@
 /** The processes that own presence entries. An entry is shown while its owner is present, and ends with its owner. */
 
-import type { EpochId } from "../model/batch.js";
-import type { PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import type { Entry } from "../model/message.js";
-import type { PeerState } from "../model/record.js";
-import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
-import { isPresent, rosterMap, type StoredEntry } from "./entry.js";
-import { isDeletedByRoster } from "./roster.js";
+import type { EpochId } from "../model/batch.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import type { Entry } from "../model/message.ts";
+import type { PeerState } from "../model/record.ts";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.ts";
+import { isPresent, rosterMap, type StoredEntry } from "./entry.ts";
+import { isDeletedByRoster } from "./roster.ts";
 
 /** One process, and its presence entries. */
 export interface Owner extends EpochId {

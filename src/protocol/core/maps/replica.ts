@@ -5,17 +5,17 @@
  *   writer knew, whatever the machines' clocks say.
  * - **Presence**: one value per key and peer. It ends with the process of that peer.
  */
-import type { EpochId } from "../model/batch.js";
-import type { Entry } from "../model/message.js";
-import { canBeOutdone, type PeerState } from "../model/record.js";
-import type { Signatures } from "../model/signatures.js";
-import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
-import { haveSameValue, isLater, type ProofState, rosterMap, type StoredEntry } from "./entry.js";
-import { type OwnerSources, Owners } from "./owners.js";
-import { RosterDraft } from "./roster.js";
-import { EntryStore, type StoreLimit } from "./store.js";
-import { Tombstones, tombstoneAgeMs } from "./tombstones.js";
-import type { Arrival } from "./verification-queue.js";
+import type { EpochId } from "../model/batch.ts";
+import type { Entry } from "../model/message.ts";
+import { canBeOutdone, type PeerState } from "../model/record.ts";
+import type { Signatures } from "../model/signatures.ts";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.ts";
+import { haveSameValue, isLater, type ProofState, rosterMap, type StoredEntry } from "./entry.ts";
+import { type OwnerSources, Owners } from "./owners.ts";
+import { RosterDraft } from "./roster.ts";
+import { EntryStore, type StoreLimit } from "./store.ts";
+import { Tombstones, tombstoneAgeMs } from "./tombstones.ts";
+import type { Arrival } from "./verification-queue.ts";
 
 /** A value to set for all peers, or `undefined` to delete the key. */
 export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "value"> {

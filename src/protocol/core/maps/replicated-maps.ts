@@ -5,24 +5,24 @@
  * Anti-entropy repairs what is lost. `replica.ts` decides which entry wins.
  */
 
-import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
-import type { DigestSource } from "../anti-entropy/digest-index.js";
-import type { ComponentContext } from "../component.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../model/message.js";
-import type { PeerEventOf, PeerSelf } from "../peer-events.js";
-import type { Timer, TimerHandler, TimerName } from "../timing/timers.js";
-import { longAgo } from "../timing/timers.js";
-import { costs, type Job, WorkScheduler } from "../timing/work-scheduler.js";
-import type { Writable } from "../writable.js";
-import { MapBootstrap } from "./bootstrap.js";
-import { rosterMap, type StoredEntry } from "./entry.js";
-import { Flushes } from "./flushes.js";
-import { unknownMaxMs } from "./owners.js";
-import { type Cause, type EntryRequest, MapReplica, type ReplicaSources } from "./replica.js";
-import { type CopySource, ReplicationStream } from "./replication-stream.js";
-import type { StoreLimit } from "./store.js";
-import { type Arrival, VerificationQueue } from "./verification-queue.js";
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.ts";
+import type { DigestSource } from "../anti-entropy/digest-index.ts";
+import type { ComponentContext } from "../component.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../model/message.ts";
+import type { PeerEventOf, PeerSelf } from "../peer-events.ts";
+import type { Timer, TimerHandler, TimerName } from "../timing/timers.ts";
+import { longAgo } from "../timing/timers.ts";
+import { costs, type Job, WorkScheduler } from "../timing/work-scheduler.ts";
+import type { Writable } from "../writable.ts";
+import { MapBootstrap } from "./bootstrap.ts";
+import { rosterMap, type StoredEntry } from "./entry.ts";
+import { Flushes } from "./flushes.ts";
+import { unknownMaxMs } from "./owners.ts";
+import { type Cause, type EntryRequest, MapReplica, type ReplicaSources } from "./replica.ts";
+import { type CopySource, ReplicationStream } from "./replication-stream.ts";
+import type { StoreLimit } from "./store.ts";
+import { type Arrival, VerificationQueue } from "./verification-queue.ts";
 
 /** Events of the shared maps. */
 export type MapsEvent = PeerEventOf<"entry" | "state-known">;

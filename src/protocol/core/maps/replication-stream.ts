@@ -4,14 +4,14 @@
  * A probe follows the pages. Links keep their order, so its ack confirms them, and opens the window for more.
  */
 
-import { Queue } from "../collections/queue.js";
-import { streamNonceMin } from "../links/probe-nonces.js";
-import type { Neighbor } from "../model/identity.js";
-import type { Entry, Message } from "../model/message.js";
-import { longAgo } from "../timing/timers.js";
-import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
-import type { Writable } from "../writable.js";
-import { bytesOf, pageMaxBytes, StoredEntry } from "./entry.js";
+import { Queue } from "../collections/queue.ts";
+import { streamNonceMin } from "../links/probe-nonces.ts";
+import type { Neighbor } from "../model/identity.ts";
+import type { Entry, Message } from "../model/message.ts";
+import { longAgo } from "../timing/timers.ts";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.ts";
+import type { Writable } from "../writable.ts";
+import { bytesOf, pageMaxBytes, StoredEntry } from "./entry.ts";
 
 /** Limit for unconfirmed bytes. It is far below the size at which a link counts as congested. */
 const windowMaxBytes = 262_144;

@@ -7,10 +7,10 @@
  * signs a roster like any entry, so every peer can drop such entries, however long it was disconnected.
  */
 
-import { wordOfText } from "../anti-entropy/digest-index.js";
-import { partitionPoint } from "../collections/binary-search.js";
-import { type Entry, valueMaxBytes } from "../model/message.js";
-import { nameOf, rosterMap } from "./entry.js";
+import { wordOfText } from "../anti-entropy/digest-index.ts";
+import { partitionPoint } from "../collections/binary-search.ts";
+import { type Entry, valueMaxBytes } from "../model/message.ts";
+import { nameOf, rosterMap } from "./entry.ts";
 
 const markBytes = 4;
 const marksMax = valueMaxBytes / markBytes;

@@ -1,10 +1,10 @@
 /** The entries of all shared maps, by map and key. `replica.ts` decides what is stored. */
 
-import { wordOfText } from "../anti-entropy/digest-index.js";
-import type { Entry } from "../model/message.js";
-import type { Writable } from "../writable.js";
-import { type EntryName, nameOf, type ProofState, StoredEntry } from "./entry.js";
-import { EntryIndex } from "./entry-index.js";
+import { wordOfText } from "../anti-entropy/digest-index.ts";
+import type { Entry } from "../model/message.ts";
+import type { Writable } from "../writable.ts";
+import { type EntryName, nameOf, type ProofState, StoredEntry } from "./entry.ts";
+import { EntryIndex } from "./entry-index.ts";
 
 /** Limit for the keys with a value, in all maps together. */
 export const keysMax = 1_000_000;

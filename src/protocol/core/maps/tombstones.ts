@@ -5,8 +5,8 @@
  * The invariant: the newest 10,000 tombstones stay, whatever any clock says. Further ones stay for a week, up to a
  * million. Peers with the same tombstones drop the same ones, and do not accept them again.
  */
-import { costs, type Job } from "../timing/work-scheduler.js";
-import type { StoredEntry } from "./entry.js";
+import { costs, type Job } from "../timing/work-scheduler.ts";
+import type { StoredEntry } from "./entry.ts";
 
 /** How long a tombstone is kept if it is not among the newest. */
 export const tombstoneAgeMs = 604_800_000;

@@ -3,11 +3,11 @@
  * not wait for a large one, maps take turns, and those that the application waits for go first.
  */
 
-import { Queue } from "../collections/queue.js";
-import type { Neighbor } from "../model/identity.js";
-import type { Entry } from "../model/message.js";
-import type { Writable } from "../writable.js";
-import { bytesOf } from "./entry.js";
+import { Queue } from "../collections/queue.ts";
+import type { Neighbor } from "../model/identity.ts";
+import type { Entry } from "../model/message.ts";
+import type { Writable } from "../writable.ts";
+import { bytesOf } from "./entry.ts";
 
 /** An entry from a neighbor. */
 export interface Arrival {

@@ -6,10 +6,10 @@
  * new peer, or a peer across a partition.
  */
 
-import type { Address } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import { sample } from "../random.js";
-import type { OverlayContext } from "./overlay-context.js";
+import type { Address } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import { sample } from "../random.ts";
+import type { OverlayContext } from "./overlay-context.ts";
 
 /** The most addresses of one list that a peer without neighbors tries. The rest of the overlay's limit is for names. */
 const searchedMax = 48;

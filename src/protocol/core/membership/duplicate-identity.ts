@@ -5,11 +5,11 @@
  * leads to a dial of its address.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { HelloSelf } from "../links/hello.js";
-import { isWildcard, splitAddress } from "../model/address.js";
-import type { Hello } from "../model/message.js";
-import type { PeerEventOf } from "../peer-events.js";
+import { lruSet } from "../collections/lru.ts";
+import type { HelloSelf } from "../links/hello.ts";
+import { isWildcard, splitAddress } from "../model/address.ts";
+import type { Hello } from "../model/message.ts";
+import type { PeerEventOf } from "../peer-events.ts";
 
 const reportedMax = 64;
 

@@ -1,12 +1,12 @@
-import type { Handshake } from "../links/handshake.js";
-import { directoryOf, type HelloSelf } from "../links/hello.js";
-import type { Contact } from "../model/identity.js";
-import { type Hello, type Message, observerBit } from "../model/message.js";
-import type { PeerEventOf } from "../peer-events.js";
-import { DuplicateIdentity } from "./duplicate-identity.js";
-import type { NeighborSearch } from "./neighbor-search.js";
-import { dialUnlessLinked, ipOf, type OverlayContext } from "./overlay-context.js";
-import type { Shuffler } from "./shuffler.js";
+import type { Handshake } from "../links/handshake.ts";
+import { directoryOf, type HelloSelf } from "../links/hello.ts";
+import type { Contact } from "../model/identity.ts";
+import { type Hello, type Message, observerBit } from "../model/message.ts";
+import type { PeerEventOf } from "../peer-events.ts";
+import { DuplicateIdentity } from "./duplicate-identity.ts";
+import type { NeighborSearch } from "./neighbor-search.ts";
+import { dialUnlessLinked, ipOf, type OverlayContext } from "./overlay-context.ts";
+import type { Shuffler } from "./shuffler.ts";
 
 /** The steps in which two peers agree to become neighbors. The overlay implements them, as it owns the active view. */
 export interface NeighborNegotiation {

@@ -1,11 +1,11 @@
-import type { DownReason } from "../effects.js";
-import type { Address } from "../model/address.js";
-import type { Contact } from "../model/identity.js";
-import type { PeerRecord } from "../model/record.js";
-import { isObserver } from "../model/reserved-tags.js";
-import type { PeerEventOf } from "../peer-events.js";
-import { mismatchText } from "./mismatch-text.js";
-import { failures, type Registration } from "./registration.js";
+import type { DownReason } from "../effects.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact } from "../model/identity.ts";
+import type { PeerRecord } from "../model/record.ts";
+import { isObserver } from "../model/reserved-tags.ts";
+import type { PeerEventOf } from "../peer-events.ts";
+import { mismatchText } from "./mismatch-text.ts";
+import { failures, type Registration } from "./registration.ts";
 
 /** Records when this peer began to join, whether it has found its network, and if not, why. */
 export class JoinStatus {

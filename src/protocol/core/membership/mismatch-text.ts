@@ -1,4 +1,4 @@
-import type { PeerEventOf } from "../peer-events.js";
+import type { PeerEventOf } from "../peer-events.ts";
 
 /** Why a peer or seed is refused, as a sentence that begins with its address. */
 export function mismatchText({ address, theirs, ours, directory }: PeerEventOf<"mismatched">): string {

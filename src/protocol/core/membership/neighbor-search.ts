@@ -1,13 +1,13 @@
-import type { Handshake } from "../links/handshake.js";
-import type { Address } from "../model/address.js";
-import type { Contact, PeerId } from "../model/identity.js";
-import { recentContactsMax } from "../model/message.js";
-import { jittered } from "../random.js";
-import { backoffMs } from "../timing/backoff.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import type { Timer } from "../timing/timers.js";
-import type { OverlayContext } from "./overlay-context.js";
-import type { Shuffler } from "./shuffler.js";
+import type { Handshake } from "../links/handshake.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact, PeerId } from "../model/identity.ts";
+import { recentContactsMax } from "../model/message.ts";
+import { jittered } from "../random.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { OverlayContext } from "./overlay-context.ts";
+import type { Shuffler } from "./shuffler.ts";
 
 /** Simultaneous dials in search of neighbors. With two, a dial that hangs does not stop the search. */
 const searchesMax = 2;

@@ -1,15 +1,15 @@
 /** The events, dependencies and helpers that the classes of the overlay share. */
 
-import type { ComponentContext } from "../component.js";
-import type { DownReason } from "../effects.js";
-import type { Handshake, Handshakes } from "../links/handshake.js";
-import { type Address, splitAddress } from "../model/address.js";
-import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import type { Message } from "../model/message.js";
-import type { PeerEventOf } from "../peer-events.js";
-import type { Reconnect, ReconnectSources } from "./reconnect.js";
-import type { UntriedAddresses } from "./untried-addresses.js";
-import type { Views } from "./views.js";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason } from "../effects.ts";
+import type { Handshake, Handshakes } from "../links/handshake.ts";
+import { type Address, splitAddress } from "../model/address.ts";
+import type { Contact, Neighbor, PeerId } from "../model/identity.ts";
+import type { Message } from "../model/message.ts";
+import type { PeerEventOf } from "../peer-events.ts";
+import type { Reconnect, ReconnectSources } from "./reconnect.ts";
+import type { UntriedAddresses } from "./untried-addresses.ts";
+import type { Views } from "./views.ts";
 
 /**
  * How a neighbor was lost. `parted`: one side said goodbye. `closed`: the other side closed the link without a goodbye.

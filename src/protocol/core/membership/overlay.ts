@@ -1,18 +1,18 @@
-import type { ComponentContext } from "../component.js";
-import type { OverlayConfig } from "../config.js";
-import type { DownReason, LinkId } from "../effects.js";
-import { type Handshake, Handshakes, type HelloFailure } from "../links/handshake.js";
-import type { HelloSelf } from "../links/hello.js";
-import { type Address, withIp } from "../model/address.js";
-import { capabilitiesOf } from "../model/capabilities.js";
-import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import type { Message } from "../model/message.js";
-import type { PeerRecord } from "../model/record.js";
-import { sample } from "../random.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { DiscoveredAddresses } from "./discovered-addresses.js";
-import { InboundDispatcher } from "./inbound-dispatcher.js";
-import { NeighborSearch } from "./neighbor-search.js";
+import type { ComponentContext } from "../component.ts";
+import type { OverlayConfig } from "../config.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import { type Handshake, Handshakes, type HelloFailure } from "../links/handshake.ts";
+import type { HelloSelf } from "../links/hello.ts";
+import { type Address, withIp } from "../model/address.ts";
+import { capabilitiesOf } from "../model/capabilities.ts";
+import type { Contact, Neighbor, PeerId } from "../model/identity.ts";
+import type { Message } from "../model/message.ts";
+import type { PeerRecord } from "../model/record.ts";
+import { sample } from "../random.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { DiscoveredAddresses } from "./discovered-addresses.ts";
+import { InboundDispatcher } from "./inbound-dispatcher.ts";
+import { NeighborSearch } from "./neighbor-search.ts";
 import {
   type DropReason,
   dialUnlessLinked,
@@ -22,12 +22,12 @@ import {
   type OverlayEvent,
   type OverlaySources,
   type UnlinkReason,
-} from "./overlay-context.js";
-import { Reconnect } from "./reconnect.js";
-import { Rescue } from "./rescue.js";
-import { Shuffler } from "./shuffler.js";
-import { UntriedAddresses } from "./untried-addresses.js";
-import { Views } from "./views.js";
+} from "./overlay-context.ts";
+import { Reconnect } from "./reconnect.ts";
+import { Rescue } from "./rescue.ts";
+import { Shuffler } from "./shuffler.ts";
+import { UntriedAddresses } from "./untried-addresses.ts";
+import { Views } from "./views.ts";
 
 /**
  * Rate limit for evicting a neighbor in favor of another peer. Each new neighbor gets a copy of the member list, so a

@@ -9,12 +9,12 @@
  * dialed. The backoff for these addresses therefore stays short. A refused connection costs no handshake.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { Handshake, Handshakes } from "../links/handshake.js";
-import type { Address } from "../model/address.js";
-import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import { jittered } from "../random.js";
-import type { Timer } from "../timing/timers.js";
+import type { ComponentContext } from "../component.ts";
+import type { Handshake, Handshakes } from "../links/handshake.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact, Neighbor, PeerId } from "../model/identity.ts";
+import { jittered } from "../random.ts";
+import type { Timer } from "../timing/timers.ts";
 
 /** The most addresses remembered. */
 const targetsMax = 32;

@@ -8,18 +8,18 @@
  * handshake, which comes before the hello.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
-import type { HelloSelf } from "../links/hello.js";
-import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import { type Address, isWildcard } from "../model/address.js";
-import type { Contact, PeerId } from "../model/identity.js";
-import { type Hello, type Message, nativeOnlyBit, type Registered, seedCapability } from "../model/message.js";
-import type { PeerSelf } from "../peer-events.js";
-import { jittered, sample } from "../random.js";
-import { backoffMs } from "../timing/backoff.js";
-import { never } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import type { HelloSelf } from "../links/hello.ts";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.ts";
+import { type Address, isWildcard } from "../model/address.ts";
+import type { Contact, PeerId } from "../model/identity.ts";
+import { type Hello, type Message, nativeOnlyBit, type Registered, seedCapability } from "../model/message.ts";
+import type { PeerSelf } from "../peer-events.ts";
+import { jittered, sample } from "../random.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { never } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
 
 /** Limit for seeds. From a longer list, this many are chosen at random. */
 const seedsMax = 64;

@@ -1,8 +1,8 @@
-import type { Handshake } from "../links/handshake.js";
-import type { Contact } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import { sample } from "../random.js";
-import type { OverlayContext } from "./overlay-context.js";
+import type { Handshake } from "../links/handshake.ts";
+import type { Contact } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import { sample } from "../random.ts";
+import type { OverlayContext } from "./overlay-context.ts";
 
 /** Limit for the peers that are dialed at once. It covers every member of a small network. */
 const dialsMax = smallNetworkMax - 1;

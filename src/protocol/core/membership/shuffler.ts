@@ -1,9 +1,9 @@
-import type { Contact } from "../model/identity.js";
-import type { Message } from "../model/message.js";
-import { jittered, nearly, sample } from "../random.js";
-import { IdleDetector } from "../timing/idle-detector.js";
-import type { Timer } from "../timing/timers.js";
-import { dialUnlessLinked, type OverlayContext } from "./overlay-context.js";
+import type { Contact } from "../model/identity.ts";
+import type { Message } from "../model/message.ts";
+import { jittered, nearly, sample } from "../random.ts";
+import { IdleDetector } from "../timing/idle-detector.ts";
+import type { Timer } from "../timing/timers.ts";
+import { dialUnlessLinked, type OverlayContext } from "./overlay-context.ts";
 
 /**
  * Time between shuffles, ±25 %, which determines how fast dead peers leave the passive view. It is four times as long

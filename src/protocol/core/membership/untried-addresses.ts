@@ -1,8 +1,8 @@
 /** The addresses of a long list that a joining peer has yet to dial. */
 
-import type { ComponentContext } from "../component.js";
-import type { Address } from "../model/address.js";
-import { sample } from "../random.js";
+import type { ComponentContext } from "../component.ts";
+import type { Address } from "../model/address.ts";
+import { sample } from "../random.ts";
 
 /** The time for a long list, even with a shorter join timeout. A peer that gave up at once would always start alone. */
 const searchMinMs = 5_000;

@@ -7,10 +7,10 @@
  * Both prefer to forget contacts that they have sent. So contacts move through the network, and do not multiply.
  */
 
-import type { OverlayConfig } from "../config.js";
-import type { Address } from "../model/address.js";
-import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import { type Random, sample } from "../random.js";
+import type { OverlayConfig } from "../config.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact, Neighbor, PeerId } from "../model/identity.ts";
+import { type Random, sample } from "../random.ts";
 
 /** This many neighbors may share an IP before they are evicted in favor of peers with other IPs. */
 const fairShare = 2;

@@ -3,8 +3,8 @@
  * history keeps them, and repairs send them. The publisher encodes a batch once, and it never changes. Kafka's record
  * batch is the model.
  */
-import type { Address } from "./address.js";
-import type { PeerId } from "./identity.js";
+import type { Address } from "./address.ts";
+import type { PeerId } from "./identity.ts";
 
 /** One run of a publisher's process: the publisher (origin), and the start time of that process (epoch). */
 export interface EpochId {

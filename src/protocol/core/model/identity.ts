@@ -1,7 +1,7 @@
 /** Peer ids, contacts (an id and its address), and neighbors (contacts with a link to this peer). */
 
-import type { LinkId } from "../effects.js";
-import type { Address } from "./address.js";
+import type { LinkId } from "../effects.ts";
+import type { Address } from "./address.ts";
 
 declare const peerIdBrand: unique symbol;
 

@@ -1,6 +1,6 @@
-import type { PeerId } from "./identity.js";
-import type { Summary } from "./message.js";
-import type { Accusation, PeerRecord, PeerStatus } from "./record.js";
+import type { PeerId } from "./identity.ts";
+import type { Summary } from "./message.ts";
+import type { Accusation, PeerRecord, PeerStatus } from "./record.ts";
 
 /** What other components read from the member list. */
 export interface Members {

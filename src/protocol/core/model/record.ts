@@ -8,9 +8,9 @@
  * Gupta, Motivala, *SWIM*, DSN 2002).
  */
 
-import type { Dialect } from "../effects.js";
-import type { Address } from "./address.js";
-import type { Contact, PeerId } from "./identity.js";
+import type { Dialect } from "../effects.ts";
+import type { Address } from "./address.ts";
+import type { Contact, PeerId } from "./identity.ts";
 
 /** What an application says about its peer: short strings by name. See {@link tagsFault} for the limits. */
 export type Tags = Readonly<Record<string, string>>;

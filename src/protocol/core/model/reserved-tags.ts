@@ -3,8 +3,8 @@
  * it doesn't know, but it verifies and forwards any tag. So these properties travel as tags, which are hidden from
  * applications.
  */
-import { type Address, parseWireAddress, splitAddress } from "./address.js";
-import { type PeerProfile, type Tags, tagsFault } from "./record.js";
+import { type Address, parseWireAddress, splitAddress } from "./address.ts";
+import { type PeerProfile, type Tags, tagsFault } from "./record.ts";
 
 /**
  * The reserved tags. Applications can neither set nor see them. Each key but `relays` is the option of `createPeer`

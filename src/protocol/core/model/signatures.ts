@@ -4,9 +4,9 @@
  *
  * The driver makes the signatures: see `net/security/`. `wiring/batch-verifier.ts` checks batches as they arrive.
  */
-import type { Batch } from "./batch.js";
-import type { Direct, Entry, TopicPage } from "./message.js";
-import type { Accusation, PeerRecord } from "./record.js";
+import type { Batch } from "./batch.ts";
+import type { Direct, Entry, TopicPage } from "./message.ts";
+import type { Accusation, PeerRecord } from "./record.ts";
 
 /** Data that other peers forward on behalf of its author, and that therefore needs a signature. */
 export type Statement = PeerRecord | Accusation | Batch | Direct | Entry | TopicPage;

@@ -11,20 +11,20 @@
  * dialable, but may be suspected or emit `undialable` once at its start.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { HelloSelf } from "../links/hello.js";
-import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import { type Address, isLoopback, splitAddress } from "../model/address.js";
-import type { Contact, Neighbor } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import type { DialOutcome, DialReport, Message } from "../model/message.js";
-import { isUndialable, siteOf } from "../model/reserved-tags.js";
-import { backoffMs } from "../timing/backoff.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { never } from "../timing/timers.js";
-import type { RequestedDialsSources } from "./requested-dials.js";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { HelloSelf } from "../links/hello.ts";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.ts";
+import { type Address, isLoopback, splitAddress } from "../model/address.ts";
+import type { Contact, Neighbor } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import type { DialOutcome, DialReport, Message } from "../model/message.ts";
+import { isUndialable, siteOf } from "../model/reserved-tags.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { never } from "../timing/timers.ts";
+import type { RequestedDialsSources } from "./requested-dials.ts";
 
 /** Events of the reachability tests. */
 export type DialabilityEvent =

@@ -1,9 +1,9 @@
 /** Decides from the member list how connections to peers behind NAT are treated. */
-import type { Address } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import { type Hello, undialableBit } from "../model/message.js";
-import { maxPauseMsOf, relaysOf } from "../model/reserved-tags.js";
+import type { Address } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import { type Hello, undialableBit } from "../model/message.ts";
+import { maxPauseMsOf, relaysOf } from "../model/reserved-tags.ts";
 
 /** Whether a peer must be asked through its relays to connect back. */
 export function needsReverseDial(members: Members, id: PeerId): boolean {

@@ -7,19 +7,19 @@
  * and redials at once when a connection ends.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
-import type { HelloSelf } from "../links/hello.js";
-import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import type { Address } from "../model/address.js";
-import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import type { Message } from "../model/message.js";
-import type { PeerRecord } from "../model/record.js";
-import { isUndialable, relaysMax, siteOf } from "../model/reserved-tags.js";
-import { sample } from "../random.js";
-import { never } from "../timing/timers.js";
+import { lruSet } from "../collections/lru.ts";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import type { HelloSelf } from "../links/hello.ts";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.ts";
+import type { Address } from "../model/address.ts";
+import type { Contact, Neighbor, PeerId } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import type { Message } from "../model/message.ts";
+import type { PeerRecord } from "../model/record.ts";
+import { isUndialable, relaysMax, siteOf } from "../model/reserved-tags.ts";
+import { sample } from "../random.ts";
+import { never } from "../timing/timers.ts";
 
 /** This peer's record must list new relays. `relays` is undefined if this peer can be dialed. */
 export interface RelaysEvent {

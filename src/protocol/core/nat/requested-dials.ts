@@ -6,17 +6,17 @@
  * machine.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId, MeetingEffects } from "../effects.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import type { HelloSelf } from "../links/hello.js";
-import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import { type Address, isLinkLocal, isLoopback, isWildcard, splitAddress } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import type { Call, DialOutcome, DialRequest, Message } from "../model/message.js";
-import { TokenBucket } from "../timing/rate-limits.js";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId, MeetingEffects } from "../effects.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import type { HelloSelf } from "../links/hello.ts";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.ts";
+import { type Address, isLinkLocal, isLoopback, isWildcard, splitAddress } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import type { Call, DialOutcome, DialRequest, Message } from "../model/message.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
 
 /** What {@link RequestedDials} reads from other components. */
 export interface RequestedDialsSources {

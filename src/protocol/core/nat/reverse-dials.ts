@@ -12,19 +12,19 @@
  * `refused`: a live peer would have opened a new one at once.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { HelloSelf } from "../links/hello.js";
-import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import type { Address } from "../model/address.js";
-import type { PeerId } from "../model/identity.js";
-import type { Call, CallFailed, Message } from "../model/message.js";
-import { relaysMax, relaysOf, siteOf } from "../model/reserved-tags.js";
-import { backoffMs } from "../timing/backoff.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import type { RequestedDialsSources } from "./requested-dials.js";
+import { lruSet } from "../collections/lru.ts";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { HelloSelf } from "../links/hello.ts";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.ts";
+import type { Address } from "../model/address.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Call, CallFailed, Message } from "../model/message.ts";
+import { relaysMax, relaysOf, siteOf } from "../model/reserved-tags.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import type { RequestedDialsSources } from "./requested-dials.ts";
 
 /** What {@link ReverseDials} reads from other components. */
 export interface ReverseDialsSources extends RequestedDialsSources {

@@ -5,11 +5,11 @@
  * its sender has nothing more, so the receiver replies at once with any older announcements that it still holds.
  */
 
-import type { BroadcastConfig } from "../config.js";
-import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
-import type { Announcement } from "../model/message.js";
-import { longAgo, never, type Timer, type TimerHandler } from "../timing/timers.js";
-import type { Timing } from "../timing/timing.js";
+import type { BroadcastConfig } from "../config.ts";
+import { bySlot, type Neighbor, type PeerId } from "../model/identity.ts";
+import type { Announcement } from "../model/message.ts";
+import { longAgo, never, type Timer, type TimerHandler } from "../timing/timers.ts";
+import type { Timing } from "../timing/timing.ts";
 
 /** The longest wait of an announcement while no message is missing. */
 export const slowIntervalMs = 8_000;

@@ -1,6 +1,6 @@
-import type { Directory } from "../directory/directory.js";
-import { smallNetworkMax } from "../model/members.js";
-import type { Plumtree } from "./plumtree.js";
+import type { Directory } from "../directory/directory.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import type { Plumtree } from "./plumtree.ts";
 
 interface Sources {
   readonly self: { readonly epoch: number };

@@ -13,12 +13,12 @@
  * costs two extra copies of each message.
  */
 
-import type { ComponentContext } from "../component.js";
-import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
-import type { Beacon } from "../model/message.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import type { Timer } from "../timing/timers.js";
-import { longAgo } from "../timing/timers.js";
+import type { ComponentContext } from "../component.ts";
+import { bySlot, type Neighbor, type PeerId } from "../model/identity.ts";
+import type { Beacon } from "../model/message.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import type { Timer } from "../timing/timers.ts";
+import { longAgo } from "../timing/timers.ts";
 
 /** A peer starts its own tree if all roots are farther away than this many times its average link latency. */
 const borrowLinksMax = 3;

@@ -1,6 +1,6 @@
-import type { ComponentSelf } from "../component.js";
-import type { History } from "../history/history.js";
-import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
+import type { ComponentSelf } from "../component.ts";
+import type { History } from "../history/history.ts";
+import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.ts";
 
 /** The most sequence numbers skipped for one forged batch, so that a huge number cannot exhaust them all. */
 export const skippedMax = 1_000;

@@ -7,21 +7,21 @@
  * memory is bounded.
  */
 
-import { Queue } from "../collections/queue.js";
-import { includes } from "../collections/ranges.js";
-import type { ComponentContext } from "../component.js";
-import type { PublishConfig } from "../config.js";
-import type { DirectFanout } from "../fanout/direct-fanout.js";
-import type { History } from "../history/history.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import type { Keepalive } from "../links/keepalive.js";
-import type { Batch, Content } from "../model/batch.js";
-import type { Neighbor } from "../model/identity.js";
-import type { InventoryList } from "../model/message.js";
-import type { PeerEventOf, PublishFailure } from "../peer-events.js";
-import type { Plumtree } from "../plumtree/plumtree.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import type { OwnEpoch } from "./own-epoch.js";
+import { Queue } from "../collections/queue.ts";
+import { includes } from "../collections/ranges.ts";
+import type { ComponentContext } from "../component.ts";
+import type { PublishConfig } from "../config.ts";
+import type { DirectFanout } from "../fanout/direct-fanout.ts";
+import type { History } from "../history/history.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import type { Keepalive } from "../links/keepalive.ts";
+import type { Batch, Content } from "../model/batch.ts";
+import type { Neighbor } from "../model/identity.ts";
+import type { InventoryList } from "../model/message.ts";
+import type { PeerEventOf, PublishFailure } from "../peer-events.ts";
+import type { Plumtree } from "../plumtree/plumtree.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import type { OwnEpoch } from "./own-epoch.ts";
 
 /**
  * At first only one neighbor is asked for an acknowledgement. After this time, every neighbor that got the batch is

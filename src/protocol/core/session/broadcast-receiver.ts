@@ -1,14 +1,14 @@
-import { type Batch, NewBatch, unretainedSeqMin } from "../model/batch.js";
-import type { PeerId } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import type { Dropped, Straight, StraightReceipt } from "../model/message.js";
-import type { Gap } from "../peer-events.js";
-import { longAgo, never } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { type Arrival, EarlyBatches } from "./early-batches.js";
-import type { InterestExchange } from "./interest-exchange.js";
-import { broadcastLimits } from "./lane.js";
-import type { LaneContext, RemoteProcess } from "./remote-process.js";
+import { type Batch, NewBatch, unretainedSeqMin } from "../model/batch.ts";
+import type { PeerId } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import type { Dropped, Straight, StraightReceipt } from "../model/message.ts";
+import type { Gap } from "../peer-events.ts";
+import { longAgo, never } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { type Arrival, EarlyBatches } from "./early-batches.ts";
+import type { InterestExchange } from "./interest-exchange.ts";
+import { broadcastLimits } from "./lane.ts";
+import type { LaneContext, RemoteProcess } from "./remote-process.ts";
 
 /** How long an ack waits to be piggybacked on a batch in the other direction. */
 export const ackDelayMs = 1_500;

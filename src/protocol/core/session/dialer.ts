@@ -1,11 +1,11 @@
-import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
-import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import type { Contact } from "../model/identity.js";
-import type { Hello, Message } from "../model/message.js";
-import { backoffMs } from "../timing/backoff.js";
-import { longAgo, never } from "../timing/timers.js";
-import type { Session, SessionContext } from "./session.js";
+import type { ComponentContext } from "../component.ts";
+import type { DownReason, LinkId } from "../effects.ts";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.ts";
+import type { Contact } from "../model/identity.ts";
+import type { Hello, Message } from "../model/message.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { longAgo, never } from "../timing/timers.ts";
+import type { Session, SessionContext } from "./session.ts";
 
 /** A peer that should be present could not be dialed. */
 export type DialerEvent = { readonly type: "dial-failed"; readonly contact: Contact; readonly reason: DownReason };

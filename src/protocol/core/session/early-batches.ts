@@ -1,6 +1,6 @@
-import { Heap } from "../collections/heap.js";
-import type { Straight } from "../model/message.js";
-import { broadcastLimits } from "./lane.js";
+import { Heap } from "../collections/heap.ts";
+import type { Straight } from "../model/message.ts";
+import { broadcastLimits } from "./lane.ts";
 
 /** A `straight` frame, and whether it came from a zone relay instead of its publisher. */
 export interface Arrival {

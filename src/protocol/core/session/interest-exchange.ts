@@ -5,10 +5,10 @@
  * All peers also use the exchange as a round trip: the reply shows that a connection works again, and arrives after
  * any buffered batches.
  */
-import type { InterestPage, StraightMessage, StraightReceipt } from "../model/message.js";
-import { TopicSet } from "../topics/topic-set.js";
-import type { Writable } from "../writable.js";
-import { applyPage, type OwnInterest } from "./interest.js";
+import type { InterestPage, StraightMessage, StraightReceipt } from "../model/message.ts";
+import { TopicSet } from "../topics/topic-set.ts";
+import type { Writable } from "../writable.ts";
+import { applyPage, type OwnInterest } from "./interest.ts";
 
 /** The parts of its session that the exchange uses. */
 interface SessionParts {

@@ -1,9 +1,9 @@
 /** Converts between subscriptions and the `interest` frames that stand in for the topic table. */
 
-import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.js";
-import { advertisedMax, type OwnTopics } from "../topics/own-topics.js";
-import { exact, type TopicSet } from "../topics/topic-set.js";
-import type { Writable } from "../writable.js";
+import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.ts";
+import { advertisedMax, type OwnTopics } from "../topics/own-topics.ts";
+import { exact, type TopicSet } from "../topics/topic-set.ts";
+import type { Writable } from "../writable.ts";
 
 /** Applies another peer's page. To bound memory, a peer with implausibly many topics counts as subscribed to all. */
 export function applyPage(interest: TopicSet, { added, removed }: InterestPage): void {

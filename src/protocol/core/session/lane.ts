@@ -13,9 +13,9 @@
  * lists what is buffered before it reaches the lanes. Retained batches share their memory with the history.
  */
 
-import { Queue } from "../collections/queue.js";
-import { broken } from "../invariant.js";
-import type { Writable } from "../writable.js";
+import { Queue } from "../collections/queue.ts";
+import { broken } from "../invariant.ts";
+import type { Writable } from "../writable.ts";
 
 /** Limits of the reliable lane. */
 export const reliableLimits = {

@@ -9,10 +9,10 @@
  * queue that fills gradually looks like loss.
  */
 
-import type { PooledConnection } from "../links/connection.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import type { Direct, NativeGossip, Straight } from "../model/message.js";
-import { longAgo } from "../timing/timers.js";
+import type { PooledConnection } from "../links/connection.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import type { Direct, NativeGossip, Straight } from "../model/message.ts";
+import { longAgo } from "../timing/timers.ts";
 
 /** Just below Linux's shortest retransmission timeout of 200 ms. */
 export const lateMinMs = 180;

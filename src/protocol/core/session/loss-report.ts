@@ -5,10 +5,10 @@
  * not exist, because the lane keeps failures for an absent receiver.
  */
 
-import type { Content } from "../model/batch.js";
-import type { Direct } from "../model/message.js";
-import type { ReliableMessages } from "./reliable-sender.js";
-import { encodeSubject } from "./subject.js";
+import type { Content } from "../model/batch.ts";
+import type { Direct } from "../model/message.ts";
+import type { ReliableMessages } from "./reliable-sender.ts";
+import { encodeSubject } from "./subject.ts";
 
 /** One entry of a report. */
 export interface Loss {

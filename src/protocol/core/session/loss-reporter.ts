@@ -1,8 +1,8 @@
 /** The loss reports of one session: see `loss-report.ts`. */
 
-import type { Direct, Dropped } from "../model/message.js";
-import { blankLoss, decodeLosses, encodeLosses, type Loss } from "./loss-report.js";
-import type { ReliableSender } from "./reliable-sender.js";
+import type { Direct, Dropped } from "../model/message.ts";
+import { blankLoss, decodeLosses, encodeLosses, type Loss } from "./loss-report.ts";
+import type { ReliableSender } from "./reliable-sender.ts";
 
 /** A summary of published unretained messages: their count, and the sequence number and time of the first and last. */
 export interface Tally {

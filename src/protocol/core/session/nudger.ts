@@ -9,13 +9,13 @@
  * If the repeated packet is lost too, TCP sends nothing until its timeout. Only `copies/` helps then.
  */
 
-import type { ComponentContext } from "../component.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import type { PeerId } from "../model/identity.js";
-import type { Direct } from "../model/message.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import { LossDetector } from "./loss-detector.js";
+import type { ComponentContext } from "../component.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Direct } from "../model/message.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import { LossDetector } from "./loss-detector.ts";
 
 /**
  * The nudges and ack requests that one detected loss allows. Nudges hide further losses, so they end when this is used

@@ -1,6 +1,6 @@
-import { BusyMap } from "../collections/busy-map.js";
-import { Heap } from "../collections/heap.js";
-import type { PeerId } from "../model/identity.js";
+import { BusyMap } from "../collections/busy-map.ts";
+import { Heap } from "../collections/heap.ts";
+import type { PeerId } from "../model/identity.ts";
 
 /** A request that awaits its reply. */
 export interface PendingRequest {

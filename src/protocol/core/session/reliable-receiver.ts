@@ -1,14 +1,14 @@
-import { Queue } from "../collections/queue.js";
-import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
-import type { Direct } from "../model/message.js";
-import { stallResolutionMs } from "../timing/ack-delay.js";
-import { longAgo, never } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { reliableLimits } from "./lane.js";
-import { hasAckDelay, type ReliableSender, smallMaxBytes } from "./reliable-sender.js";
-import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
-import { SliceJoiner } from "./slicer.js";
-import { subjectOf } from "./subject.js";
+import { Queue } from "../collections/queue.ts";
+import { type Batch, type EpochId, lastOfBatch } from "../model/batch.ts";
+import type { Direct } from "../model/message.ts";
+import { stallResolutionMs } from "../timing/ack-delay.ts";
+import { longAgo, never } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { reliableLimits } from "./lane.ts";
+import { hasAckDelay, type ReliableSender, smallMaxBytes } from "./reliable-sender.ts";
+import type { LaneContext, RemoteProcess, Route } from "./remote-process.ts";
+import { SliceJoiner } from "./slicer.ts";
+import { subjectOf } from "./subject.ts";
 
 /** How long the ack of a request waits to be piggybacked on the reply. */
 export const requestAckDelayMs = 50;

@@ -1,11 +1,11 @@
-import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection.js";
-import type { PeerId } from "../model/identity.js";
-import { epochKey } from "../model/message.js";
-import type { PeerRecord } from "../model/record.js";
-import { longAgo, never } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { fingerprintOf, type PeerProcess } from "./remote-process.js";
-import { type SequenceNumbers, Session, type SessionContext } from "./session.js";
+import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection.ts";
+import type { PeerId } from "../model/identity.ts";
+import { epochKey } from "../model/message.ts";
+import type { PeerRecord } from "../model/record.ts";
+import { longAgo, never } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { fingerprintOf, type PeerProcess } from "./remote-process.ts";
+import { type SequenceNumbers, Session, type SessionContext } from "./session.ts";
 
 /** Limit for sessions with absent processes, which are kept to report losses. The longest absent are evicted first. */
 const absentMax = 256;

@@ -6,21 +6,21 @@
  * its receiver notices a missing frame. Shared numbering would also make requests wait for earlier broadcasts.
  */
 
-import { broken } from "../invariant.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { Direct, Receipt } from "../model/message.js";
-import type { AckTiming } from "../timing/ack-delay.js";
-import { longAgo, never } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { BroadcastReceiver } from "./broadcast-receiver.js";
-import { type BatchObserver, BroadcastSender } from "./broadcast-sender.js";
-import { InterestExchange } from "./interest-exchange.js";
-import { transitLimits } from "./lane.js";
-import { LossReporter } from "./loss-reporter.js";
-import { ReliableReceiver } from "./reliable-receiver.js";
-import { ReliableSender } from "./reliable-sender.js";
-import { type LaneContext, type PeerProcess, RemoteProcess, type Route } from "./remote-process.js";
-import { SubscriptionFilter } from "./subscription-filter.js";
+import { broken } from "../invariant.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { Direct, Receipt } from "../model/message.ts";
+import type { AckTiming } from "../timing/ack-delay.ts";
+import { longAgo, never } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { BroadcastReceiver } from "./broadcast-receiver.ts";
+import { type BatchObserver, BroadcastSender } from "./broadcast-sender.ts";
+import { InterestExchange } from "./interest-exchange.ts";
+import { transitLimits } from "./lane.ts";
+import { LossReporter } from "./loss-reporter.ts";
+import { ReliableReceiver } from "./reliable-receiver.ts";
+import { ReliableSender } from "./reliable-sender.ts";
+import { type LaneContext, type PeerProcess, RemoteProcess, type Route } from "./remote-process.ts";
+import { SubscriptionFilter } from "./subscription-filter.ts";
 
 /** The callbacks through which sessions report to direct fan-out. */
 export interface BroadcastObserver extends BatchObserver {

@@ -2,8 +2,8 @@
  * A large payload would block its connection, so it is sent in slices with other frames in between.
  * `timing/uplink-window.ts` paces the slices.
  */
-import { type Content, NewBatch } from "../model/batch.js";
-import type { Direct } from "../model/message.js";
+import { type Content, NewBatch } from "../model/batch.ts";
+import type { Direct } from "../model/message.ts";
 
 /** A slice's header, stored in `note`: its offset, the total size and, in the last slice, the original note. */
 const sliceNote = /^slice (\d+) (\d+) (.*)/;

@@ -7,8 +7,8 @@
  * Specification: docs/internals/protocol/sessions.md#34-direct
  */
 
-import { unretainedSeqMin } from "../model/batch.js";
-import type { Direct } from "../model/message.js";
+import { unretainedSeqMin } from "../model/batch.ts";
+import type { Direct } from "../model/message.ts";
 
 /** A frame that direct fan-out sends in the reliable lane, where a neighbor can relay it. */
 export type FanoutSubject =

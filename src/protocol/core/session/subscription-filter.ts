@@ -1,7 +1,7 @@
-import type { TopicSet } from "../topics/topic-set.js";
-import type { Writable } from "../writable.js";
-import type { InterestExchange } from "./interest-exchange.js";
-import type { LaneContext, PeerProcess } from "./remote-process.js";
+import type { TopicSet } from "../topics/topic-set.ts";
+import type { Writable } from "../writable.ts";
+import type { InterestExchange } from "./interest-exchange.ts";
+import type { LaneContext, PeerProcess } from "./remote-process.ts";
 
 /**
  * Decides whether the remote process of a session may subscribe to a topic.

@@ -1,8 +1,8 @@
-import type { PassTarget, Straight } from "../model/message.js";
-import type { Writable } from "../writable.js";
-import { ackEveryBytes } from "./broadcast-receiver.js";
-import { broadcastLimits, type LaneQueue } from "./lane.js";
-import type { RemoteProcess } from "./remote-process.js";
+import type { PassTarget, Straight } from "../model/message.ts";
+import type { Writable } from "../writable.ts";
+import { ackEveryBytes } from "./broadcast-receiver.ts";
+import { broadcastLimits, type LaneQueue } from "./lane.ts";
+import type { RemoteProcess } from "./remote-process.ts";
 
 /** How much later than its relay a member should have a batch. */
 const passMarginMs = 100;

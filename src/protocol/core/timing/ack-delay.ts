@@ -14,7 +14,7 @@
  * link.
  */
 
-import { AckSpacing } from "./ack-spacing.js";
+import { AckSpacing } from "./ack-spacing.ts";
 
 /** The timing that a receiver reports with an ack. */
 export interface AckTiming {

@@ -1,12 +1,12 @@
 /** Decides when work may start, so that a timeout never adds unbounded work and messages go before maintenance. */
 
-import { smallNetworkMax } from "../model/members.js";
-import { DialQueue } from "./dial-queue.js";
-import type { LocalLoad } from "./local-load.js";
-import type { PeerDelays } from "./peer-delays.js";
-import { TokenBucket } from "./rate-limits.js";
-import { longAgo, type Timers } from "./timers.js";
-import { UplinkWindow } from "./uplink-window.js";
+import { smallNetworkMax } from "../model/members.ts";
+import { DialQueue } from "./dial-queue.ts";
+import type { LocalLoad } from "./local-load.ts";
+import type { PeerDelays } from "./peer-delays.ts";
+import { TokenBucket } from "./rate-limits.ts";
+import { longAgo, type Timers } from "./timers.ts";
+import { UplinkWindow } from "./uplink-window.ts";
 
 /**
  * Work that is skipped under load. The caller tries again at its next regular interval.

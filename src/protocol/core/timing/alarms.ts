@@ -1,6 +1,6 @@
 /** The timeouts of the API. They run on a timer of the core, so that they also work in virtual time. */
-import { Heap } from "../collections/heap.js";
-import { never, type Timer, type Timers } from "./timers.js";
+import { Heap } from "../collections/heap.ts";
+import { never, type Timer, type Timers } from "./timers.ts";
 
 /** A scheduled callback. */
 export interface Alarm {

@@ -3,9 +3,9 @@
  * would delay probes, messages and each other.
  */
 
-import type { PeerDelays } from "./peer-delays.js";
-import { Throttle } from "./rate-limits.js";
-import { longAgo, never, type Timer, type Timers } from "./timers.js";
+import type { PeerDelays } from "./peer-delays.ts";
+import { Throttle } from "./rate-limits.ts";
+import { longAgo, never, type Timer, type Timers } from "./timers.ts";
 
 /** The purpose of a dial, from most to least urgent. */
 export type DialPriority = "check" | "call" | "broadcast" | "maintenance";

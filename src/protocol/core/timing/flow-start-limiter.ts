@@ -13,7 +13,7 @@
  * the uplink just as well, long before any one flow has enough bytes to request an ack. So they are counted together,
  * and an occasional ack on any flow confirms that the uplink has carried all that came before it.
  */
-import { longAgo } from "./timers.js";
+import { longAgo } from "./timers.ts";
 
 /** About the initial window of TCP (RFC 6928). */
 export const firstWindowBytes = 16_384;

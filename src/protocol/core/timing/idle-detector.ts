@@ -1,5 +1,5 @@
 /** Periodic maintenance slows down while nothing changes. */
-import { longAgo } from "./timers.js";
+import { longAgo } from "./timers.ts";
 
 /** A peer counts as idle if nothing has changed for this long. */
 const idleAfterMs = 30_000;

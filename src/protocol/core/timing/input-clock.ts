@@ -1,4 +1,4 @@
-import type { Writable } from "../writable.js";
+import type { Writable } from "../writable.ts";
 
 /**
  * The time of the current input, for code that gets no `now`, such as getters and the calls that dial, send or close.

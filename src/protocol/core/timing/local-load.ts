@@ -5,7 +5,7 @@
  * Dadgar, Phillips, Currey, DSN-W 2018). The peers of a slow process often share its machine, and the work that
  * timeouts cause would keep them all slow.
  */
-import type { Writable } from "../writable.js";
+import type { Writable } from "../writable.ts";
 
 /** A timer that is this late shows a stall. Garbage collection and ordinary handlers stay below it. */
 const stallMinMs = 150;

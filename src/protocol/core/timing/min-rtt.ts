@@ -1,7 +1,7 @@
 /** Estimates the round trip to a peer that is not probed, from the acks of its session. */
 
-import { backoffMs } from "./backoff.js";
-import { longAgo } from "./timers.js";
+import { backoffMs } from "./backoff.ts";
+import { longAgo } from "./timers.ts";
 
 /**
  * A single sample may be inflated by a stall, so the estimate expires soon. Each further sample doubles its lifetime.

@@ -1,5 +1,5 @@
 /** Rate limits. They take the time as an argument, and need no timer. */
-import { longAgo } from "./timers.js";
+import { longAgo } from "./timers.ts";
 
 /** A token bucket: limits the average rate per second, and the size of a burst. */
 export class TokenBucket {

@@ -1,5 +1,5 @@
 /** The round-trip estimator of RFC 6298, section 2. */
-import type { Writable } from "../writable.js";
+import type { Writable } from "../writable.ts";
 
 const alpha = 1 / 8;
 const beta = 1 / 4;

@@ -7,11 +7,11 @@
  * rules together, and `npm run lab -- fleet` measures how much they matter to a whole network.
  */
 
-import { WorkAdmission } from "./admission.js";
-import type { InputClock } from "./input-clock.js";
-import type { LocalLoad } from "./local-load.js";
-import { PeerDelays } from "./peer-delays.js";
-import { Timers } from "./timers.js";
+import { WorkAdmission } from "./admission.ts";
+import type { InputClock } from "./input-clock.ts";
+import type { LocalLoad } from "./local-load.ts";
+import { PeerDelays } from "./peer-delays.ts";
+import { Timers } from "./timers.ts";
 
 /** The clock, the timers and the timing model of one peer. */
 export interface Timing {

@@ -5,9 +5,9 @@
  * Round trips to neighbors can't show this. A tree has many hops, and its longest queues are at other peers.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { Batch } from "../model/batch.js";
-import type { PeerId } from "../model/identity.js";
+import { lruSet } from "../collections/lru.ts";
+import type { Batch } from "../model/batch.ts";
+import type { PeerId } from "../model/identity.ts";
 
 /** Weight of a new measurement, as in TCP's smoothed round trip (RFC 6298). */
 const gain = 1 / 8;

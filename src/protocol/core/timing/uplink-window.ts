@@ -15,10 +15,10 @@
  * targetDelayMs} reduces its throughput.
  */
 
-import type { Writable } from "../writable.js";
-import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./flow-start-limiter.js";
-import type { LocalLoad } from "./local-load.js";
-import { longAgo, never } from "./timers.js";
+import type { Writable } from "../writable.ts";
+import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./flow-start-limiter.ts";
+import type { LocalLoad } from "./local-load.ts";
+import { longAgo, never } from "./timers.ts";
 
 /** The smallest window. It takes half a second at 128 kbit/s, which is an acceptable delay for control frames. */
 const windowMinBytes = 8_192;

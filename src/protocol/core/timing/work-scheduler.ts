@@ -1,5 +1,5 @@
 /** Long computations would block the application's event loop, so they run in short slices. */
-import type { Writable } from "../writable.js";
+import type { Writable } from "../writable.ts";
 
 /** Work in steps. Each step yields its cost: roughly its microseconds on a slow machine. */
 export type Job = Iterator<number, void, void>;

@@ -1,6 +1,6 @@
-import { type TopicEntry, type TopicRole, topicRoles } from "../model/message.js";
-import type { Writable } from "../writable.js";
-import { approximate, drainingMark, exact } from "./topic-set.js";
+import { type TopicEntry, type TopicRole, topicRoles } from "../model/message.ts";
+import type { Writable } from "../writable.ts";
+import { approximate, drainingMark, exact } from "./topic-set.ts";
 
 /**
  * Above this many subscriptions or responders, topics are collapsed into prefixes. Each costs every peer about 200

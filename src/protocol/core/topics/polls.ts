@@ -8,19 +8,19 @@
  * delays the ack of a `drain` until it has fetched the acknowledging peer's messages and offered them to the next hop.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { ComponentContext } from "../component.js";
-import type { DirectoryTable } from "../directory/table.js";
-import { transferPauseMs } from "../links/connection.js";
-import type { ConnectionPool } from "../links/connection-pool.js";
-import type { EpochId } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Poll, PollAck, PollKind, TopicHead } from "../model/message.js";
-import { backoffMs } from "../timing/backoff.js";
-import { TokenBucket } from "../timing/rate-limits.js";
-import { longAgo, never, type Timer } from "../timing/timers.js";
-import type { TopicFeed } from "./topic-feed.js";
-import type { TopicTable } from "./topic-table.js";
+import { lruSet } from "../collections/lru.ts";
+import type { ComponentContext } from "../component.ts";
+import type { DirectoryTable } from "../directory/table.ts";
+import { transferPauseMs } from "../links/connection.ts";
+import type { ConnectionPool } from "../links/connection-pool.ts";
+import type { EpochId } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { Poll, PollAck, PollKind, TopicHead } from "../model/message.ts";
+import { backoffMs } from "../timing/backoff.ts";
+import { TokenBucket } from "../timing/rate-limits.ts";
+import { longAgo, never, type Timer } from "../timing/timers.ts";
+import type { TopicFeed } from "./topic-feed.ts";
+import type { TopicTable } from "./topic-table.ts";
 
 /** Limit for remembered return paths. Acks arrive within seconds, but all peers of a large network may poll at once. */
 const routesMax = 16_384;

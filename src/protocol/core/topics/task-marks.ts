@@ -3,8 +3,8 @@
  *
  * Specification: docs/internals/protocol/topics.md, "Marks".
  */
-import { idOfText } from "../anti-entropy/digest-index.js";
-import type { TopicEntry } from "../model/message.js";
+import { idOfText } from "../anti-entropy/digest-index.ts";
+import type { TopicEntry } from "../model/message.ts";
 
 const phasePrefix = "\u0001hearsay/elect/";
 const candidacyPrefix = "\u0001hearsay/task/";

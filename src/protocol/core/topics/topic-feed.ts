@@ -5,14 +5,14 @@
  * requests the pages: see `topic-fetch.ts`.
  */
 
-import type { ComponentContext } from "../component.js";
-import { capabilitiesOf } from "../model/capabilities.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { listMax, type Poll, type PollAck, type TopicHead, type TopicPage } from "../model/message.js";
-import { proofBytes } from "../model/record.js";
-import { Throttle } from "../timing/rate-limits.js";
-import type { Timer } from "../timing/timers.js";
-import { pagesFrom, type TopicTable } from "./topic-table.js";
+import type { ComponentContext } from "../component.ts";
+import { capabilitiesOf } from "../model/capabilities.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { listMax, type Poll, type PollAck, type TopicHead, type TopicPage } from "../model/message.ts";
+import { proofBytes } from "../model/record.ts";
+import { Throttle } from "../timing/rate-limits.ts";
+import type { Timer } from "../timing/timers.ts";
+import { pagesFrom, type TopicTable } from "./topic-table.ts";
 
 /** Size limit for the pages of one frame. The wire allows 65,536 bytes, and a page has 32 KiB at most. */
 const framePagesMaxBytes = 49_152;

@@ -3,13 +3,13 @@
  * they arrived out of order or before their author's peer record. Asking one neighbor at a time avoids duplicates.
  */
 
-import { lruSet } from "../collections/lru.js";
-import type { ComponentContext } from "../component.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { TopicHead } from "../model/message.js";
-import type { Timer } from "../timing/timers.js";
-import type { TopicFeed } from "./topic-feed.js";
-import type { TopicTable } from "./topic-table.js";
+import { lruSet } from "../collections/lru.ts";
+import type { ComponentContext } from "../component.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { TopicHead } from "../model/message.ts";
+import type { Timer } from "../timing/timers.ts";
+import type { TopicFeed } from "./topic-feed.ts";
+import type { TopicTable } from "./topic-table.ts";
 
 /** Limit for concurrent fetches, because a neighbor can name any ID. Anti-entropy recovers those that are dropped. */
 const fetchesMax = 16_384;

@@ -1,6 +1,6 @@
 /** The topics that one process uses, built from its pages. `config/*` matches all topics that start with `config/`. */
-import type { TopicEntry, TopicRole } from "../model/message.js";
-import { isTaskMark, TaskMarks } from "./task-marks.js";
+import type { TopicEntry, TopicRole } from "../model/message.ts";
+import { isTaskMark, TaskMarks } from "./task-marks.ts";
 
 /** The value of an entry that may match more topics than its process uses, such as a glob or a shortened topic. */
 export const approximate = 1;

@@ -6,11 +6,11 @@
  * for each node (van Renesse, Dumitriu, Gough, Thomas, LADIS 2008), with a signature on each step.
  */
 
-import { DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
-import type { PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import type { TopicHead, TopicPage } from "../model/message.js";
-import { TopicSet } from "./topic-set.js";
+import { DigestIndex, hashOf } from "../anti-entropy/digest-index.ts";
+import type { PeerId } from "../model/identity.ts";
+import type { Members } from "../model/members.ts";
+import type { TopicHead, TopicPage } from "../model/message.ts";
+import { TopicSet } from "./topic-set.ts";
 
 /** The memory of an indexed entry and of a signed page, excluding the topic strings. */
 const entryOverheadBytes = 100;

@@ -5,25 +5,25 @@
  * New pages flood the overlay, and anti-entropy repairs losses. `polls.ts` confirms that a change has propagated.
  */
 
-import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
-import type { DigestSource } from "../anti-entropy/digest-index.js";
-import type { ComponentContext, ComponentSelf } from "../component.js";
-import type { DirectoryConfig } from "../config.js";
-import type { Directory } from "../directory/directory.js";
-import { capabilitiesOf } from "../model/capabilities.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import { smallNetworkMax } from "../model/members.js";
-import type { PollKind, TopicEntry, TopicHead, TopicNews, TopicPage } from "../model/message.js";
-import { isObserver } from "../model/reserved-tags.js";
-import { Throttle } from "../timing/rate-limits.js";
-import { never, type Timer } from "../timing/timers.js";
-import type { Writable } from "../writable.js";
-import { OwnTopics } from "./own-topics.js";
-import { type PollEnd, type PollSources, Polls } from "./polls.js";
-import { entryBytes, TopicFeed } from "./topic-feed.js";
-import { TopicFetch } from "./topic-fetch.js";
-import { scannedMax, type TopicSet } from "./topic-set.js";
-import { memoryOf, TopicTable } from "./topic-table.js";
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.ts";
+import type { DigestSource } from "../anti-entropy/digest-index.ts";
+import type { ComponentContext, ComponentSelf } from "../component.ts";
+import type { DirectoryConfig } from "../config.ts";
+import type { Directory } from "../directory/directory.ts";
+import { capabilitiesOf } from "../model/capabilities.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import { smallNetworkMax } from "../model/members.ts";
+import type { PollKind, TopicEntry, TopicHead, TopicNews, TopicPage } from "../model/message.ts";
+import { isObserver } from "../model/reserved-tags.ts";
+import { Throttle } from "../timing/rate-limits.ts";
+import { never, type Timer } from "../timing/timers.ts";
+import type { Writable } from "../writable.ts";
+import { OwnTopics } from "./own-topics.ts";
+import { type PollEnd, type PollSources, Polls } from "./polls.ts";
+import { entryBytes, TopicFeed } from "./topic-feed.ts";
+import { TopicFetch } from "./topic-fetch.ts";
+import { scannedMax, type TopicSet } from "./topic-set.ts";
+import { memoryOf, TopicTable } from "./topic-table.ts";
 
 /** Events of the topic table. */
 export type TopicsEvent = { readonly type: "topics-changed"; readonly id: PeerId };

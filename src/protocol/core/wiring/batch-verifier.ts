@@ -1,8 +1,8 @@
-import type { Batch } from "../model/batch.js";
-import type { Neighbor, PeerId } from "../model/identity.js";
-import type { NativeGossip, News, Repair } from "../model/message.js";
-import type { Components } from "./components.js";
-import type { EventRouter } from "./event-router.js";
+import type { Batch } from "../model/batch.ts";
+import type { Neighbor, PeerId } from "../model/identity.ts";
+import type { NativeGossip, News, Repair } from "../model/message.ts";
+import type { Components } from "./components.ts";
+import type { EventRouter } from "./event-router.ts";
 
 /** Limit for batches that wait for their publisher's record. Beyond it all are dropped, and repaired later. */
 const earlyMaxBytes = 4_194_304;

@@ -1,7 +1,7 @@
-import { plantFirstTree } from "../plumtree/first-tree.js";
-import type { Components, EventOf } from "./components.js";
-import type { NatRoutes } from "./nat-routes.js";
-import type { NeighborRoutes } from "./neighbor-routes.js";
+import { plantFirstTree } from "../plumtree/first-tree.ts";
+import type { Components, EventOf } from "./components.ts";
+import type { NatRoutes } from "./nat-routes.ts";
+import type { NeighborRoutes } from "./neighbor-routes.ts";
 
 type Targets = Pick<
   Components,

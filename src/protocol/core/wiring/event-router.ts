@@ -1,14 +1,14 @@
-import { heirQuestion } from "../fanout/heir.js";
-import { broken } from "../invariant.js";
-import type { DropReason } from "../membership/overlay-context.js";
-import type { Neighbor } from "../model/identity.js";
-import type { ComponentEvent, Components } from "./components.js";
-import { DeliveryRoutes } from "./delivery-routes.js";
-import { DirectoryRoutes } from "./directory-routes.js";
-import { FailureRoutes } from "./failure-routes.js";
-import { JoinRoutes } from "./join-routes.js";
-import { NatRoutes } from "./nat-routes.js";
-import { NeighborRoutes } from "./neighbor-routes.js";
+import { heirQuestion } from "../fanout/heir.ts";
+import { broken } from "../invariant.ts";
+import type { DropReason } from "../membership/overlay-context.ts";
+import type { Neighbor } from "../model/identity.ts";
+import type { ComponentEvent, Components } from "./components.ts";
+import { DeliveryRoutes } from "./delivery-routes.ts";
+import { DirectoryRoutes } from "./directory-routes.ts";
+import { FailureRoutes } from "./failure-routes.ts";
+import { JoinRoutes } from "./join-routes.ts";
+import { NatRoutes } from "./nat-routes.ts";
+import { NeighborRoutes } from "./neighbor-routes.ts";
 
 /** A chain of events, each caused by the one before, counts as a cycle at this length. Real chains are short. */
 const chainMax = 10_000;

@@ -1,5 +1,5 @@
-import { diedUnresponsive } from "../failure/flap-damping.js";
-import type { Components, EventOf } from "./components.js";
+import { diedUnresponsive } from "../failure/flap-damping.ts";
+import type { Components, EventOf } from "./components.ts";
 
 type Targets = Pick<
   Components,

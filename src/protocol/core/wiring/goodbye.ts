@@ -11,10 +11,10 @@
  * Specification: docs/internals/protocol/directory.md#leaving-without-a-neighbor
  */
 
-import { spreadMs } from "../fanout/estate.js";
-import type { PooledConnection } from "../links/connection.js";
-import type { Goodbye, Hello, Watermark } from "../model/message.js";
-import type { Components } from "./components.js";
+import { spreadMs } from "../fanout/estate.ts";
+import type { PooledConnection } from "../links/connection.ts";
+import type { Goodbye, Hello, Watermark } from "../model/message.ts";
+import type { Components } from "./components.ts";
 
 type Parts = Pick<
   Components,

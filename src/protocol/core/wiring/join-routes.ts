@@ -1,4 +1,4 @@
-import type { Components, EventOf } from "./components.js";
+import type { Components, EventOf } from "./components.ts";
 
 /** Number of peers from the member list that are dialed when no other contact is left. */
 const contactsInNeed = 8;

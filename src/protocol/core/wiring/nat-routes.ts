@@ -1,6 +1,6 @@
-import type { Address } from "../model/address.js";
-import { relaysOf, reservedTags } from "../model/reserved-tags.js";
-import type { Components, EventOf } from "./components.js";
+import type { Address } from "../model/address.ts";
+import { relaysOf, reservedTags } from "../model/reserved-tags.ts";
+import type { Components, EventOf } from "./components.ts";
 
 type Targets = Pick<
   Components,

@@ -1,8 +1,8 @@
-import type { DropReason } from "../membership/overlay-context.js";
-import type { Neighbor } from "../model/identity.js";
-import { setNames } from "../model/message.js";
-import type { Components, EventOf } from "./components.js";
-import type { NatRoutes } from "./nat-routes.js";
+import type { DropReason } from "../membership/overlay-context.ts";
+import type { Neighbor } from "../model/identity.ts";
+import { setNames } from "../model/message.ts";
+import type { Components, EventOf } from "./components.ts";
+import type { NatRoutes } from "./nat-routes.ts";
 
 type Targets = Pick<
   Components,

@@ -1,10 +1,10 @@
 /** Reads the one answer on a connection that this side has opened. Bytes after it are ignored. */
 
-import type { ClassicMessage } from "../../core/classic.js";
-import { type Address, splitAddress } from "../../core/model/address.js";
-import type { Moment } from "./fields.js";
-import { isPlain, isSeparator, isTimestamp, readListElement, skipSeparators, splitFields } from "./fields.js";
-import type { TextRefusal } from "./requests.js";
+import type { ClassicMessage } from "../../core/classic.ts";
+import { type Address, splitAddress } from "../../core/model/address.ts";
+import type { Moment } from "./fields.ts";
+import { isPlain, isSeparator, isTimestamp, readListElement, skipSeparators, splitFields } from "./fields.ts";
+import type { TextRefusal } from "./requests.ts";
 
 /** The answer to a connect request. */
 export const connectAccepted = "New Connect Accepted";

@@ -5,9 +5,9 @@
  * write the time as a date or a time of day, whose colons shift the fields after it.
  */
 
-import { type DeathReport, ipField, unknownPort } from "../../core/classic.js";
-import { isIPv4, splitAddress } from "../../core/model/address.js";
-import { bracketed, deathHead, isIpOrName, isPlain, isTimestamp, readAddress, splitFields } from "./fields.js";
+import { type DeathReport, ipField, unknownPort } from "../../core/classic.ts";
+import { isIPv4, splitAddress } from "../../core/model/address.ts";
+import { bracketed, deathHead, isIpOrName, isPlain, isTimestamp, readAddress, splitFields } from "./fields.ts";
 
 /** A date, or a time of day such as `09:30:00`, without its later fields. No port looks like this. */
 const datePattern = /^0\d$|\d[-/ ]\w/;

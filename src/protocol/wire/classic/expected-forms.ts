@@ -1,5 +1,5 @@
 /** Says which form a refused text should have had, for the person who wrote it. */
-import type { ClassicExpectation } from "../classic.js";
+import type { ClassicExpectation } from "../classic.ts";
 
 const deathReport = "Dead Node:ip:port:timestamp:ip";
 const gossip = "timestamp:ip:port:GOSSIPn";

@@ -1,6 +1,6 @@
 /** Parts of classic texts: fields between colons, addresses, timestamps, and bytes between messages. */
-import { ipField } from "../../core/classic.js";
-import { type Address, canonicalIp, joinAddress, parseWireAddress, splitAddress } from "../../core/model/address.js";
+import { ipField } from "../../core/classic.ts";
+import { type Address, canonicalIp, joinAddress, parseWireAddress, splitAddress } from "../../core/model/address.ts";
 
 /**
  * Whether more bytes may arrive. They may if the connection is `open`, probably won't if it has gone `quiet`, even less

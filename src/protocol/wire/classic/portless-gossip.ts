@@ -6,7 +6,7 @@
  * recognize each other's copies.
  */
 
-import { type Gossip, unknownPort } from "../../core/classic.js";
+import { type Gossip, unknownPort } from "../../core/classic.ts";
 import {
   gossipMark,
   heads,
@@ -16,7 +16,7 @@ import {
   readAddress,
   splitFields,
   stripSeparators,
-} from "./fields.js";
+} from "./fields.ts";
 
 /** A completed gossip, and the number of characters that it was read from. */
 export interface PortlessGossip {

@@ -7,9 +7,9 @@
  * `portless-gossip.ts`.
  */
 
-import type { ClassicMessage } from "../../core/classic.js";
-import { type Address, canonicalIp } from "../../core/model/address.js";
-import { readReport } from "./death-reports.js";
+import type { ClassicMessage } from "../../core/classic.ts";
+import { type Address, canonicalIp } from "../../core/model/address.ts";
+import { readReport } from "./death-reports.ts";
 import {
   deathMark,
   gossipMark,
@@ -26,9 +26,9 @@ import {
   skipSeparators,
   splitFields,
   stripSeparators,
-} from "./fields.js";
-import { readPortlessGossip } from "./portless-gossip.js";
-import { utf8Length } from "./utf8.js";
+} from "./fields.ts";
+import { readPortlessGossip } from "./portless-gossip.ts";
+import { utf8Length } from "./utf8.ts";
 
 /** The result of reading a string. */
 export interface TextReading {

@@ -1,8 +1,8 @@
 /** Encodes an address compactly, as its kind, its IP or name, and its port. Each address has exactly one encoding. */
-import { type Address, isIPv4, joinAddress, splitAddress } from "../../core/model/address.js";
-import type { ByteReader } from "./byte-reader.js";
-import { ByteWriter } from "./byte-writer.js";
-import { RecentTexts } from "./texts.js";
+import { type Address, isIPv4, joinAddress, splitAddress } from "../../core/model/address.ts";
+import type { ByteReader } from "./byte-reader.ts";
+import { ByteWriter } from "./byte-writer.ts";
+import { RecentTexts } from "./texts.ts";
 
 const nameKind = 0;
 const ipv4Kind = 4;

@@ -5,7 +5,7 @@
  * A note is a field of its message. Broadcasts and signed frames use a second form: see `notes-in-topics.ts`.
  */
 
-import type { Address } from "../../core/model/address.js";
+import type { Address } from "../../core/model/address.ts";
 import {
   type Batch,
   batchMax,
@@ -15,15 +15,15 @@ import {
   NewBatch,
   type Opener,
   type Sharing,
-} from "../../core/model/batch.js";
-import type { PeerId } from "../../core/model/identity.js";
-import { proofBytes } from "../../core/model/record.js";
-import { address as addressField } from "./address.js";
-import type { ByteReader } from "./byte-reader.js";
-import { ByteWriter, putVarint } from "./byte-writer.js";
-import { seq as seqField } from "./fields.js";
-import { keptMemory, recycle, sharedMaxBytes } from "./memory.js";
-import { lengthWithNotes, notesIn, withNotes } from "./notes-in-topics.js";
+} from "../../core/model/batch.ts";
+import type { PeerId } from "../../core/model/identity.ts";
+import { proofBytes } from "../../core/model/record.ts";
+import { address as addressField } from "./address.ts";
+import type { ByteReader } from "./byte-reader.ts";
+import { ByteWriter, putVarint } from "./byte-writer.ts";
+import { seq as seqField } from "./fields.ts";
+import { keptMemory, recycle, sharedMaxBytes } from "./memory.ts";
+import { lengthWithNotes, notesIn, withNotes } from "./notes-in-topics.ts";
 
 /** Maximum overhead of a batch: a header, up to 64 topics, an index and a length for each message, a signature. */
 const batchRoomBytes = 40_960;

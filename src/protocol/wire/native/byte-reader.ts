@@ -1,8 +1,8 @@
 /** Reads numbers, strings and bytes from the body of a frame. Throws {@link Malformed} for bytes that it refuses. */
-import { type PeerId, peerIdBytes } from "../../core/model/identity.js";
-import { Malformed, type NativeRefusal } from "../refusals.js";
-import { keptMemory } from "./memory.js";
-import { RecentTexts } from "./texts.js";
+import { type PeerId, peerIdBytes } from "../../core/model/identity.ts";
+import { Malformed, type NativeRefusal } from "../refusals.ts";
+import { keptMemory } from "./memory.ts";
+import { RecentTexts } from "./texts.ts";
 
 /** Numbers of this many bits fit into four bytes, and JavaScript engines store them as small integers. */
 const smallBits = 28;

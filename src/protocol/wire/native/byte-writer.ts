@@ -4,8 +4,8 @@
  * Bytes that were handed over are never written again, so the writer need not wait until a socket has sent them. The
  * next frames use the rest of the same block, because a new block for each write costs more than the frames in it.
  */
-import { type PeerId, peerIdBytes } from "../../core/model/identity.js";
-import { bytesOfId } from "./id-bytes.js";
+import { type PeerId, peerIdBytes } from "../../core/model/identity.ts";
+import { bytesOfId } from "./id-bytes.ts";
 
 const encoder = new TextEncoder();
 const minBlockBytes = 512;

@@ -1,5 +1,5 @@
 /** The fields of the member list's messages. */
-import type { DirectoryEntry, Ended, VersionOf } from "../../core/model/message.js";
+import type { DirectoryEntry, Ended, VersionOf } from "../../core/model/message.ts";
 import {
   type Accusation,
   incarnationMax,
@@ -8,8 +8,8 @@ import {
   secretsMax,
   type Tags,
   tagsFault,
-} from "../../core/model/record.js";
-import { address } from "./address.js";
+} from "../../core/model/record.ts";
+import { address } from "./address.ts";
 import {
   choice,
   type Field,
@@ -24,7 +24,7 @@ import {
   u8,
   u32,
   varint,
-} from "./fields.js";
+} from "./fields.ts";
 
 /** A count, then the name and value of each tag, in the order of the names' UTF-16 code units. */
 const tags: Field<Tags> = {

@@ -2,8 +2,8 @@
  * A large broadcast crosses a link in fragments, so that other frames can overtake it. The concatenated bodies of the
  * fragments form an inner stream of frames.
  */
-import type { AckTiming } from "../../core/timing/ack-delay.js";
-import { type Field, record, varint } from "./fields.js";
+import type { AckTiming } from "../../core/timing/ack-delay.ts";
+import { type Field, record, varint } from "./fields.ts";
 
 /** The frame type of a fragment. */
 export const fragmentCode = 139;

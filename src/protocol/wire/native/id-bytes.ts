@@ -1,5 +1,5 @@
 /** A cache for the bytes of the peer ids that are written into frames. Parsing an id costs more than looking it up. */
-import { type PeerId, peerIdBytes } from "../../core/model/identity.js";
+import { type PeerId, peerIdBytes } from "../../core/model/identity.ts";
 
 const cached = new Map<PeerId, Uint8Array>();
 /** The cache is cleared at this size, which is about 130 kB. */

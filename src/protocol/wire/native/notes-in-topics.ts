@@ -2,7 +2,7 @@
  * Encodes notes as extra entries in a batch's topic list, which no message refers to. Broadcasts and signed frames use
  * this form, because a signature covers the topic list, and has no field for notes.
  */
-import { maxTextBytes } from "./byte-writer.js";
+import { maxTextBytes } from "./byte-writer.ts";
 
 /** Appends the notes to a topic list. They are joined with line breaks, and cut into entries of at most 255 bytes. */
 export function withNotes(topics: readonly string[], notes: readonly string[]): string[] {

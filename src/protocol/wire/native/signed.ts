@@ -1,13 +1,13 @@
 /** Signatures on statements that others pass on. A peer signs the bytes as they travel, without the signature. */
-import type { Batch } from "../../core/model/batch.js";
-import type { PeerId } from "../../core/model/identity.js";
-import { proofBytes } from "../../core/model/record.js";
-import { noSignatures, type Signatures, type Statement } from "../../core/model/signatures.js";
-import { encodeBatch, type Prover, ReceivedBatch, sealedBatch } from "./batch.js";
-import { ByteWriter } from "./byte-writer.js";
-import { unsignedAccusation, unsignedRecord } from "./directory-fields.js";
-import { directFields, packProof, record, unpackProof, unsignedEntry } from "./fields.js";
-import { unsignedTopicPage } from "./topic-fields.js";
+import type { Batch } from "../../core/model/batch.ts";
+import type { PeerId } from "../../core/model/identity.ts";
+import { proofBytes } from "../../core/model/record.ts";
+import { noSignatures, type Signatures, type Statement } from "../../core/model/signatures.ts";
+import { encodeBatch, type Prover, ReceivedBatch, sealedBatch } from "./batch.ts";
+import { ByteWriter } from "./byte-writer.ts";
+import { unsignedAccusation, unsignedRecord } from "./directory-fields.ts";
+import { directFields, packProof, record, unpackProof, unsignedEntry } from "./fields.ts";
+import { unsignedTopicPage } from "./topic-fields.ts";
 
 const unsignedDirect = record(directFields);
 

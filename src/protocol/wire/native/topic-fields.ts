@@ -7,8 +7,8 @@ import {
   type TopicHead,
   type TopicPage,
   topicRoles,
-} from "../../core/model/message.js";
-import { choice, type Field, optional, packedProof, peerId, record, sharedList, text, varint } from "./fields.js";
+} from "../../core/model/message.ts";
+import { choice, type Field, optional, packedProof, peerId, record, sharedList, text, varint } from "./fields.ts";
 
 /** Limit for the entries of one page. A sender fills 32 KiB, and counts at least 13 bytes for each. */
 const entriesMax = 4_096;

@@ -1,6 +1,6 @@
 /** How long a caller waits before it sends a refused call again. */
 import { expect, test } from "vitest";
-import { queueWorld } from "../support/world.js";
+import { queueWorld } from "../support/world.ts";
 
 test("a call that has waited long for a leader resets its backoff when a leader appears", async () => {
   const { network, client, replica } = await queueWorld();

@@ -1,13 +1,13 @@
 /** Exports and imports of keys, attributes, completed jobs, settings and schedules. */
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type Item, isJob, withProducers } from "../../../../src/durable/queue/model/export-items.js";
-import { Store } from "../../../../src/durable/queue/model/store.js";
-import { AnswerError } from "../../../../src/index.js";
-import { attributeOf, jobLines, wholeJobOf } from "../../../../src/operate/cli/commands/queue/export-jobs.js";
-import { ExportReader } from "../../../../src/operate/cli/commands/queue/export-reader.js";
-import { transferWorld } from "../support/transfer-world.js";
-import { empty, numbers } from "../support/world.js";
+import { type Item, isJob, withProducers } from "../../../../src/durable/queue/model/export-items.ts";
+import { Store } from "../../../../src/durable/queue/model/store.ts";
+import { AnswerError } from "../../../../src/index.ts";
+import { attributeOf, jobLines, wholeJobOf } from "../../../../src/operate/cli/commands/queue/export-jobs.ts";
+import { ExportReader } from "../../../../src/operate/cli/commands/queue/export-reader.ts";
+import { transferWorld } from "../support/transfer-world.ts";
+import { empty, numbers } from "../support/world.ts";
 
 const large = numbers(40).map((number) => number.padEnd(25_000));
 

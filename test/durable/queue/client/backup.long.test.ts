@@ -1,10 +1,10 @@
 /** Exports and imports of queues that keep running. */
 import { expect, test } from "vitest";
-import { isJob, type WholeJob } from "../../../../src/durable/queue/model/export-items.js";
-import { idOf } from "../../../../src/durable/queue/model/records.js";
-import { AnswerError } from "../../../../src/index.js";
-import { transferWorld } from "../support/transfer-world.js";
-import { empty, numbers, TestDisk } from "../support/world.js";
+import { isJob, type WholeJob } from "../../../../src/durable/queue/model/export-items.ts";
+import { idOf } from "../../../../src/durable/queue/model/records.ts";
+import { AnswerError } from "../../../../src/index.ts";
+import { transferWorld } from "../support/transfer-world.ts";
+import { empty, numbers, TestDisk } from "../support/world.ts";
 
 /** About ten of these fill a page. */
 const large = (count: number) => numbers(count).map((number) => number.padEnd(25_000));

@@ -1,12 +1,12 @@
 /** A confirmed call takes effect once, returns its true result, is seen by every later read, and is never undone. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { registryOf } from "../../../../src/durable/queue/local-queues.js";
-import { jobOf } from "../../../../src/durable/queue/options.js";
-import { Follower } from "../../../../src/durable/queue/replication/follower.js";
-import { AnswerError } from "../../../../src/index.js";
-import { bothQuorums, cluster, dayMs, memoryCluster } from "../support/cluster.js";
-import { hooksOf, listed, numbers, TestDisk } from "../support/world.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { registryOf } from "../../../../src/durable/queue/local-queues.ts";
+import { jobOf } from "../../../../src/durable/queue/options.ts";
+import { Follower } from "../../../../src/durable/queue/replication/follower.ts";
+import { AnswerError } from "../../../../src/index.ts";
+import { bothQuorums, cluster, dayMs, memoryCluster } from "../support/cluster.ts";
+import { hooksOf, listed, numbers, TestDisk } from "../support/world.ts";
 
 const later = { delayMs: dayMs };
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { AddOptions } from "../../../../src/durable/queue/index.js";
-import { numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import type { AddOptions } from "../../../../src/durable/queue/index.ts";
+import { numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 /** A queue whose `add` takes as long as the leader's disk, while its jobs start at once. */
 async function slowDisk() {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { AnswerError, type AttemptFailedEvent, type Peer } from "../../../../src/index.js";
-import { queueWorld } from "../support/world.js";
+import { AnswerError, type AttemptFailedEvent, type Peer } from "../../../../src/index.ts";
+import { queueWorld } from "../support/world.ts";
 
 function failuresOf(...peers: Peer[]): AttemptFailedEvent[] {
   const events: AttemptFailedEvent[] = [];

@@ -1,7 +1,7 @@
 /** A call that is sent again after a failover takes effect once. `confirmed-calls.sim.test.ts` tries more calls and faults. */
 import { describe, expect, test } from "vitest";
-import { bothQuorums, dayMs } from "../support/cluster.js";
-import { listed } from "../support/world.js";
+import { bothQuorums, dayMs } from "../support/cluster.ts";
+import { listed } from "../support/world.ts";
 
 const later = { delayMs: dayMs };
 

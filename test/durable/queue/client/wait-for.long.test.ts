@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
-import type { AddOptions, Queue } from "../../../../src/durable/queue/index.js";
-import { AnswerError, type HearsayError, json, type Peer } from "../../../../src/index.js";
-import { extensionKey } from "../../../../src/peer/api/extension.js";
-import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import type { AddOptions, Queue } from "../../../../src/durable/queue/index.ts";
+import { AnswerError, type HearsayError, json, type Peer } from "../../../../src/index.ts";
+import { extensionKey } from "../../../../src/peer/api/extension.ts";
+import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 const kept = { keepResultMs: 600_000 };
 const errorOf = (call: Promise<unknown>) =>

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { leaseMs } from "../../../../src/durable/queue/consensus/leases.js";
-import { startedRegister, walk } from "../../../../tools/checker/consensus/walk.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { leaseMs } from "../../../../src/durable/queue/consensus/leases.ts";
+import { startedRegister, walk } from "../../../../tools/checker/consensus/walk.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** A leads, and all voters have its first write. */
 function started(names = "ABCDE", voters = "ABC") {

@@ -1,8 +1,8 @@
 /** The folders delete their files some milliseconds apart, and the last ones learn of the first one's tombstone. */
 import { expect, test } from "vitest";
-import { deleteQueue, listQueues, openQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { deleteQueue, listQueues, openQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 test.each([
   ["abc", {}],

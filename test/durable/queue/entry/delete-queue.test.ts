@@ -1,9 +1,9 @@
 /** Deleting a queue. */
 import { expect, test } from "vitest";
-import { deleteQueue, listQueues, openQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
+import { deleteQueue, listQueues, openQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.ts";
 
 async function deleteMail({ peer }: DirectoryProcess) {
   return (await deleteQueue(peer, "mail")).isGone;

@@ -1,8 +1,8 @@
 /** One use of each call of a queue whose other tests are all in the slower tiers, so that `npm test` notices if it breaks. */
 import { expect, test } from "vitest";
-import { openQueue, recoverQueue, reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { machines } from "../support/machines.js";
+import { openQueue, recoverQueue, reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { machines } from "../support/machines.ts";
 
 test("purge removes the waiting jobs, and a job from addJson runs with its data", async () => {
   await using network = await createTestNetwork({ peers: 1, dataDir: "shop" });

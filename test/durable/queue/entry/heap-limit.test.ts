@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { heapLimitOf, memoryFacts } from "../../../../src/durable/queue/entry/heap-limit.js";
+import { heapLimitOf, memoryFacts } from "../../../../src/durable/queue/entry/heap-limit.ts";
 
 const mebibyte = 2 ** 20;
 const none = Number.POSITIVE_INFINITY;

@@ -1,11 +1,11 @@
 /** Queues together with an application's own wildcards, limits, errors and disks. */
 import { expect, test, vi } from "vitest";
-import { queuePrefix } from "../../../../src/durable/queue/group/members.js";
-import { openQueue, type QueueOptions } from "../../../../src/durable/queue/index.js";
-import { createPeer, HearsayError, type TestNetwork } from "../../../../src/index.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { queuePrefix } from "../../../../src/durable/queue/group/members.ts";
+import { openQueue, type QueueOptions } from "../../../../src/durable/queue/index.ts";
+import { createPeer, HearsayError, type TestNetwork } from "../../../../src/index.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 const small = { maxPayloadBytes: 32_768 };
 

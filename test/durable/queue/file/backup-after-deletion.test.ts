@@ -1,8 +1,8 @@
 /** A queue that stays open keeps its files and leaves no tombstone, so it is a merge that removes the jobs of a backup. */
 import { expect, test } from "vitest";
-import { deleteQueue, openQueue } from "../../../../src/durable/queue/index.js";
-import type { Peer } from "../../../../src/index.js";
-import { diskWith, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { deleteQueue, openQueue } from "../../../../src/durable/queue/index.ts";
+import type { Peer } from "../../../../src/index.ts";
+import { diskWith, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 /** Three replicas of a queue with five jobs. */
 async function filled(copies = 3) {

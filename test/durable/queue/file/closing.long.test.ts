@@ -2,12 +2,12 @@
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { DiskFile } from "../../../../src/durable/queue/file/disk-file.js";
-import { Journal } from "../../../../src/durable/queue/file/journal.js";
-import { FileLock } from "../../../../src/durable/queue/file/lock.js";
-import { Store } from "../../../../src/durable/queue/model/store.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { hooksOf, queueWorld } from "../support/world.js";
+import { DiskFile } from "../../../../src/durable/queue/file/disk-file.ts";
+import { Journal } from "../../../../src/durable/queue/file/journal.ts";
+import { FileLock } from "../../../../src/durable/queue/file/lock.ts";
+import { Store } from "../../../../src/durable/queue/model/store.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { hooksOf, queueWorld } from "../support/world.ts";
 
 type Call = "unlinkSync" | "statSync" | "fstatSync" | "closeSync";
 

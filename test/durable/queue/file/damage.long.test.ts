@@ -4,11 +4,11 @@ import { readFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { at, blockOf, bodyAt, headOf, networkBlockOf } from "../../../../src/durable/queue/file/format.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { decodePage, encodePage } from "../../../../src/durable/queue/protocol/codec.js";
-import { addBulk, jobRecord, readContent } from "../support/file-content.js";
-import { addPeerOn, diskWith, numbers, queueWorld, TestDisk } from "../support/world.js";
+import { at, blockOf, bodyAt, headOf, networkBlockOf } from "../../../../src/durable/queue/file/format.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { decodePage, encodePage } from "../../../../src/durable/queue/protocol/codec.ts";
+import { addBulk, jobRecord, readContent } from "../support/file-content.ts";
+import { addPeerOn, diskWith, numbers, queueWorld, TestDisk } from "../support/world.ts";
 
 const marker = Buffer.from("8badf00d5ca1ab1e", "hex");
 const otherMarker = Buffer.from("0123456789abcdef", "hex");

@@ -2,8 +2,8 @@
 import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { makePlaceFor } from "../../../../src/durable/queue/file/deleted-files.js";
-import { tempFolder } from "../../../support/cleanup.js";
+import { makePlaceFor } from "../../../../src/durable/queue/file/deleted-files.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
 
 test("missed deletions leave at most five files, and never cost a backup or another file its place", () => {
   const folder = tempFolder();

@@ -12,11 +12,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DiskFile } from "../../../../src/durable/queue/file/disk-file.js";
-import { FileLock } from "../../../../src/durable/queue/file/lock.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createPeer } from "../../../../src/index.js";
-import { closedAtEnd, tempFolder } from "../../../support/cleanup.js";
+import { DiskFile } from "../../../../src/durable/queue/file/disk-file.ts";
+import { FileLock } from "../../../../src/durable/queue/file/lock.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../../src/index.ts";
+import { closedAtEnd, tempFolder } from "../../../support/cleanup.ts";
 
 function temporaryFile() {
   const folder = realpathSync(tempFolder());

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, realpathSync, rmSync, utimesSync, writeFileSy
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DiskFile } from "../../../../src/durable/queue/file/disk-file.js";
+import { DiskFile } from "../../../../src/durable/queue/file/disk-file.ts";
 
 /** The entries that each directory had when it was last synced. */
 const synced = vi.hoisted(() => new Map<string, string[]>());

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { blockOf, headOf, newMarker, whyForeign } from "../../../../src/durable/queue/file/format.js";
-import { openQueue, recoverQueue } from "../../../../src/durable/queue/index.js";
-import { doubtfulError, type StateRecord } from "../../../../src/durable/queue/model/records.js";
-import { AnswerError } from "../../../../src/index.js";
-import { readContent } from "../support/file-content.js";
-import { addPeerOn, diskWith, empty, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { blockOf, headOf, newMarker, whyForeign } from "../../../../src/durable/queue/file/format.ts";
+import { openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
+import { doubtfulError, type StateRecord } from "../../../../src/durable/queue/model/records.ts";
+import { AnswerError } from "../../../../src/index.ts";
+import { readContent } from "../support/file-content.ts";
+import { addPeerOn, diskWith, empty, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 const isEmptied = async ({ content }: TestDisk) =>
   (await readContent(content)).records.some(({ type }) => type === "clear");

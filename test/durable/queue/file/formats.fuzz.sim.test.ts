@@ -1,13 +1,13 @@
 /** The records, messages and files of queues. `damage.long.test.ts` checks how many jobs a damaged file loses. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { blockOf, headOf, networkBlockOf } from "../../../../src/durable/queue/file/format.js";
-import { dedupeRoles, durationMaxMs, phases, placements } from "../../../../src/durable/queue/model/records.js";
-import { decodePage, encodePage } from "../../../../src/durable/queue/protocol/codec.js";
-import { decodeMessage, encodeMessage } from "../../../../src/durable/queue/protocol/messages.js";
-import { mutatedBytes } from "../../../support/mutations.js";
-import { releasedFiles } from "../../../support/released-files.js";
-import { readContent } from "../support/file-content.js";
+import { blockOf, headOf, networkBlockOf } from "../../../../src/durable/queue/file/format.ts";
+import { dedupeRoles, durationMaxMs, phases, placements } from "../../../../src/durable/queue/model/records.ts";
+import { decodePage, encodePage } from "../../../../src/durable/queue/protocol/codec.ts";
+import { decodeMessage, encodeMessage } from "../../../../src/durable/queue/protocol/messages.ts";
+import { mutatedBytes } from "../../../support/mutations.ts";
+import { releasedFiles } from "../../../support/released-files.ts";
+import { readContent } from "../support/file-content.ts";
 
 const count = fc.nat();
 /** Sequence numbers have up to 15 digits, and versions and terms are times. */

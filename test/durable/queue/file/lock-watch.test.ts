@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { LockWatch } from "../../../../src/durable/queue/file/lock.js";
-import { tempFolder } from "../../../support/cleanup.js";
+import { LockWatch } from "../../../../src/durable/queue/file/lock.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
 
 test.each([
   ["is empty", ""],

@@ -1,12 +1,12 @@
 /** The files of one process share its memory and its disk. */
 import { expect, test } from "vitest";
-import { asFileBytes } from "../../../../src/durable/queue/file/file-bytes.js";
-import { SharedSlack } from "../../../../src/durable/queue/file/slack.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { HeapShare } from "../../../../src/durable/queue/model/heap-share.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { addPeerOn, hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { asFileBytes } from "../../../../src/durable/queue/file/file-bytes.ts";
+import { SharedSlack } from "../../../../src/durable/queue/file/slack.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { HeapShare } from "../../../../src/durable/queue/model/heap-share.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { addPeerOn, hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 /** A process that finds these files, each of which takes a while to read. */
 async function restart(names: string[], readMs: (name: string) => number) {

@@ -2,8 +2,8 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { nameListAt } from "../../../../src/durable/queue/file/name-list.js";
-import { tempFolder } from "../../../support/cleanup.js";
+import { nameListAt } from "../../../../src/durable/queue/file/name-list.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
 
 test("a write that fails leaves no temporary file", () => {
   const folder = tempFolder();

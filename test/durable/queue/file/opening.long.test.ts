@@ -2,12 +2,12 @@
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { DiskFile } from "../../../../src/durable/queue/file/disk-file.js";
-import { Journal } from "../../../../src/durable/queue/file/journal.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { Store } from "../../../../src/durable/queue/model/store.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { addPeerOn, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.js";
+import { DiskFile } from "../../../../src/durable/queue/file/disk-file.ts";
+import { Journal } from "../../../../src/durable/queue/file/journal.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { Store } from "../../../../src/durable/queue/model/store.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { addPeerOn, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.ts";
 
 async function journalOnDisk(progressed = () => {}) {
   const { network } = await queueWorld();

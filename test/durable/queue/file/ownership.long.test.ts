@@ -1,10 +1,10 @@
 /** A file belongs to one queue of one network, and to one process at a time. */
 import { expect, test, vi } from "vitest";
-import { blockOf, headOf, networkBlockOf, networkOf, newMarker } from "../../../../src/durable/queue/file/format.js";
-import type { LockedStorage } from "../../../../src/durable/queue/file/locked-storage.js";
-import { doubtfulError, type QueueRecord, type StateRecord } from "../../../../src/durable/queue/model/records.js";
-import { readContent } from "../support/file-content.js";
-import { diskWith, empty, numbers, queueWorld, TestDisk } from "../support/world.js";
+import { blockOf, headOf, networkBlockOf, networkOf, newMarker } from "../../../../src/durable/queue/file/format.ts";
+import type { LockedStorage } from "../../../../src/durable/queue/file/locked-storage.ts";
+import { doubtfulError, type QueueRecord, type StateRecord } from "../../../../src/durable/queue/model/records.ts";
+import { readContent } from "../support/file-content.ts";
+import { diskWith, empty, numbers, queueWorld, TestDisk } from "../support/world.ts";
 
 /**
  * Lets a program outside the directory take the lock of a replica's file, as a replica of release 1.2 with its own file

@@ -4,13 +4,13 @@ import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DiskFile } from "../../../../src/durable/queue/file/disk-file.js";
-import { Journal } from "../../../../src/durable/queue/file/journal.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createPeer } from "../../../../src/index.js";
-import { closedAtEnd, tempFolder } from "../../../support/cleanup.js";
-import { addBulk, readContent } from "../support/file-content.js";
-import { numbers } from "../support/world.js";
+import { DiskFile } from "../../../../src/durable/queue/file/disk-file.ts";
+import { Journal } from "../../../../src/durable/queue/file/journal.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../../src/index.ts";
+import { closedAtEnd, tempFolder } from "../../../support/cleanup.ts";
+import { addBulk, readContent } from "../support/file-content.ts";
+import { numbers } from "../support/world.ts";
 
 const newFile = () => join(realpathSync(tempFolder()), "mail.queue");
 

@@ -1,6 +1,6 @@
 /** Jobs that finish while no file can be written run again after a restart, and a shutdown says so. */
 import { expect, test } from "vitest";
-import { numbers, queueWorld, TestDisk } from "../support/world.js";
+import { numbers, queueWorld, TestDisk } from "../support/world.ts";
 
 async function workedOff(areFull: boolean[], keepsCompleted = false) {
   const world = await queueWorld();

@@ -1,9 +1,9 @@
 /** What a queue tells its processes when it needs an operator, and when it stays quiet. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { knownQueues, surveyedTroubles, surveyQueue } from "../../../../src/durable/queue-admin/survey.js";
-import type { Peer, QueueTroubleEvent } from "../../../../src/index.js";
-import { numbers, queueWorld, TestDisk } from "../support/world.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { knownQueues, surveyedTroubles, surveyQueue } from "../../../../src/durable/queue-admin/survey.ts";
+import type { Peer, QueueTroubleEvent } from "../../../../src/index.ts";
+import { numbers, queueWorld, TestDisk } from "../support/world.ts";
 
 function troublesOf(peer: Peer) {
   const events: QueueTroubleEvent[] = [];

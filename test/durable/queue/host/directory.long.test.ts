@@ -1,9 +1,9 @@
 /** The queues of a data directory: who holds their files, and which directories store them. */
 import { describe, expect, test } from "vitest";
-import { listQueues } from "../../../../src/durable/queue/entry/open-queue.js";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.js";
-import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
-import { listed } from "../support/world.js";
+import { listQueues } from "../../../../src/durable/queue/entry/open-queue.ts";
+import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
+import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.ts";
+import { listed } from "../support/world.ts";
 
 /** A process with the queue `mail`, to which it has added jobs. */
 async function producer(world: DirectoryWorld, ...payloads: string[]) {

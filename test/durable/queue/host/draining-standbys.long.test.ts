@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { localQueues, openQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { seededRuns, statistically } from "../../../support/seeded.js";
+import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { seededRuns, statistically } from "../../../support/seeded.ts";
 
 /** Machines with two processes each. The first holds the files, and the older machines are the voters. */
 async function deployment(names: string, randomSeed = 1) {

@@ -2,13 +2,13 @@
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import type { PeerOptions } from "../../../../src/index.js";
-import { serveAdmin } from "../../../../src/operate/admin/index.js";
-import { startTestPeer } from "../../../support/api/loopback.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { patienceMs } from "../../../support/patience.js";
-import { freePorts } from "../../../support/ports.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import type { PeerOptions } from "../../../../src/index.ts";
+import { serveAdmin } from "../../../../src/operate/admin/index.ts";
+import { startTestPeer } from "../../../support/api/loopback.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { freePorts } from "../../../support/ports.ts";
 
 const patient = { waitMs: patienceMs };
 

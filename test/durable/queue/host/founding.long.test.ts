@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.js";
+import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
 import {
   deleteQueue,
   listQueues,
@@ -7,13 +7,13 @@ import {
   openQueue,
   type Queue,
   recoverQueue,
-} from "../../../../src/durable/queue/index.js";
-import { entriesIn } from "../../../../src/durable/queue/model/catalog-entry.js";
-import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.js";
-import { createTestNetwork, type TestNetworkOptions } from "../../../../src/index.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.js";
-import { sleep } from "../support/world.js";
+} from "../../../../src/durable/queue/index.ts";
+import { entriesIn } from "../../../../src/durable/queue/model/catalog-entry.ts";
+import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.ts";
+import { createTestNetwork, type TestNetworkOptions } from "../../../../src/index.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.ts";
+import { sleep } from "../support/world.ts";
 
 const catalog = "hearsay/catalog";
 const later = { delayMs: 86_400_000 };

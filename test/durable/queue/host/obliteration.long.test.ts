@@ -2,11 +2,11 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { DiskFolder } from "../../../../src/durable/queue/file/disk-folder.js";
-import { Obliterations } from "../../../../src/durable/queue/host/obliterations.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
-import { listed } from "../support/world.js";
+import { DiskFolder } from "../../../../src/durable/queue/file/disk-folder.ts";
+import { Obliterations } from "../../../../src/durable/queue/host/obliterations.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.ts";
+import { listed } from "../support/world.ts";
 
 const setAside = expect.stringContaining("with 1 job was set aside as /data1/mail.queue.stale");
 const ends = {

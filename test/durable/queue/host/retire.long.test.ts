@@ -1,9 +1,9 @@
 import { Queue, Worker } from "bullmq";
 import { describe, expect, it } from "vitest";
-import { openQueue, recoverQueue, reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { createBackendFactory } from "../../../../src/integrations/bullmq/index.js";
-import { machines } from "../support/machines.js";
+import { openQueue, recoverQueue, reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { createBackendFactory } from "../../../../src/integrations/bullmq/index.ts";
+import { machines } from "../support/machines.ts";
 
 /** Machines that are named by letters, with two jobs, and with the older ones as the voters. */
 async function deployment(old: string, fresh = "", options = {}) {

@@ -3,12 +3,12 @@
  * later.
  */
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { TombstoneExchange } from "../../../../src/durable/queue/host/tombstone-exchange.js";
-import { Tombstones } from "../../../../src/durable/queue/host/tombstones.js";
-import { Replica } from "../../../../src/durable/queue/replica/replica.js";
-import type { QueueOptions } from "../../../../src/durable/queue/types.js";
-import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.js";
-import { hooksOf, listed, sleep } from "../support/world.js";
+import { TombstoneExchange } from "../../../../src/durable/queue/host/tombstone-exchange.ts";
+import { Tombstones } from "../../../../src/durable/queue/host/tombstones.ts";
+import { Replica } from "../../../../src/durable/queue/replica/replica.ts";
+import type { QueueOptions } from "../../../../src/durable/queue/types.ts";
+import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.ts";
+import { hooksOf, listed, sleep } from "../support/world.ts";
 
 /**
  * Starts machines in turn, so that the first leads and a fourth is a standby. The queue has a job and a schedule.

@@ -1,8 +1,8 @@
 /** A retired directory takes no seat, so a rollback that forgets to undo the retirement stops the queue. */
 import { expect, test } from "vitest";
-import { reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.js";
-import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.js";
-import { machines } from "../support/machines.js";
+import { reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.ts";
+import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.ts";
+import { machines } from "../support/machines.ts";
 
 const undo = "hearsay queue retire --undo";
 

@@ -1,23 +1,23 @@
 /** The work per job must not grow with the size of the queue, and memory must be bounded. These tests count both. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { heapBudget } from "../../../../src/durable/queue/client/heap-budget.js";
-import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.js";
-import { Watchdog } from "../../../../src/durable/queue/file/watchdog.js";
-import { Group } from "../../../../src/durable/queue/group/group.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { jobReads } from "../../../../src/durable/queue/leader/commands/job-reads.js";
-import { Scheduler } from "../../../../src/durable/queue/leader/scheduler.js";
-import { RangeSet } from "../../../../src/durable/queue/model/range-set.js";
-import type { StateRecord } from "../../../../src/durable/queue/model/records.js";
-import { blockMax, SortedList } from "../../../../src/durable/queue/model/sorted-list.js";
-import { Store } from "../../../../src/durable/queue/model/store.js";
-import { jobOf } from "../../../../src/durable/queue/options.js";
-import { CopyPlan } from "../../../../src/durable/queue/placement/copy-plan.js";
-import { sample, seededRandom } from "../../../../src/protocol/core/random.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { DirectoryWorld } from "../support/directory-world.js";
-import { hooksOf, numbers, queueWorld, sleep } from "../support/world.js";
+import { heapBudget } from "../../../../src/durable/queue/client/heap-budget.ts";
+import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
+import { Watchdog } from "../../../../src/durable/queue/file/watchdog.ts";
+import { Group } from "../../../../src/durable/queue/group/group.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { jobReads } from "../../../../src/durable/queue/leader/commands/job-reads.ts";
+import { Scheduler } from "../../../../src/durable/queue/leader/scheduler.ts";
+import { RangeSet } from "../../../../src/durable/queue/model/range-set.ts";
+import type { StateRecord } from "../../../../src/durable/queue/model/records.ts";
+import { blockMax, SortedList } from "../../../../src/durable/queue/model/sorted-list.ts";
+import { Store } from "../../../../src/durable/queue/model/store.ts";
+import { jobOf } from "../../../../src/durable/queue/options.ts";
+import { CopyPlan } from "../../../../src/durable/queue/placement/copy-plan.ts";
+import { sample, seededRandom } from "../../../../src/protocol/core/random.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { DirectoryWorld } from "../support/directory-world.ts";
+import { hooksOf, numbers, queueWorld, sleep } from "../support/world.ts";
 
 seededRuns("a sorted list of several blocks keeps its order through any changes", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);

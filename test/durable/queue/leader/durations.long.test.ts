@@ -1,6 +1,6 @@
 /** How long the last attempt of a retained job took. */
 import { expect, test } from "vitest";
-import { numbers, queueWorld, sleep } from "../support/world.js";
+import { numbers, queueWorld, sleep } from "../support/world.ts";
 
 /** Within 50 ms, because messages between the leader and the worker take time too. */
 const about = (ms: number) => expect.closeTo(ms, -2);

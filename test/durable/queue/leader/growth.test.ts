@@ -1,7 +1,7 @@
 /** Whatever a job or a schedule can grow has a limit, so that it never blocks new jobs. */
 import { expect, test } from "vitest";
-import { logMaxBytes } from "../../../../src/durable/queue/model/attributes.js";
-import { numbers, queueWorld } from "../support/world.js";
+import { logMaxBytes } from "../../../../src/durable/queue/model/attributes.ts";
+import { numbers, queueWorld } from "../support/world.ts";
 
 test.each([
   [undefined, logMaxBytes],

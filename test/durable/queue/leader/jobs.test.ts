@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { type Job, listQueues, localQueues, openQueue } from "../../../../src/durable/queue/index.js";
-import { AnswerError, createTestNetwork, json } from "../../../../src/index.js";
-import { empty, hooksOf, numbers, queueWorld, scheduleOf, sleep } from "../support/world.js";
+import { type Job, listQueues, localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
+import { AnswerError, createTestNetwork, json } from "../../../../src/index.ts";
+import { empty, hooksOf, numbers, queueWorld, scheduleOf, sleep } from "../support/world.ts";
 
 async function single(options = {}) {
   const world = await queueWorld();

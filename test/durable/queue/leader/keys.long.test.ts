@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { networkOf } from "../../../../src/durable/queue/file/format.js";
-import { listed, numbers, queueWorld, TestDisk } from "../support/world.js";
+import { networkOf } from "../../../../src/durable/queue/file/format.ts";
+import { listed, numbers, queueWorld, TestDisk } from "../support/world.ts";
 
 test("a key names one job, which can be read, changed, replaced and removed", async () => {
   const { network, client, replica, runs } = await queueWorld();

@@ -1,8 +1,8 @@
 /** What an operator can see of a job, and do with jobs and schedules. */
 import { expect, test } from "vitest";
-import { activitySteps, thinned } from "../../../../src/durable/queue/model/activity.js";
-import { AnswerError } from "../../../../src/index.js";
-import { listed, numbers, queueWorld, sleep } from "../support/world.js";
+import { activitySteps, thinned } from "../../../../src/durable/queue/model/activity.ts";
+import { AnswerError } from "../../../../src/index.ts";
+import { listed, numbers, queueWorld, sleep } from "../support/world.ts";
 
 const hourMs = 3_600_000;
 const slowly = { backoff: { initialMs: hourMs, maxMs: hourMs } };

@@ -2,14 +2,14 @@
 
 import { Queue } from "bullmq";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { CallResults } from "../../../../src/durable/queue/model/call-results.js";
-import { HeapShare } from "../../../../src/durable/queue/model/heap-share.js";
-import { idOf, keyOf } from "../../../../src/durable/queue/model/records.js";
-import { createBackendFactory } from "../../../../src/integrations/bullmq/index.js";
-import { cluster } from "../support/cluster.js";
-import { watchStores } from "../support/stores.js";
-import { listed, numbers, queueWorld, scheduleOf } from "../support/world.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { CallResults } from "../../../../src/durable/queue/model/call-results.ts";
+import { HeapShare } from "../../../../src/durable/queue/model/heap-share.ts";
+import { idOf, keyOf } from "../../../../src/durable/queue/model/records.ts";
+import { createBackendFactory } from "../../../../src/integrations/bullmq/index.ts";
+import { cluster } from "../support/cluster.ts";
+import { watchStores } from "../support/stores.ts";
+import { listed, numbers, queueWorld, scheduleOf } from "../support/world.ts";
 
 test("a peer that opens a queue for each request is one producer, and each of its calls takes effect", async () => {
   const { network, client, replica } = await queueWorld();

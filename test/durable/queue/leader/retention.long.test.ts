@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { json } from "../../../../src/index.js";
-import { empty, listed, numbers, queueWorld, sleep } from "../support/world.js";
+import { json } from "../../../../src/index.ts";
+import { empty, listed, numbers, queueWorld, sleep } from "../support/world.ts";
 
 test("finished jobs are kept by count and by age, also under the next leader", async () => {
   const { network, client, replica, start, add } = await queueWorld();

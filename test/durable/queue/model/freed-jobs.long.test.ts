@@ -1,11 +1,11 @@
 /** Nothing may refer to the records of a job that is gone, whatever has happened while it was stored. */
 import { expect, onTestFinished, test } from "vitest";
-import { errorCharactersMax } from "../../../../src/durable/queue/model/records.js";
-import { Store } from "../../../../src/durable/queue/model/store.js";
-import { messageOf } from "../../../../src/durable/queue/worker/thrown.js";
-import { survivorsOf } from "../../../support/memory.js";
-import { cluster } from "../support/cluster.js";
-import { empty, listed, numbers } from "../support/world.js";
+import { errorCharactersMax } from "../../../../src/durable/queue/model/records.ts";
+import { Store } from "../../../../src/durable/queue/model/store.ts";
+import { messageOf } from "../../../../src/durable/queue/worker/thrown.ts";
+import { survivorsOf } from "../../../support/memory.ts";
+import { cluster } from "../support/cluster.ts";
+import { empty, listed, numbers } from "../support/world.ts";
 
 /** Watches the records of jobs that any store gets. A spy would keep them as its arguments. */
 function watchRecords() {

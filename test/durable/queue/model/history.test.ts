@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { partialHistory, relationOf, unionOf } from "../../../../src/durable/queue/model/history.js";
+import { partialHistory, relationOf, unionOf } from "../../../../src/durable/queue/model/history.ts";
 
 /** `1:5/7` is term 1, confirmed up to position 5 of 7. */
 const history = (text: string) =>

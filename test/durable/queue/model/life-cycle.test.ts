@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { StoredJob } from "../../../../src/durable/queue/model/job-index.js";
-import { stateOf } from "../../../../src/durable/queue/model/job-life-cycle.js";
-import { failed, retried, returned, started } from "../../../../src/durable/queue/model/transitions.js";
-import { jobOf } from "../../../../src/durable/queue/options.js";
+import type { StoredJob } from "../../../../src/durable/queue/model/job-index.ts";
+import { stateOf } from "../../../../src/durable/queue/model/job-life-cycle.ts";
+import { failed, retried, returned, started } from "../../../../src/durable/queue/model/transitions.ts";
+import { jobOf } from "../../../../src/durable/queue/options.ts";
 
 function newJob(): StoredJob {
   return { record: { ...jobOf("p", "", {}, 100), seq: 1 }, state: undefined, order: 0, list: undefined, place: 0 };

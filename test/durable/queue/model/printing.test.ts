@@ -1,8 +1,8 @@
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
-import type { QueueJob } from "../../../../src/durable/queue/index.js";
-import { json, type ReceivedMessage } from "../../../../src/index.js";
-import { failedOf, queueWorld } from "../support/world.js";
+import type { QueueJob } from "../../../../src/durable/queue/index.ts";
+import { json, type ReceivedMessage } from "../../../../src/index.ts";
+import { failedOf, queueWorld } from "../support/world.ts";
 
 const serialized = (value: unknown) => JSON.parse(JSON.stringify(value));
 

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { JobRevisions, JobSet } from "../../../../src/durable/queue/model/job-marks.js";
-import { RangeSet } from "../../../../src/durable/queue/model/range-set.js";
-import { Store } from "../../../../src/durable/queue/model/store.js";
-import { jobOf } from "../../../../src/durable/queue/options.js";
-import { sample, seededRandom } from "../../../../src/protocol/core/random.js";
-import { survivorsOf } from "../../../support/memory.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { JobRevisions, JobSet } from "../../../../src/durable/queue/model/job-marks.ts";
+import { RangeSet } from "../../../../src/durable/queue/model/range-set.ts";
+import { Store } from "../../../../src/durable/queue/model/store.ts";
+import { jobOf } from "../../../../src/durable/queue/options.ts";
+import { sample, seededRandom } from "../../../../src/protocol/core/random.ts";
+import { survivorsOf } from "../../../support/memory.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 seededRuns("ranges that are added in any order merge into one", 10, (randomSeed) => {
   const random = seededRandom(randomSeed);

@@ -1,10 +1,10 @@
 /** Replicas that leave: what they send, how long they stay, and what they report as lost. */
 import { describe, expect, test } from "vitest";
-import { openQueue, recoverQueue } from "../../../../src/durable/queue/index.js";
-import { decodeMessage, type Reply, type Request } from "../../../../src/durable/queue/protocol/messages.js";
-import { transition } from "../../../../src/durable/queue/replication/replica-life-cycle.js";
-import { AnswerError, createTestNetwork, type Peer } from "../../../../src/index.js";
-import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
+import { decodeMessage, type Reply, type Request } from "../../../../src/durable/queue/protocol/messages.ts";
+import { transition } from "../../../../src/durable/queue/replication/replica-life-cycle.ts";
+import { AnswerError, createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 const later = { delayMs: 1e9 };
 /** Four of them fill a page. */

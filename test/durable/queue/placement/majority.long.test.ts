@@ -1,13 +1,13 @@
 /** Queues in one or two data directories, which need a majority of their voters like those in three. */
 import { describe, expect, test } from "vitest";
-import { isBinding, type Voter, type VoterList } from "../../../../src/durable/queue/consensus/voter-list.js";
-import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.js";
-import { openQueue, type QueueOptions, recoverQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import type { TestPeerOptions } from "../../../../src/sim/test-network.js";
-import { type StartPeer, startKey, VirtualPeer } from "../../../../src/sim/virtual-peer.js";
-import { machines } from "../support/machines.js";
-import { hooksOf } from "../support/world.js";
+import { isBinding, type Voter, type VoterList } from "../../../../src/durable/queue/consensus/voter-list.ts";
+import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
+import { openQueue, type QueueOptions, recoverQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import type { TestPeerOptions } from "../../../../src/sim/test-network.ts";
+import { type StartPeer, startKey, VirtualPeer } from "../../../../src/sim/virtual-peer.ts";
+import { machines } from "../support/machines.ts";
+import { hooksOf } from "../support/world.ts";
 
 function replicaAt(peer: Peer) {
   const endpoint = Endpoint.acquire(peer, hooksOf(peer), "mail");

@@ -1,13 +1,13 @@
 /** Which replicas get the seats of a queue, as machines come and go. */
 import { describe, expect, test } from "vitest";
-import { noVoters } from "../../../../src/durable/queue/consensus/voter-list.js";
-import { shortageOf } from "../../../../src/durable/queue/health/troubles.js";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.js";
-import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.js";
-import { seatingOf } from "../../../../src/durable/queue/placement/nominees.js";
-import { nextMembership } from "../../../../src/durable/queue/placement/voter-changes.js";
-import { wantedVoters } from "../../../../src/durable/queue/placement/voter-plan.js";
-import { machines } from "../support/machines.js";
+import { noVoters } from "../../../../src/durable/queue/consensus/voter-list.ts";
+import { shortageOf } from "../../../../src/durable/queue/health/troubles.ts";
+import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
+import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
+import { seatingOf } from "../../../../src/durable/queue/placement/nominees.ts";
+import { nextMembership } from "../../../../src/durable/queue/placement/voter-changes.ts";
+import { wantedVoters } from "../../../../src/durable/queue/placement/voter-plan.ts";
+import { machines } from "../support/machines.ts";
 
 const elevenMinutesMs = 660_000;
 const codesOf = (warnings) => warnings.flatMap(({ code }) => code ?? []);

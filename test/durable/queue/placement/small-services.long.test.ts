@@ -1,8 +1,8 @@
 /** Named services with one or two machines, whose queues are also stored by the directories of another service. */
 import { describe, expect, test } from "vitest";
-import { type Queue, recoverQueue } from "../../../../src/durable/queue/index.js";
-import type { Peer } from "../../../../src/index.js";
-import { machines } from "../support/machines.js";
+import { type Queue, recoverQueue } from "../../../../src/durable/queue/index.ts";
+import type { Peer } from "../../../../src/index.ts";
+import { machines } from "../support/machines.ts";
 
 async function listed(queue: Queue, state: "delayed") {
   const jobs = [];

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.js";
-import { extensionKey } from "../../../../src/peer/api/extension.js";
-import { DirectoryWorld } from "../support/directory-world.js";
-import { machines } from "../support/machines.js";
+import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
+import { extensionKey } from "../../../../src/peer/api/extension.ts";
+import { DirectoryWorld } from "../support/directory-world.ts";
+import { machines } from "../support/machines.ts";
 
 test("only the partition with a majority of voters continues, even if the other has more machines", async () => {
   const { network, start, peersOf, voters, add, count } = await machines("abc");

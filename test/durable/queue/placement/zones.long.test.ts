@@ -1,7 +1,7 @@
 /** The spread of a queue's voters over zones. */
 import { expect, test } from "vitest";
-import { openQueue, type Queue, type QueueOptions } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
+import { openQueue, type Queue, type QueueOptions } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
 
 /** Starts one machine for each letter, oldest first. The letter is its zone, and "-" stands for none. */
 async function inZones(first: string, options: QueueOptions = {}) {

@@ -1,8 +1,8 @@
 /** Queues of one name that have started apart, and then meet. */
 import { describe, expect, test } from "vitest";
-import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.js";
-import { horizonFor, unitedFoundings } from "../../../../src/durable/queue/recovery/foundings.js";
-import { diskWith, empty, hooksOf, queueWorld, TestDisk } from "../support/world.js";
+import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
+import { horizonFor, unitedFoundings } from "../../../../src/durable/queue/recovery/foundings.ts";
+import { diskWith, empty, hooksOf, queueWorld, TestDisk } from "../support/world.ts";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;

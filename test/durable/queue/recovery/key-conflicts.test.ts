@@ -1,6 +1,6 @@
 /** Two jobs that got one key on the two sides of a partition. */
 import { expect, test } from "vitest";
-import { queueWorld } from "../support/world.js";
+import { queueWorld } from "../support/world.ts";
 
 async function contestedKey() {
   const world = await queueWorld();

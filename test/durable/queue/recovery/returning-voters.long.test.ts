@@ -1,7 +1,7 @@
 /** What a merge keeps of a voter's copy when that returns after a long time. */
 import { expect, test } from "vitest";
-import { localQueues, recoverQueue } from "../../../../src/durable/queue/index.js";
-import { machines } from "../support/machines.js";
+import { localQueues, recoverQueue } from "../../../../src/durable/queue/index.ts";
+import { machines } from "../support/machines.ts";
 
 test.each([
   ["without a job", false],

@@ -3,9 +3,9 @@
  * the notation.
  */
 import { expect, test } from "vitest";
-import { recoverQueue } from "../../../../src/durable/queue/index.js";
-import { machines } from "../support/machines.js";
-import { transcribe } from "../support/transcript.js";
+import { recoverQueue } from "../../../../src/durable/queue/index.ts";
+import { machines } from "../support/machines.ts";
+import { transcribe } from "../support/transcript.ts";
 
 async function scene(names: string) {
   const world = await machines("", {}, [1, 1]);

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { cluster } from "../support/cluster.js";
-import { watchStores } from "../support/stores.js";
-import { numbers } from "../support/world.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { cluster } from "../support/cluster.ts";
+import { watchStores } from "../support/stores.ts";
+import { numbers } from "../support/world.ts";
 
 const minuteMs = 60_000;
 

@@ -1,11 +1,11 @@
 /** Each test plants a bug in the replication, and expects the invariant that it breaks. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Group } from "../../../../src/durable/queue/group/group.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { Log } from "../../../../src/durable/queue/replication/log.js";
-import { linkedPeers } from "../../../support/api/loopback.js";
-import { machines } from "../support/machines.js";
-import { hooksOf } from "../support/world.js";
+import { Group } from "../../../../src/durable/queue/group/group.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { Log } from "../../../../src/durable/queue/replication/log.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
+import { machines } from "../support/machines.ts";
+import { hooksOf } from "../support/world.ts";
 
 /** Three voters and one confirmed job. Their broken invariants are collected, and do not fail the simulation. */
 async function voters() {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { AnswerError } from "../../../../src/index.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { empty, numbers, queueWorld } from "../support/world.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { AnswerError } from "../../../../src/index.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { empty, numbers, queueWorld } from "../support/world.ts";
 
 seededRuns("a rollout without disks runs each job once, also if pods drain together", 6, async (randomSeed) => {
   const { network, client, replica, add, runs, counts, events } = await queueWorld({ randomSeed });

@@ -1,9 +1,9 @@
 /** Replicas that stall within their `maxPauseMs`: when the queue continues without them, and what it leaves to them. */
 import { describe, expect, test } from "vitest";
-import { type Announcement, type Member, memberOf, queuePrefix } from "../../../../src/durable/queue/group/members.js";
-import { stalledReplicasOf } from "../../../../src/durable/queue/group/stalled-replicas.js";
-import { localQueues, openQueue, type Queue } from "../../../../src/durable/queue/index.js";
-import { addProcess, empty, type ProcessOptions, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { type Announcement, type Member, memberOf, queuePrefix } from "../../../../src/durable/queue/group/members.ts";
+import { stalledReplicasOf } from "../../../../src/durable/queue/group/stalled-replicas.ts";
+import { localQueues, openQueue, type Queue } from "../../../../src/durable/queue/index.ts";
+import { addProcess, empty, type ProcessOptions, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 const later = { delayMs: 1e9 };
 

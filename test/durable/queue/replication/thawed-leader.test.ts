@@ -1,8 +1,8 @@
 /** A leader that wakes up after its only follower has taken a result without it. */
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 test("a thawed leader of two replicas answers reads only after it has merged the other's results", async () => {
   const network = closedAtEnd(await createTestNetwork({ peers: 2, latencyMs: [20, 40] }));

@@ -3,9 +3,9 @@
  * in the order of the replies. `t2:5/7` is a span of a history: term 2, confirmed up to position 5 of 7.
  */
 import { expect, test } from "vitest";
-import { cluster, dayMs, memoryCluster } from "../support/cluster.js";
-import { transcribe } from "../support/transcript.js";
-import { listed } from "../support/world.js";
+import { cluster, dayMs, memoryCluster } from "../support/cluster.ts";
+import { transcribe } from "../support/transcript.ts";
+import { listed } from "../support/world.ts";
 
 const transcribed = (world: Awaited<ReturnType<typeof cluster>>) => ({ ...world, ...transcribe(world.namesByPeer) });
 /** Replicas in memory, whose open quorum needs the fewest messages. */

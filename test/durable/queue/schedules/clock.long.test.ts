@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { QueueClock } from "../../../../src/durable/queue/replication/queue-clock.js";
-import type { Schedule } from "../../../../src/peer/api/scheduling/schedule.js";
-import { addProcess, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { QueueClock } from "../../../../src/durable/queue/replication/queue-clock.ts";
+import type { Schedule } from "../../../../src/peer/api/scheduling/schedule.ts";
+import { addProcess, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.ts";
 
 const hourMs = 3_600_000;
 

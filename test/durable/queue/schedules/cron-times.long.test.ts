@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { cronTimesOf, nextDueAt } from "../../../../src/durable/queue/schedules/timing.js";
+import { cronTimesOf, nextDueAt } from "../../../../src/durable/queue/schedules/timing.ts";
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;

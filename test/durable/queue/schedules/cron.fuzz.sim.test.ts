@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { timingOf } from "../../../../src/durable/queue/entry/stored-options.js";
-import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.js";
-import { HearsayError } from "../../../../src/peer/api/errors.js";
-import { engineErrors, mutatedText } from "../../../support/mutations.js";
+import { timingOf } from "../../../../src/durable/queue/entry/stored-options.ts";
+import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.ts";
+import { HearsayError } from "../../../../src/peer/api/errors.ts";
+import { engineErrors, mutatedText } from "../../../support/mutations.ts";
 
 const samples = ["* * * * *", "30 2 * * *", "*/15 0-6 1,15 JAN-JUN MON", "0 0 12 L * ? 2040", "0 9 * * 5#2", "@daily"];
 const field = (least: number, most: number) => {

@@ -1,6 +1,6 @@
 /** What the next run of a schedule means to the last replica without a file. */
 import { expect, test } from "vitest";
-import { queueWorld, sleep, TestDisk } from "../support/world.js";
+import { queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 async function scheduledWorld(everyMs: number, copies = 1) {
   const world = await queueWorld();

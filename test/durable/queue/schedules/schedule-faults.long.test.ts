@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openQueue, type Queue } from "../../../../src/durable/queue/index.js";
-import type { CronSchedule, Timing } from "../../../../src/durable/queue/model/schedule-entry.js";
-import { planAfterRun, planForClock } from "../../../../src/durable/queue/schedules/cron-plan.js";
-import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.js";
-import type { Peer } from "../../../../src/index.js";
-import { addProcess, listed, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.js";
+import { openQueue, type Queue } from "../../../../src/durable/queue/index.ts";
+import type { CronSchedule, Timing } from "../../../../src/durable/queue/model/schedule-entry.ts";
+import { planAfterRun, planForClock } from "../../../../src/durable/queue/schedules/cron-plan.ts";
+import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.ts";
+import type { Peer } from "../../../../src/index.ts";
+import { addProcess, listed, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.js";
-import { empty, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.js";
+import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.ts";
+import { empty, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
 
 test("a schedule runs once per interval through failovers, however often it is set", async () => {
   const { network, client, replica, start, counts } = await queueWorld();

@@ -1,8 +1,8 @@
 /** Named replicas in a test network, for tests of elections, merges and handovers. */
 import { expect, onTestFinished } from "vitest";
-import { openQueue, type QueueOptions } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork, type TestNetworkOptions } from "../../../../src/index.js";
-import { addProcess, type ProcessOptions } from "./world.js";
+import { openQueue, type QueueOptions } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork, type TestNetworkOptions } from "../../../../src/index.ts";
+import { addProcess, type ProcessOptions } from "./world.ts";
 
 export const dayMs = 86_400_000;
 

@@ -1,15 +1,15 @@
 /** Processes with data directories in virtual time. */
 
-import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.js";
-import { openQueue } from "../../../../src/durable/queue/entry/open-queue.js";
-import { localQueues } from "../../../../src/durable/queue/local-queues.js";
-import { isCatalog } from "../../../../src/durable/queue/model/catalog-entry.js";
-import type { Queue, QueueOptions } from "../../../../src/durable/queue/types.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import type { Outage } from "../../../../tools/checker/common/plan.js";
-import { DirectoryCluster } from "../../../../tools/checker/directories/cluster.js";
-import { tenuresOf } from "../../../../tools/checker/directories/conditions.js";
-import { hooksOf } from "./world.js";
+import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
+import { openQueue } from "../../../../src/durable/queue/entry/open-queue.ts";
+import { localQueues } from "../../../../src/durable/queue/local-queues.ts";
+import { isCatalog } from "../../../../src/durable/queue/model/catalog-entry.ts";
+import type { Queue, QueueOptions } from "../../../../src/durable/queue/types.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import type { Outage } from "../../../../tools/checker/common/plan.ts";
+import { DirectoryCluster } from "../../../../tools/checker/directories/cluster.ts";
+import { tenuresOf } from "../../../../tools/checker/directories/conditions.ts";
+import { hooksOf } from "./world.ts";
 
 const processesMax = 12;
 const untilLimitMs = 120_000;

@@ -1,7 +1,7 @@
 /** Lets a test reach the file of one queue in a virtual data directory, and make its disk fail. */
-import type { Peer, TestNetwork, TestPeerOptions } from "../../../../src/index.js";
-import { diskOf, VirtualDisk } from "../../../../src/sim/data-directory/virtual-disk.js";
-import { type DiskCall, VirtualVolume } from "../../../../src/sim/data-directory/virtual-volume.js";
+import type { Peer, TestNetwork, TestPeerOptions } from "../../../../src/index.ts";
+import { diskOf, VirtualDisk } from "../../../../src/sim/data-directory/virtual-disk.ts";
+import { type DiskCall, VirtualVolume } from "../../../../src/sim/data-directory/virtual-volume.ts";
 
 /** One queue's part of a {@link VirtualDisk}. A test can prepare it before it belongs to a directory. */
 export class TestDisk {

@@ -1,14 +1,14 @@
 /** Fills queue files, and reads their bytes as a replica would. */
 
-import type { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.js";
-import { asFileBytes, type FileBytes } from "../../../../src/durable/queue/file/file-bytes.js";
-import { recordsInPage } from "../../../../src/durable/queue/file/load.js";
-import { readHead } from "../../../../src/durable/queue/file/read-head.js";
-import { readPages } from "../../../../src/durable/queue/file/read-pages.js";
-import { registryOf } from "../../../../src/durable/queue/local-queues.js";
-import type { JobRecord, QueueRecord } from "../../../../src/durable/queue/model/records.js";
-import { jobOf } from "../../../../src/durable/queue/options.js";
-import type { Peer } from "../../../../src/index.js";
+import type { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
+import { asFileBytes, type FileBytes } from "../../../../src/durable/queue/file/file-bytes.ts";
+import { recordsInPage } from "../../../../src/durable/queue/file/load.ts";
+import { readHead } from "../../../../src/durable/queue/file/read-head.ts";
+import { readPages } from "../../../../src/durable/queue/file/read-pages.ts";
+import { registryOf } from "../../../../src/durable/queue/local-queues.ts";
+import type { JobRecord, QueueRecord } from "../../../../src/durable/queue/model/records.ts";
+import { jobOf } from "../../../../src/durable/queue/options.ts";
+import type { Peer } from "../../../../src/index.ts";
 
 export async function readContent(content: Uint8Array | FileBytes) {
   const file = asFileBytes(content);

@@ -1,7 +1,7 @@
 /** Machines with one process and one data directory each, which are named by letters. */
 
-import { openQueue, type Queue, type QueueOptions } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
+import { openQueue, type Queue, type QueueOptions } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
 
 /**
  * Starts these machines, each with the queue "mail" open.

@@ -1,10 +1,10 @@
 /** A process with three queues, whose handlers can await each other's jobs while it drains. */
 
-import { openQueue, type Queue, type QueueOptions } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { extensionKey } from "../../../../src/peer/api/extension.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { sleep } from "./world.js";
+import { openQueue, type Queue, type QueueOptions } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { extensionKey } from "../../../../src/peer/api/extension.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { sleep } from "./world.ts";
 
 /** The options of a job that can be awaited. */
 export const kept = { keepResultMs: 60_000 };

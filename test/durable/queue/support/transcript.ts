@@ -3,9 +3,9 @@
  * of the catalog are left out.
  */
 import { expect, onTestFinished, vi } from "vitest";
-import { Group } from "../../../../src/durable/queue/group/group.js";
-import { isCatalog } from "../../../../src/durable/queue/model/catalog-entry.js";
-import { idOf, processOf } from "../../../../src/durable/queue/model/records.js";
+import { Group } from "../../../../src/durable/queue/group/group.ts";
+import { isCatalog } from "../../../../src/durable/queue/model/catalog-entry.ts";
+import { idOf, processOf } from "../../../../src/durable/queue/model/records.ts";
 
 /** Gives each distinct value the next number. */
 function numbering(prefix: string) {

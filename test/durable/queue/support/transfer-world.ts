@@ -1,8 +1,8 @@
 /** A queue with two replicas, which a test exports and imports. */
 
-import { Transfer } from "../../../../src/durable/queue/client/transfer.js";
-import type { Item } from "../../../../src/durable/queue/model/export-items.js";
-import { queueWorld } from "./world.js";
+import { Transfer } from "../../../../src/durable/queue/client/transfer.ts";
+import type { Item } from "../../../../src/durable/queue/model/export-items.ts";
+import { queueWorld } from "./world.ts";
 
 export async function transferWorld(options = {}, skewMs = 0, randomSeed = 1) {
   const world = await queueWorld({ randomSeed });

@@ -1,9 +1,9 @@
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { linkedPeers } from "../../../support/api/loopback.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 /** Starts one peer of the current code and one of a release, in the same network, and each on its directory if it has one. */
 export async function start(library: string, directories: { current?: string; old?: string } = {}) {

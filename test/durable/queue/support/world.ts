@@ -8,7 +8,7 @@ import {
   openQueue,
   type Queue,
   type QueueOptions,
-} from "../../../../src/durable/queue/index.js";
+} from "../../../../src/durable/queue/index.ts";
 import {
   createTestNetwork,
   type Peer,
@@ -16,11 +16,11 @@ import {
   type TestNetwork,
   type TestNetworkOptions,
   type TestPeerOptions,
-} from "../../../../src/index.js";
-import { type ExtensionHooks, extensionKey } from "../../../../src/peer/api/extension.js";
-import { addPeerOn, type TestDisk } from "./disk.js";
+} from "../../../../src/index.ts";
+import { type ExtensionHooks, extensionKey } from "../../../../src/peer/api/extension.ts";
+import { addPeerOn, type TestDisk } from "./disk.ts";
 
-export { addPeerOn, diskWith, TestDisk } from "./disk.js";
+export { addPeerOn, diskWith, TestDisk } from "./disk.ts";
 
 export const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
 export const scheduleOf = (peer: Peer) => hooksOf(peer).schedule;

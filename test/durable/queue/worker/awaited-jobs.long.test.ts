@@ -1,10 +1,10 @@
 /** Drains of a process whose handlers await jobs that the same process must run. */
 import { describe, expect, test } from "vitest";
-import { openQueue, type Queue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { kept, run, shop } from "../support/shop.js";
-import { sleep } from "../support/world.js";
+import { openQueue, type Queue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { kept, run, shop } from "../support/shop.ts";
+import { sleep } from "../support/world.ts";
 
 describe.each([
   ["the holder of a data directory", {}],

@@ -1,7 +1,7 @@
 /** What holds back the jobs that a drain starts. */
 import { expect, test } from "vitest";
-import { run, shop } from "../support/shop.js";
-import { sleep } from "../support/world.js";
+import { run, shop } from "../support/shop.ts";
+import { sleep } from "../support/world.ts";
 
 test.each([
   ["concurrency", { concurrency: 1 }],

@@ -1,10 +1,10 @@
 /** Drains with awaited jobs, while the worker or the queue's leader runs the last release. */
 import { beforeAll, describe, expect, test } from "vitest";
-import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { kept } from "../support/shop.js";
-import { start } from "../support/two-releases.js";
-import { numbers } from "../support/world.js";
+import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { kept } from "../support/shop.ts";
+import { start } from "../support/two-releases.ts";
+import { numbers } from "../support/world.ts";
 
 /**
  * Drains the worker's process during a request, whose responder calls `ship` once the drain has begun.

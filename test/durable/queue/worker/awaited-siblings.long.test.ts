@@ -1,12 +1,12 @@
 /** Which jobs a drain starts besides the awaited ones, and in which order. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { JobWaits } from "../../../../src/durable/queue/client/job-waits.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { Store } from "../../../../src/durable/queue/model/store.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { kept, run, shop } from "../support/shop.js";
-import { numbers, sleep } from "../support/world.js";
+import { JobWaits } from "../../../../src/durable/queue/client/job-waits.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { Store } from "../../../../src/durable/queue/model/store.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { kept, run, shop } from "../support/shop.ts";
+import { numbers, sleep } from "../support/world.ts";
 
 /**
  * Runs one order, which adds parcels, and drains when the order calls `drain`. The parcels' worker starts only then, so

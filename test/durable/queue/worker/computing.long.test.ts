@@ -1,9 +1,9 @@
 /** A member of a queue whose event loop is blocked must not stall the others. */
 import { expect, test, vi } from "vitest";
-import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.js";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import type { Peer } from "../../../../src/index.js";
-import { addPeerOn, empty, numbers, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.js";
+import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import type { Peer } from "../../../../src/index.ts";
+import { addPeerOn, empty, numbers, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.ts";
 
 /** Makes a process leave the leader's requests unanswered while it stays alive, as with `maxPauseMs`. */
 function computeFor(peer: Peer, forMs: number): void {

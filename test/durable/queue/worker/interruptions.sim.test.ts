@@ -1,8 +1,8 @@
 /** What shutdowns and crashes of workers do to their jobs. */
 import { expect, test, vi } from "vitest";
-import type { Queue } from "../../../../src/durable/queue/index.js";
-import { AnswerError, type Peer } from "../../../../src/index.js";
-import { empty, hooksOf, numbers, queueWorld, sleep } from "../support/world.js";
+import type { Queue } from "../../../../src/durable/queue/index.ts";
+import { AnswerError, type Peer } from "../../../../src/index.ts";
+import { empty, hooksOf, numbers, queueWorld, sleep } from "../support/world.ts";
 
 type Process = { peer: Peer; queue: Queue };
 

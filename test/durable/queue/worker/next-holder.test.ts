@@ -1,9 +1,9 @@
 /** How long a draining worker keeps its results while its queue has no replica. */
 import { expect, test } from "vitest";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.js";
-import type { QueueOptions } from "../../../../src/durable/queue/index.js";
-import { DirectoryWorld } from "../support/directory-world.js";
-import { sleep } from "../support/world.js";
+import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
+import type { QueueOptions } from "../../../../src/durable/queue/index.ts";
+import { DirectoryWorld } from "../support/directory-world.ts";
+import { sleep } from "../support/world.ts";
 
 /** A worker whose job ends 3 s after the holder has drained. */
 async function deployment(options: QueueOptions = {}, isOptedOut = false) {

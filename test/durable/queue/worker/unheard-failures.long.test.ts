@@ -1,9 +1,9 @@
 /** The warnings about failing jobs that nothing listens for. */
 import { expect, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { hooksOf } from "../support/world.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { hooksOf } from "../support/world.ts";
 
 async function world() {
   const network = closedAtEnd(await createTestNetwork({ peers: 2 }));

@@ -1,9 +1,9 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, test } from "vitest";
-import type { Answers } from "../../../../src/peer/api/outbound/unicast.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { createTestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import type { Answers } from "../../../../src/peer/api/outbound/unicast.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { createTestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 async function scene(options: TestNetworkOptions = {}) {
   const network = await createTestNetwork({ peers: 3, latencyMs: [1, 2], ...options });

@@ -1,8 +1,8 @@
 /** A keyed request whose owner is busy. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RunQueue } from "../../../../src/peer/api/calls/run-queue.js";
-import { AnswerError } from "../../../../src/peer/api/errors.js";
-import { codeOf, peersOf } from "./scene.js";
+import { RunQueue } from "../../../../src/peer/api/calls/run-queue.ts";
+import { AnswerError } from "../../../../src/peer/api/errors.ts";
+import { codeOf, peersOf } from "./scene.ts";
 
 /** A caller and three responders, of which the owner of `key` refuses requests until `load.isBusy` is cleared. */
 async function busyOwner() {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { linkedPeers } from "../../../support/api/loopback.js";
+import { linkedPeers } from "../../../support/api/loopback.ts";
 
 test("a request does not overtake earlier ones that have waited for the list of responders", async () => {
   const [peer] = await linkedPeers(2);

@@ -1,3 +1,3 @@
-import { testCallGuarantees } from "./guarantees.js";
+import { testCallGuarantees } from "./guarantees.ts";
 
 testCallGuarantees(1_000);

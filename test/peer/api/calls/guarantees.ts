@@ -1,9 +1,9 @@
 /** The guarantees of requests and jobs, under faults at random times. */
 import { expect } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { codeOf, pause, peersOf } from "./scene.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { codeOf, pause, peersOf } from "./scene.ts";
 
 /** Makes all calls from two peers, each with several under way. */
 async function callAll(

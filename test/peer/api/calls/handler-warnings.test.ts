@@ -2,10 +2,10 @@
 import { Readable } from "node:stream";
 import { inspect } from "node:util";
 import { describe, expect, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { AnswerError, createPeer, createTestNetwork, json } from "../../../../src/index.js";
-import { hooksOf } from "../../../durable/queue/support/world.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { AnswerError, createPeer, createTestNetwork, json } from "../../../../src/index.ts";
+import { hooksOf } from "../../../durable/queue/support/world.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 async function scene() {
   const network = closedAtEnd(await createTestNetwork({ peers: 2 }));

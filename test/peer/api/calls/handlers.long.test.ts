@@ -1,9 +1,9 @@
 /** Handlers that fail, and the streams that they return. */
 import { PassThrough } from "node:stream";
 import { describe, expect, test } from "vitest";
-import { AnswerError } from "../../../../src/peer/api/errors.js";
-import type { HandlerErrorEvent } from "../../../../src/peer/api/events/call-events.js";
-import { codeOf, peersOf } from "./scene.js";
+import { AnswerError } from "../../../../src/peer/api/errors.ts";
+import type { HandlerErrorEvent } from "../../../../src/peer/api/events/call-events.ts";
+import { codeOf, peersOf } from "./scene.ts";
 
 async function twoPeers(options: Parameters<typeof peersOf>[1] = {}) {
   const { world, peers } = await peersOf(2, options);

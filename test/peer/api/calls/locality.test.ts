@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 /** A caller, and replicas of which every second one is `farMs` away in each direction. Each answers one request at a time. */
 async function regions(count, farMs, workMs) {

@@ -1,9 +1,9 @@
 /** What a caller has given up ends at its responder or worker, however many cancellations are lost. */
 import { afterEach, expect, test, vi } from "vitest";
-import type { Question } from "../../../../src/peer/api/calls/inbound-call.js";
-import { Providers } from "../../../../src/peer/api/calls/providers.js";
-import { Server } from "../../../../src/peer/api/calls/server.js";
-import { codeOf, pause, peersOf } from "./scene.js";
+import type { Question } from "../../../../src/peer/api/calls/inbound-call.ts";
+import { Providers } from "../../../../src/peer/api/calls/providers.ts";
+import { Server } from "../../../../src/peer/api/calls/server.ts";
+import { codeOf, pause, peersOf } from "./scene.ts";
 
 afterEach(() => vi.restoreAllMocks());
 

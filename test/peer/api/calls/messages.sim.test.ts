@@ -1,14 +1,14 @@
 /** Headers, expiry, listeners, large messages and the queue, in virtual time. */
 import { describe, expect, test } from "vitest";
-import type { ReceivedMessage } from "../../../../src/peer/api/messages/received-message.js";
-import { inBursts, type UnsentEvent } from "../../../../src/peer/api/outbound/sender.js";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { encodeBatch, readBatch, sealedBatch } from "../../../../src/protocol/wire/native/batch.js";
-import { ByteReader } from "../../../../src/protocol/wire/native/byte-reader.js";
-import { stateOf } from "../../../support/api/api-world.js";
-import { batch } from "../../../support/numbered.js";
-import { peersOf } from "./scene.js";
+import type { ReceivedMessage } from "../../../../src/peer/api/messages/received-message.ts";
+import { inBursts, type UnsentEvent } from "../../../../src/peer/api/outbound/sender.ts";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { encodeBatch, readBatch, sealedBatch } from "../../../../src/protocol/wire/native/batch.ts";
+import { ByteReader } from "../../../../src/protocol/wire/native/byte-reader.ts";
+import { stateOf } from "../../../support/api/api-world.ts";
+import { batch } from "../../../support/numbered.ts";
+import { peersOf } from "./scene.ts";
 
 function bytesOf(length: number): Buffer {
   const random = seededRandom(length);

@@ -1,7 +1,7 @@
 /** Keyed requests under a lasting overload, with the real run queue and handlers that take virtual time. */
 import { expect, test } from "vitest";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { peersOf } from "./scene.js";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { peersOf } from "./scene.ts";
 
 const handlerMs = 100;
 

@@ -1,6 +1,6 @@
 /** The signs from which a caller concludes that it outpaces an owner. */
 import { expect, test } from "vitest";
-import { OwnerOverload } from "../../../../src/peer/api/calls/owner-overload.js";
+import { OwnerOverload } from "../../../../src/peer/api/calls/owner-overload.ts";
 
 /** Whether a caller counts as outpacing after refusals two seconds apart, at which it had this many requests open. */
 function isOutpacedAfter(counts: number[]): boolean {

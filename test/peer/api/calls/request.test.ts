@@ -1,9 +1,9 @@
 /** `request`, streams and `drain`, in virtual time. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Question } from "../../../../src/peer/api/calls/inbound-call.js";
-import { RunQueue } from "../../../../src/peer/api/calls/run-queue.js";
-import { stateOf } from "../../../support/api/api-world.js";
-import { codeOf, pause, peersOf } from "./scene.js";
+import type { Question } from "../../../../src/peer/api/calls/inbound-call.ts";
+import { RunQueue } from "../../../../src/peer/api/calls/run-queue.ts";
+import { stateOf } from "../../../support/api/api-world.ts";
+import { codeOf, pause, peersOf } from "./scene.ts";
 
 const never = () => new Promise<never>(() => {});
 

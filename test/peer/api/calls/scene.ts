@@ -1,7 +1,7 @@
 /** Peers that know each other, for the tests of this folder. */
 import { setImmediate as turn } from "node:timers/promises";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.ts";
 
 type Peers = [Peer, Peer, Peer, Peer, Peer, ...Peer[]];
 

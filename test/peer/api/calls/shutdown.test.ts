@@ -1,6 +1,6 @@
 /** What a peer confirms and finishes while it drains or closes. */
 import { expect, test } from "vitest";
-import { codeOf, peersOf } from "./scene.js";
+import { codeOf, peersOf } from "./scene.ts";
 
 const pair = () => peersOf(2, { isSettlingByItself: false });
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Provider } from "../../../../src/peer/api/calls/providers.js";
-import { ZonePreference } from "../../../../src/peer/api/calls/zone-preference.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { Provider } from "../../../../src/peer/api/calls/providers.ts";
+import { ZonePreference } from "../../../../src/peer/api/calls/zone-preference.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** A caller in zone `a` that makes one request at a time, and one responder for each letter. */
 function service(letters: string, randomSeed = 1) {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { PeerEvent } from "../../../../src/protocol/core/peer-events.js";
-import { address, id, scene, settled } from "../../../support/api/stand-in-core.js";
+import type { PeerEvent } from "../../../../src/protocol/core/peer-events.ts";
+import { address, id, scene, settled } from "../../../support/api/stand-in-core.ts";
 
 const alone: PeerEvent = { type: "alone", message: "" };
 const joined: PeerEvent = { type: "joined", alone: false };

@@ -1,9 +1,9 @@
 /** The delays between the attempts of a dispatched job. */
 import { expect, test } from "vitest";
-import type { DispatchOptions } from "../../../../src/index.js";
-import { checkedBackoff, retryDelayMs } from "../../../../src/peer/api/options/retry-backoff.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { codeOf, peersOf } from "../calls/scene.js";
+import type { DispatchOptions } from "../../../../src/index.ts";
+import { checkedBackoff, retryDelayMs } from "../../../../src/peer/api/options/retry-backoff.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { codeOf, peersOf } from "../calls/scene.ts";
 
 /** For each of 20 jobs that always fail, the times between its attempts. */
 async function delaysWith(options: DispatchOptions) {

@@ -1,8 +1,8 @@
 /** Demands and credits around large jobs: no job may wait next to an idle worker. */
 import { expect, test } from "vitest";
-import type { Job } from "../../../../src/peer/api/calls/inbound-call.js";
-import { stateOf } from "../../../support/api/api-world.js";
-import { codeOf, peersOf } from "../calls/scene.js";
+import type { Job } from "../../../../src/peer/api/calls/inbound-call.ts";
+import { stateOf } from "../../../support/api/api-world.ts";
+import { codeOf, peersOf } from "../calls/scene.ts";
 
 const slowLinks = { bandwidth: { linkBytesPerS: 500_000 } };
 const large = new Uint8Array(1_000_000);

@@ -1,7 +1,7 @@
 /** A job that crashes its workers meets a healthy one, in virtual time. Each has two attempts. */
 import { expect, test } from "vitest";
-import type { Job } from "../../../../src/peer/api/calls/inbound-call.js";
-import { codeOf, pause, peersOf } from "../calls/scene.js";
+import type { Job } from "../../../../src/peer/api/calls/inbound-call.ts";
+import { codeOf, pause, peersOf } from "../calls/scene.ts";
 
 const worker = 2;
 

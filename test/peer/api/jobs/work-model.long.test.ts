@@ -1,11 +1,11 @@
 /** Jobs on random histories, compared with a simple model: one central queue, and a script for each job. */
 import { expect } from "vitest";
-import type { Job } from "../../../../src/peer/api/calls/inbound-call.js";
-import { AnswerError } from "../../../../src/peer/api/errors.js";
-import { type Random, seededRandom } from "../../../../src/protocol/core/random.js";
-import { modelOf } from "../../../../tools/checker/common/plan.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { codeOf, pause, peersOf } from "../calls/scene.js";
+import type { Job } from "../../../../src/peer/api/calls/inbound-call.ts";
+import { AnswerError } from "../../../../src/peer/api/errors.ts";
+import { type Random, seededRandom } from "../../../../src/protocol/core/random.ts";
+import { modelOf } from "../../../../tools/checker/common/plan.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { codeOf, pause, peersOf } from "../calls/scene.ts";
 
 const dispatchers = [0, 1, 2];
 const workers = [3, 4, 5];

@@ -1,8 +1,8 @@
 /** `work` and `dispatch`, in virtual time. */
 import { expect, test } from "vitest";
-import type { Job } from "../../../../src/peer/api/calls/inbound-call.js";
-import { stateOf } from "../../../support/api/api-world.js";
-import { codeOf, pause, peersOf } from "../calls/scene.js";
+import type { Job } from "../../../../src/peer/api/calls/inbound-call.ts";
+import { stateOf } from "../../../support/api/api-world.ts";
+import { codeOf, pause, peersOf } from "../calls/scene.ts";
 
 test("jobs wait for a worker, begin in order, and never exceed its concurrency", async () => {
   const { world, peers } = await peersOf(2);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { forKeys, sentEntries } from "./keys.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { forKeys, sentEntries } from "./keys.ts";
 
 /** Peers that all have a map of this size, which the first has written. */
 async function filled(peers: number, count: number, valueBytes = 10) {

@@ -1,9 +1,9 @@
 /** `latest` maps in the data directories of a test network. */
 import { expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
-import { Dice } from "../../../../tools/checker/common/dice.js";
-import { seededRuns } from "../../../support/seeded.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
+import { Dice } from "../../../../tools/checker/common/dice.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 function valuesOf(peer: Peer): Record<string, string> {
   const values = peer.latest("settings").entries();

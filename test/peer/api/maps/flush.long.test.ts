@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { forKeys } from "./keys.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { forKeys } from "./keys.ts";
 
 async function pair() {
   const world = new ApiWorld();

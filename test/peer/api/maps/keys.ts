@@ -1,6 +1,6 @@
 /** Keys and values for tests of shared maps. */
-import type { SharedValue } from "../../../../src/peer/api/maps/shared-maps.js";
-import type { ApiWorld } from "../../../support/api/api-world.js";
+import type { SharedValue } from "../../../../src/peer/api/maps/shared-maps.ts";
+import type { ApiWorld } from "../../../support/api/api-world.ts";
 
 export const dayMs = 86_400_000;
 

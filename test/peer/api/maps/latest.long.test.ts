@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { dayMs, forKeys, sentEntries, textsOf } from "./keys.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { dayMs, forKeys, sentEntries, textsOf } from "./keys.ts";
 
 const settingsIn = ({ members }: ApiWorld) => members.map(({ peer }) => textsOf(peer.latest("settings").entries()));
 

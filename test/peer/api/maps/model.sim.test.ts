@@ -1,13 +1,13 @@
 /** Shared maps against a dumb model, on random histories: one plain map in which the last call wins. */
 import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import type { Change, Latest, Present, SharedValue } from "../../../../src/peer/api/maps/shared-maps.js";
-import { Flushes } from "../../../../src/protocol/core/maps/flushes.js";
-import { MapReplica } from "../../../../src/protocol/core/maps/replica.js";
-import { ReplicatedMaps } from "../../../../src/protocol/core/maps/replicated-maps.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { dayMs, forKeys } from "./keys.js";
+import type { Change, Latest, Present, SharedValue } from "../../../../src/peer/api/maps/shared-maps.ts";
+import { Flushes } from "../../../../src/protocol/core/maps/flushes.ts";
+import { MapReplica } from "../../../../src/protocol/core/maps/replica.ts";
+import { ReplicatedMaps } from "../../../../src/protocol/core/maps/replicated-maps.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { dayMs, forKeys } from "./keys.ts";
 
 const places = [0, 1, 2, 3];
 /** The first places have a file. Only one place is away at a time, so one file is always current. */

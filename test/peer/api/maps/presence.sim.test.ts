@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import type { VirtualPeer } from "../../../../src/sim/virtual-peer.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { dayMs, forKeys } from "./keys.js";
+import type { VirtualPeer } from "../../../../src/sim/virtual-peer.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { dayMs, forKeys } from "./keys.ts";
 
 const usersAt = ({ peer }: VirtualPeer) => new Set(Array.from(peer.presence("room").list(), ({ key }) => key));
 const sizesIn = ({ members }: ApiWorld) => members.map(({ process }) => process.core.maps.size);

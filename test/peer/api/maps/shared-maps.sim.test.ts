@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { json } from "../../../../src/peer/api/messages/payload.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { json } from "../../../../src/peer/api/messages/payload.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const name = "settings";
 

@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createTestNetwork, type ElectedTask, type Peer, type TestNetwork } from "../../../../src/index.js";
-import { Topics } from "../../../../src/protocol/core/topics/topics.js";
-import { aborted, byGossip, Runs } from "./runs.js";
-import { peerWithWarnings } from "./warnings.js";
+import { createTestNetwork, type ElectedTask, type Peer, type TestNetwork } from "../../../../src/index.ts";
+import { Topics } from "../../../../src/protocol/core/topics/topics.ts";
+import { aborted, byGossip, Runs } from "./runs.ts";
+import { peerWithWarnings } from "./warnings.ts";
 
 const never = () => new Promise(() => {});
 

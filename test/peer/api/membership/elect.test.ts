@@ -1,6 +1,6 @@
 /** The everyday cases of `elect`. `elect.long.test.ts` has the races and partitions. */
 import { expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
 
 test("one process runs the task, and another takes over after a drain and after a crash", async () => {
   await using network = await createTestNetwork({ peers: 3 });

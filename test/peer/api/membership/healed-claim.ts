@@ -1,6 +1,6 @@
-import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { Runs } from "./runs.js";
+import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { Runs } from "./runs.ts";
 
 /** Adds the candidate that is cut off, or one of the two others. */
 export type AddCandidate = (network: TestNetwork, role: "cut-off" | "other") => Peer;

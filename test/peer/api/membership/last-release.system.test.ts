@@ -1,10 +1,10 @@
 /** Key ownership and elections in a network that also has a peer of the last release. */
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { createPeer } from "../../../../src/index.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.js";
-import { closedAtEnd, tempFolder } from "../../../support/cleanup.js";
+import { createPeer } from "../../../../src/index.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.ts";
+import { closedAtEnd, tempFolder } from "../../../support/cleanup.ts";
 
 const access = { listen: { host: "127.0.0.1" }, secret: createSecret() };
 const keys = Array.from({ length: 100 }, (_, index) => `key ${index} 🍵`);

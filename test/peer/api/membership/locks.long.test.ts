@@ -1,9 +1,9 @@
 /** `elect` without `atLeast`: by gossip on one machine, with a lock on several, and refused without data directories. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { openKeys } from "../../../../src/durable/keys/index.js";
-import { createTestNetwork, type Peer, type TestNetwork, type TestNetworkOptions } from "../../../../src/index.js";
-import { PeerServices } from "../../../../src/peer/api/peer-services.js";
-import { aborted, Runs } from "./runs.js";
+import { openKeys } from "../../../../src/durable/keys/index.ts";
+import { createTestNetwork, type Peer, type TestNetwork, type TestNetworkOptions } from "../../../../src/index.ts";
+import { PeerServices } from "../../../../src/peer/api/peer-services.ts";
+import { aborted, Runs } from "./runs.ts";
 
 const byDefault = { atLeast: undefined };
 const machines = ["a", "b", "c"];

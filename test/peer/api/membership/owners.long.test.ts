@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createPeer, createTestNetwork, type Peer, type PeerState, type TestNetwork } from "../../../../src/index.js";
-import { extensionKey } from "../../../../src/peer/api/extension.js";
-import { ownerOf, successionOf } from "../../../../src/peer/api/membership/ownership.js";
-import { PeerStates } from "../../../../src/protocol/core/directory/peer-states.js";
-import { inTime } from "../../../support/patience.js";
-import { peerWithWarnings } from "./warnings.js";
+import { createPeer, createTestNetwork, type Peer, type PeerState, type TestNetwork } from "../../../../src/index.ts";
+import { extensionKey } from "../../../../src/peer/api/extension.ts";
+import { ownerOf, successionOf } from "../../../../src/peer/api/membership/ownership.ts";
+import { PeerStates } from "../../../../src/protocol/core/directory/peer-states.ts";
+import { inTime } from "../../../support/patience.ts";
+import { peerWithWarnings } from "./warnings.ts";
 
 const keys = Array.from({ length: 60 }, (_, index) => `key ${index}`);
 

@@ -1,6 +1,6 @@
 /** The everyday cases of key ownership. `owners.long.test.ts` has stable names, filters and drains. */
 import { expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
 
 const idsOf = (states) => states.map(({ id }) => id);
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { createTestNetwork, type Peer, type PeerState, type Tags, type TestNetwork } from "../../../../src/index.js";
-import { id, scene, settled } from "../../../support/api/stand-in-core.js";
+import { createTestNetwork, type Peer, type PeerState, type Tags, type TestNetwork } from "../../../../src/index.ts";
+import { id, scene, settled } from "../../../support/api/stand-in-core.ts";
 
 const told = ["join", "update", "suspect", "alive", "dead", "leave"] as const;
 

@@ -1,8 +1,8 @@
 /** The option `atLeast` of `elect`. */
 import { expect, test, vi } from "vitest";
-import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.js";
-import { PeerServices } from "../../../../src/peer/api/peer-services.js";
-import { aborted, Runs } from "./runs.js";
+import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.ts";
+import { PeerServices } from "../../../../src/peer/api/peer-services.ts";
+import { aborted, Runs } from "./runs.ts";
 
 async function elected(network: TestNetwork, atLeast: number): Promise<{ runs: Runs; leader: Peer; others: Peer[] }> {
   const runs = new Runs();

@@ -1,7 +1,7 @@
 /** The everyday case of the option `atLeast` of `elect`. `quorum.long.test.ts` has the others. */
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../../../src/index.js";
-import { aborted, Runs } from "./runs.js";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { aborted, Runs } from "./runs.ts";
 
 test("a task waits for a majority, survives a declared pause, and ends within 5 s when its process is cut off", async () => {
   await using network = await createTestNetwork({ peers: 0 });

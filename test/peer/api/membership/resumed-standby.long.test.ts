@@ -1,8 +1,8 @@
 /** A standby that has missed a handover, because it was in a declared pause. */
 import { expect } from "vitest";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 seededRuns("a standby that resumes starts no task that another has taken over meanwhile", 25, async (randomSeed) => {
   const network = closedAtEnd(await createTestNetwork({ peers: 1, seeds: 1, latencyMs: [1, 60], randomSeed }));

@@ -1,4 +1,4 @@
-import type { ElectedTask, ElectOptions, Peer } from "../../../../src/index.js";
+import type { ElectedTask, ElectOptions, Peer } from "../../../../src/index.ts";
 
 /** Records the runs of one task in all processes. A run lasts until it is aborted, unless `task` is given. */
 export class Runs {

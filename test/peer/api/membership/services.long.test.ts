@@ -1,10 +1,10 @@
 /** `elect`, `host` and node-cron in named services, each of which has its own store of locks. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { listStores } from "../../../../src/durable/keys/index.js";
-import { openShards } from "../../../../src/durable/shards/index.js";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { HearsayRunCoordinator } from "../../../../src/integrations/adapters/node-cron.js";
-import { aborted, Runs } from "./runs.js";
+import { listStores } from "../../../../src/durable/keys/index.ts";
+import { openShards } from "../../../../src/durable/shards/index.ts";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { HearsayRunCoordinator } from "../../../../src/integrations/adapters/node-cron.ts";
+import { aborted, Runs } from "./runs.ts";
 
 const byDefault = { atLeast: undefined };
 

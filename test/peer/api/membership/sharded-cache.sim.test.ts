@@ -1,7 +1,7 @@
 /** Runs `examples/sharded-cache.ts` in virtual time. */
 import { expect, test } from "vitest";
-import { ShardedCache } from "../../../../examples/sharded-cache.js";
-import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.js";
+import { ShardedCache } from "../../../../examples/sharded-cache.ts";
+import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.ts";
 
 const keys = Array.from({ length: 40 }, (_, index) => `key ${index}`);
 

@@ -3,9 +3,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { expect, test } from "vitest";
-import { createPeer } from "../../../../src/index.js";
-import { closedAtEnd, killedAtEnd } from "../../../support/cleanup.js";
-import { inTime } from "../../../support/patience.js";
+import { createPeer } from "../../../../src/index.ts";
+import { closedAtEnd, killedAtEnd } from "../../../support/cleanup.ts";
+import { inTime } from "../../../support/patience.ts";
 
 const keys = Array.from({ length: 200 }, (_, index) => `key-${index}`);
 const where = { tags: { role: "cache" } };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../../../src/index.js";
-import { Runs } from "./runs.js";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { Runs } from "./runs.ts";
 
 test.each([0, 30_000])(
   "a candidate with maxPauseMs %i that stalls during its claim starts no second run when it resumes",

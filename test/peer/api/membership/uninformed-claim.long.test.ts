@@ -1,11 +1,11 @@
 /** A claim of a process that has not heard of the run yet, because it has just started or was cut off. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { Polls } from "../../../../src/protocol/core/topics/polls.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { runsAfterHealedClaim } from "./healed-claim.js";
-import { Runs } from "./runs.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { Polls } from "../../../../src/protocol/core/topics/polls.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { runsAfterHealedClaim } from "./healed-claim.ts";
+import { Runs } from "./runs.ts";
 
 for (const then of ["heals", "changes sides"] as const) {
   seededRuns(`a claim from within a partition starts no second run when it ${then}`, 10, async (randomSeed) => {

@@ -1,6 +1,6 @@
 import { vi } from "vitest";
-import type { Peer, TestNetwork, TestPeerOptions } from "../../../../src/index.js";
-import { PeerServices } from "../../../../src/peer/api/peer-services.js";
+import type { Peer, TestNetwork, TestPeerOptions } from "../../../../src/index.ts";
+import { PeerServices } from "../../../../src/peer/api/peer-services.ts";
 
 /** Adds a virtual peer, and collects the warnings that a real one would print. */
 export function peerWithWarnings(network: TestNetwork, options?: TestPeerOptions): [Peer, string[]] {

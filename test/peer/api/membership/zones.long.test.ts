@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.js";
+import { createTestNetwork, type Peer, type TestNetwork } from "../../../../src/index.ts";
 
 const keys = Array.from({ length: 100 }, (_, index) => `key ${index}`);
 

@@ -1,11 +1,11 @@
 /** No call turns a `Map`, or anything else that JSON can't hold, into `{}`. */
 import { runInNewContext } from "node:vm";
 import { expect, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { AnswerError, createTestNetwork, json } from "../../../../src/index.js";
-import { readJson } from "../../../../src/peer/api/messages/payload.js";
-import { hooksOf } from "../../../durable/queue/support/world.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { AnswerError, createTestNetwork, json } from "../../../../src/index.ts";
+import { readJson } from "../../../../src/peer/api/messages/payload.ts";
+import { hooksOf } from "../../../durable/queue/support/world.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 const refusalOf = (name: string) =>
   expect.objectContaining({ code: "bad-payload", message: expect.stringContaining(`can't hold the ${name}`) });

@@ -1,7 +1,7 @@
 import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
-import { json, PayloadCopies, readJson, readText, text } from "../../../../src/peer/api/messages/payload.js";
-import { checkTopic } from "../../../../src/peer/api/topics/topic.js";
+import { json, PayloadCopies, readJson, readText, text } from "../../../../src/peer/api/messages/payload.ts";
+import { checkTopic } from "../../../../src/peer/api/topics/topic.ts";
 
 describe("a payload", () => {
   test("a string payload round-trips as UTF-8", () => {

@@ -1,6 +1,6 @@
 /** What remains of an error message in logs and traces. */
 import { expect, test } from "vitest";
-import { redactPayload } from "../../../../src/peer/api/messages/redaction.js";
+import { redactPayload } from "../../../../src/peer/api/messages/redaction.ts";
 
 const mail = JSON.stringify({
   to: "ann@example.org",

@@ -1,9 +1,9 @@
 /** Applications transfer `payload.buffer` to worker threads, which empties every view of that buffer. */
 import { markAsUntransferable } from "node:worker_threads";
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { detectSharing } from "../../../../src/peer/api/messages/shared-memory.js";
-import { linkedPeers, startTestPeer } from "../../../support/api/loopback.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { detectSharing } from "../../../../src/peer/api/messages/shared-memory.ts";
+import { linkedPeers, startTestPeer } from "../../../support/api/loopback.ts";
 
 /** Tries to transfer the buffer. @returns whether the payload is gone */
 function transfer(payload: Uint8Array): boolean {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type JsonLimits, jsonExcess } from "../../../../src/peer/api/options/json-limits.js";
-import { propertyRuns } from "../../../support/seeded.js";
+import { type JsonLimits, jsonExcess } from "../../../../src/peer/api/options/json-limits.ts";
+import { propertyRuns } from "../../../support/seeded.ts";
 
 /** The lowest limits that admit a parsed value. */
 function limitsOf(value: unknown): JsonLimits {

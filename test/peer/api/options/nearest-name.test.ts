@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nearestName } from "../../../../src/peer/api/options/nearest-name.js";
+import { nearestName } from "../../../../src/peer/api/options/nearest-name.ts";
 
 const known = ["dataDir", "secret", "seeds", "service"];
 

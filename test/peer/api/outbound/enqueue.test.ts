@@ -1,7 +1,7 @@
 /** `enqueue` neither reaches more peers than was meant, nor loses messages in silence. */
 import { describe, expect, test, vi } from "vitest";
-import { createPeer, createTestNetwork, type Peer } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { createPeer, createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 describe("a receiver that is undefined", () => {
   test.each(["enqueue", "ask"] as const)(

@@ -1,8 +1,8 @@
 /** A large payload is encoded from the application's buffer into recycled memory. Neither may show in what arrives. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { linkedPeers } from "../../../support/api/loopback.js";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
 
 const payloadBytes = 262_144;
 /** The number that fills a payload; 0 if its bytes differ. */

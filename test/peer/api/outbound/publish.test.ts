@@ -1,8 +1,8 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, test } from "vitest";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import type { PeerEvent, PublishFailure } from "../../../../src/protocol/core/peer-events.js";
-import { address, id, scene, settled } from "../../../support/api/stand-in-core.js";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import type { PeerEvent, PublishFailure } from "../../../../src/protocol/core/peer-events.ts";
+import { address, id, scene, settled } from "../../../support/api/stand-in-core.ts";
 
 function published(token: number, seq = token): PeerEvent {
   const head = { origin: id, epoch: 1, seq, address, publishedAt: 1_704_067_200_042 };

@@ -1,8 +1,8 @@
 /** The errors of a peer that is alone: because it lacks configuration, or because the others are down. */
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 async function errorsOfFirstPeer(peers: number, seeds = 0): Promise<string[]> {
   const network = closedAtEnd(await createTestNetwork({ peers, seeds }));

@@ -1,10 +1,10 @@
 /** Requests on random histories, against a model that knows nothing of links or numbers. */
 import * as fc from "fast-check";
 import { expect } from "vitest";
-import type { Answers } from "../../../../src/peer/api/outbound/unicast.js";
-import type { VirtualPeer } from "../../../../src/sim/virtual-peer.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import type { Answers } from "../../../../src/peer/api/outbound/unicast.ts";
+import type { VirtualPeer } from "../../../../src/sim/virtual-peer.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const places = [0, 1, 2];
 const weekMs = 7 * 86_400_000;

@@ -1,8 +1,8 @@
 /** Calls that settle without I/O, in a loop, on a clock that each round moves ahead. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
-import { linkedPeers } from "../../../support/api/loopback.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
 
 type Options = { readonly signal?: AbortSignal };
 

@@ -1,11 +1,11 @@
 /** A peer that takes on jobs or clients declares a pause by itself. */
 import { Server } from "socket.io";
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createTestNetwork, type Peer, type TestNetwork, type TestPeerOptions } from "../../../../src/index.js";
-import { createAdapter } from "../../../../src/integrations/adapters/socket.io.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { peerWithWarnings } from "../membership/warnings.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer, type TestNetwork, type TestPeerOptions } from "../../../../src/index.ts";
+import { createAdapter } from "../../../../src/integrations/adapters/socket.io.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { peerWithWarnings } from "../membership/warnings.ts";
 
 type Role = (peer: Peer, network: TestNetwork) => unknown;
 

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createPeer } from "../../../../src/index.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { closedAtEnd, killedAtEnd, tempFolder } from "../../../support/cleanup.js";
-import { until } from "../../../support/patience.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../../src/index.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { closedAtEnd, killedAtEnd, tempFolder } from "../../../support/cleanup.ts";
+import { until } from "../../../support/patience.ts";
 
 /** Longer than a suspect without a pause has with the preset `local`. */
 const graceMs = 3_000;

@@ -1,8 +1,8 @@
 /** Real peers on a clock that handlers move ahead, so that every burst takes many slices. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { linkedPeers } from "../../../support/api/loopback.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
 
 const rows = Array.from({ length: 60 }, (_, row) => `${row}`);
 

@@ -1,8 +1,8 @@
 /** How messages and requests share the event loop, on a clock that only handlers move. */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { HandlerQueue } from "../../../../src/peer/api/scheduling/handler-queue.js";
-import { HandlerSlices } from "../../../../src/peer/api/scheduling/handler-slices.js";
+import { HandlerQueue } from "../../../../src/peer/api/scheduling/handler-queue.ts";
+import { HandlerSlices } from "../../../../src/peer/api/scheduling/handler-slices.ts";
 
 function scene() {
   let now = 0;

@@ -1,11 +1,11 @@
 /** Handlers run in slices. The clock is the test's own: only handlers move it. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import type { SubscribeOptions } from "../../../../src/peer/api/subscribe/subscription.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
-import { linkedPeers } from "../../../support/api/loopback.js";
-import { envelopeOf, envelopes, id, scene, settled } from "../../../support/api/stand-in-core.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import type { SubscribeOptions } from "../../../../src/peer/api/subscribe/subscription.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
+import { envelopeOf, envelopes, id, scene, settled } from "../../../support/api/stand-in-core.ts";
 
 function slicedScene() {
   const all = scene();

@@ -1,8 +1,8 @@
 /** The queue of responders and workers, on a clock that only handlers move. */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { HandlerCost, RunQueue } from "../../../../src/peer/api/calls/run-queue.js";
-import { Schedule } from "../../../../src/peer/api/scheduling/schedule.js";
+import { HandlerCost, RunQueue } from "../../../../src/peer/api/calls/run-queue.ts";
+import { Schedule } from "../../../../src/peer/api/scheduling/schedule.ts";
 
 function scene() {
   const seen = { now: 0, blockedMs: 0, blockedMaxMs: 0, answered: 0, late: 0, refused: 0, refusedLater: 0 };

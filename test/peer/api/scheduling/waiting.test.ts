@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
-import { abortable, type Wait } from "../../../../src/peer/api/scheduling/waiting.js";
+import { abortable, type Wait } from "../../../../src/peer/api/scheduling/waiting.ts";
 
 test.each<[string, (wait: Wait<string>, stop: AbortController) => void, string]>([
   ["a result", (wait) => wait.resolve("done"), "done"],

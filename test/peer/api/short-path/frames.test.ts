@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { encodeFrame, FrameReader, frameMaxBytes, noBytes } from "../../../../src/peer/api/short-path/frames.js";
-import { propertyRuns } from "../../../support/seeded.js";
+import { encodeFrame, FrameReader, frameMaxBytes, noBytes } from "../../../../src/peer/api/short-path/frames.ts";
+import { propertyRuns } from "../../../support/seeded.ts";
 
 const headBytes = 11;
 const runs = { numRuns: propertyRuns(200) };

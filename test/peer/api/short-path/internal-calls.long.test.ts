@@ -1,11 +1,11 @@
 /** Internal calls between the processes of a data directory, in virtual time. */
 import { describe, expect, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { encodeFrame, FrameReader, frameMaxBytes, noBytes } from "../../../../src/peer/api/short-path/frames.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
-import { DirectoryWorld } from "../../../durable/queue/support/directory-world.js";
-import { hooksOf } from "../../../durable/queue/support/world.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { encodeFrame, FrameReader, frameMaxBytes, noBytes } from "../../../../src/peer/api/short-path/frames.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
+import { DirectoryWorld } from "../../../durable/queue/support/directory-world.ts";
+import { hooksOf } from "../../../durable/queue/support/world.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 const topic = "\u0001hearsay/test";
 const ticketTopic = "\u0001hearsay/short-path/ticket";

@@ -1,6 +1,6 @@
 /** A supervisor often stops a process because it has stalled. Its drain then begins just as its neighbors have dropped it. */
 import { expect, test } from "vitest";
-import { peersOf } from "../calls/scene.js";
+import { peersOf } from "../calls/scene.ts";
 
 /** A subscriber that is frozen. */
 async function frozenSubscriber(count) {

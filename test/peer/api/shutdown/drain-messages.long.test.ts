@@ -1,6 +1,6 @@
 /** A draining subscriber gets the messages that were published before, wherever they are delayed. */
 import { expect, test } from "vitest";
-import { codeOf, peersOf } from "../calls/scene.js";
+import { codeOf, peersOf } from "../calls/scene.ts";
 
 /** A publisher on trees, and a subscriber that shares no neighbor with it. */
 async function distantPair() {

@@ -1,11 +1,11 @@
 /** Peers that leave together lose no confirmed message, and are not declared dead. */
 
 import { expect, test } from "vitest";
-import { isExpired, readNote } from "../../../../src/peer/api/messages/message-note.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { heirQuestion } from "../../../../src/protocol/core/fanout/heir.js";
-import { createTestNetwork, type TestNetwork } from "../../../../src/sim/test-network.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { isExpired, readNote } from "../../../../src/peer/api/messages/message-note.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { heirQuestion } from "../../../../src/protocol/core/fanout/heir.ts";
+import { createTestNetwork, type TestNetwork } from "../../../../src/sim/test-network.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 type PeerOptions = Parameters<TestNetwork["addPeer"]>[0];
 

@@ -1,7 +1,7 @@
 /** A drain whose last reply is never acknowledged, because the caller has stalled. */
 import { expect, onTestFinished, test } from "vitest";
-import { createTestNetwork } from "../../../../src/index.js";
-import { extensionKey } from "../../../../src/peer/api/extension.js";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { extensionKey } from "../../../../src/peer/api/extension.ts";
 
 test.each([
   ["the application", "timeout"],

@@ -1,7 +1,7 @@
 /** `drain` fails no call whose payload still crosses a slow link, whichever side drains. */
 import { expect, test } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** Ten seconds on these links. */
 const megabyte = 1_000_000;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { createTestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.js";
-import { seededRuns } from "../../../support/seeded.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { createTestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 seededRuns("a late joiner has all retained messages when caughtUp resolves", 2, async (randomSeed) => {
   const network = await createTestNetwork({ randomSeed, peers: 8, lossRate: 0.05 });

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { PeerServices } from "../../../../src/peer/api/peer-services.js";
-import { RepairSender } from "../../../../src/protocol/core/history/repair-sender.js";
-import { createTestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.js";
+import { PeerServices } from "../../../../src/peer/api/peer-services.ts";
+import { RepairSender } from "../../../../src/protocol/core/history/repair-sender.ts";
+import { createTestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -1,13 +1,13 @@
 /** A name costs the globs that it matches. These tests count comparisons, not time. */
 import { expect, test, vi } from "vitest";
-import * as glob from "../../../../src/peer/api/subscribe/glob.js";
-import { GlobIndex } from "../../../../src/peer/api/subscribe/glob-index.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { envelopeOf, scene, settled } from "../../../support/api/stand-in-core.js";
-import { seededRuns } from "../../../support/seeded.js";
+import * as glob from "../../../../src/peer/api/subscribe/glob.ts";
+import { GlobIndex } from "../../../../src/peer/api/subscribe/glob-index.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { envelopeOf, scene, settled } from "../../../support/api/stand-in-core.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const work = vi.hoisted(() => ({ comparisons: 0 }));
-vi.mock("../../../../src/peer/api/subscribe/glob.js", async (original) => {
+vi.mock("../../../../src/peer/api/subscribe/glob.ts", async (original) => {
   const real = await original<typeof glob>();
   const globMatcher: typeof real.globMatcher = (pattern) => {
     const matches = real.globMatcher(pattern);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { globMatcher, globPrefix } from "../../../../src/peer/api/subscribe/glob.js";
+import { globMatcher, globPrefix } from "../../../../src/peer/api/subscribe/glob.ts";
 
 test.each([
   ["news.*", ["news.", "news.a.b"], ["news", "anews.a"]],

@@ -1,12 +1,12 @@
 /** Warnings about lost messages for which the application has no listener. */
 import { describe, expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { hearsayBusDriver } from "../../../../src/integrations/adapters/bentocache.js";
-import { markAdminReader } from "../../../../src/peer/api/subscribe/subscription.js";
-import { unretainedSeqMin } from "../../../../src/protocol/core/model/batch.js";
-import { id, scene, settled } from "../../../support/api/stand-in-core.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { peerWithWarnings } from "../membership/warnings.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { hearsayBusDriver } from "../../../../src/integrations/adapters/bentocache.ts";
+import { markAdminReader } from "../../../../src/peer/api/subscribe/subscription.ts";
+import { unretainedSeqMin } from "../../../../src/protocol/core/model/batch.ts";
+import { id, scene, settled } from "../../../support/api/stand-in-core.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { peerWithWarnings } from "../membership/warnings.ts";
 
 async function pair() {
   const config = { history: { retainedMaxAgeMs: 5_000 } };

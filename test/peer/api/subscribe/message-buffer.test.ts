@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MessageBuffer } from "../../../../src/peer/api/subscribe/message-buffer.js";
+import { MessageBuffer } from "../../../../src/peer/api/subscribe/message-buffer.ts";
 
 const messageOf = (bytes) => ({ payload: new Uint8Array(bytes) });
 

@@ -1,7 +1,7 @@
 /** A new reader skips messages by their estimated age, which is wrong by their time in transit. */
 import { expect } from "vitest";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 seededRuns(
   "listeners that start while their peer fetches the history skip no message after their first one",

@@ -1,16 +1,16 @@
 /** A subscription costs what it reads. These tests count work, not time. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PeerServices } from "../../../../src/peer/api/peer-services.js";
-import { TopicFilter } from "../../../../src/peer/api/subscribe/topic-filter.js";
-import { isWantedTopic } from "../../../../src/peer/api/topics/topic.js";
-import { Sequencer } from "../../../../src/protocol/core/history/sequencer.js";
-import { TopicIndex } from "../../../../src/protocol/core/history/topic-index.js";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { sealedBatch } from "../../../../src/protocol/wire/native/batch.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
-import { batch } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { PeerServices } from "../../../../src/peer/api/peer-services.ts";
+import { TopicFilter } from "../../../../src/peer/api/subscribe/topic-filter.ts";
+import { isWantedTopic } from "../../../../src/peer/api/topics/topic.ts";
+import { Sequencer } from "../../../../src/protocol/core/history/sequencer.ts";
+import { TopicIndex } from "../../../../src/protocol/core/history/topic-index.ts";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { sealedBatch } from "../../../../src/protocol/wire/native/batch.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
+import { batch } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 test("subscribing looks at the batches of its own topics only, in their order", async () => {
   const network = await createTestNetwork({ peers: 1 });

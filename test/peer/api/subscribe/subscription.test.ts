@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { HearsayError } from "../../../../src/peer/api/errors.js";
-import type { Overflow } from "../../../../src/peer/api/subscribe/message-buffer.js";
-import type { SubscribeOptions, Subscription } from "../../../../src/peer/api/subscribe/subscription.js";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import type { Envelope } from "../../../../src/protocol/core/model/batch.js";
-import { batchOf, envelopeOf, envelopes, scene, settled } from "../../../support/api/stand-in-core.js";
-import { propertyRuns } from "../../../support/seeded.js";
+import type { HearsayError } from "../../../../src/peer/api/errors.ts";
+import type { Overflow } from "../../../../src/peer/api/subscribe/message-buffer.ts";
+import type { SubscribeOptions, Subscription } from "../../../../src/peer/api/subscribe/subscription.ts";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import type { Envelope } from "../../../../src/protocol/core/model/batch.ts";
+import { batchOf, envelopeOf, envelopes, scene, settled } from "../../../support/api/stand-in-core.ts";
+import { propertyRuns } from "../../../support/seeded.ts";
 
 /** Reads `count` messages. */
 async function read(subscription: Subscription, count: number): Promise<number[]> {

@@ -1,12 +1,12 @@
 /** Direct messages that arrive before their reader exists. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { createPeer, createTestNetwork } from "../../../../src/index.js";
-import { Messenger } from "../../../../src/integrations/adapters/messenger.js";
-import { extensionKey } from "../../../../src/peer/api/extension.js";
-import { MultipartAssembler } from "../../../../src/peer/api/outbound/multipart.js";
-import { markAdminReader } from "../../../../src/peer/api/subscribe/subscription.js";
-import { unclaimedLimits } from "../../../../src/peer/api/subscribe/waiting-messages.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { createPeer, createTestNetwork } from "../../../../src/index.ts";
+import { Messenger } from "../../../../src/integrations/adapters/messenger.ts";
+import { extensionKey } from "../../../../src/peer/api/extension.ts";
+import { MultipartAssembler } from "../../../../src/peer/api/outbound/multipart.ts";
+import { markAdminReader } from "../../../../src/peer/api/subscribe/subscription.ts";
+import { unclaimedLimits } from "../../../../src/peer/api/subscribe/waiting-messages.ts";
 
 async function pair() {
   const network = await createTestNetwork({ peers: 2, latencyMs: [1, 2] });

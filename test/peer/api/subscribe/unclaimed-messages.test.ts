@@ -1,10 +1,10 @@
 /** Direct messages without a reader: those that wait for one, and those that come after it has ended. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { Emitter } from "../../../../src/peer/api/events/emitter.js";
-import { claimsTopic } from "../../../../src/peer/api/subscribe/claim-options.js";
-import { unclaimedLimits } from "../../../../src/peer/api/subscribe/waiting-messages.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { Emitter } from "../../../../src/peer/api/events/emitter.ts";
+import { claimsTopic } from "../../../../src/peer/api/subscribe/claim-options.ts";
+import { unclaimedLimits } from "../../../../src/peer/api/subscribe/waiting-messages.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
 
 const latencyMs = 10;
 

@@ -1,10 +1,10 @@
 /** Direct messages that arrive while their reader runs, and are still unread when it ends. */
 import { describe, expect, test } from "vitest";
-import { createTestNetwork, type Peer } from "../../../../src/index.js";
-import { dropsLateMessages } from "../../../../src/peer/api/subscribe/claim-options.js";
-import { markAdminReader } from "../../../../src/peer/api/subscribe/subscription.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { peerWithWarnings } from "../membership/warnings.js";
+import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { dropsLateMessages } from "../../../../src/peer/api/subscribe/claim-options.ts";
+import { markAdminReader } from "../../../../src/peer/api/subscribe/subscription.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { peerWithWarnings } from "../membership/warnings.ts";
 
 async function pair() {
   const network = closedAtEnd(await createTestNetwork({ peers: 1, latencyMs: [10, 10] }));

@@ -1,12 +1,12 @@
 /** How the logs of topics reach all peers, and what that costs. */
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { workersMax } from "../../../../src/protocol/core/topics/own-topics.js";
-import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { codeOf } from "../calls/scene.js";
-import { idsOf, settled, type TopicsWorld } from "./scene.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { workersMax } from "../../../../src/protocol/core/topics/own-topics.ts";
+import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { codeOf } from "../calls/scene.ts";
+import { idsOf, settled, type TopicsWorld } from "./scene.ts";
 
 const nothing = () => "";
 

@@ -1,9 +1,9 @@
 /** What the table of topics guarantees to requests, jobs, `retain: false`, `ready()` and `findPeers`. */
 import { describe, expect, test } from "vitest";
-import { stateOf } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { codeOf } from "../calls/scene.js";
-import { idsOf, settled, TopicsWorld } from "./scene.js";
+import { stateOf } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { codeOf } from "../calls/scene.ts";
+import { idsOf, settled, TopicsWorld } from "./scene.ts";
 
 seededRuns("no call dials or asks a bystander", 2, async (randomSeed) => {
   const { world, peers } = await settled(24, { randomSeed });

@@ -1,7 +1,7 @@
 /** Settled networks, and what their frames say about the table of topics. */
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import type { TopicNews, TopicRole } from "../../../../src/protocol/core/model/message.js";
-import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import type { TopicNews, TopicRole } from "../../../../src/protocol/core/model/message.ts";
+import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.ts";
 
 type Peers = [Peer, Peer, Peer, Peer, Peer, ...Peer[]];
 

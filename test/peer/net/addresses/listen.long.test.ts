@@ -1,9 +1,9 @@
 /** Where a peer listens, and which names it asks the resolver for. */
 import { describe, expect, test, vi } from "vitest";
-import { splitAddress } from "../../../../src/protocol/core/model/address.js";
-import { readListenPlace } from "../../../../src/runtime/environment.js";
-import { startTestPeer } from "../../../support/api/loopback.js";
-import { freePort } from "../../../support/ports.js";
+import { splitAddress } from "../../../../src/protocol/core/model/address.ts";
+import { readListenPlace } from "../../../../src/runtime/environment.ts";
+import { startTestPeer } from "../../../support/api/loopback.ts";
+import { freePort } from "../../../support/ports.ts";
 
 const asked = vi.hoisted(() => [] as string[]);
 vi.mock("node:dns", async (original) => {

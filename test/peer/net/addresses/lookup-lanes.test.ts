@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 /** Starts the lookups of a list in a process with this pool. All of them hang. */
 async function hanging(poolSize: string, count: number) {
   vi.resetModules();
-  const { inLane, limitLookups } = await import("../../../../src/peer/net/addresses/lookup-lanes.js");
+  const { inLane, limitLookups } = await import("../../../../src/peer/net/addresses/lookup-lanes.ts");
   vi.stubEnv("UV_THREADPOOL_SIZE", poolSize);
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers().unstubAllEnvs());

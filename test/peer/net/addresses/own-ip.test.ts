@@ -1,6 +1,6 @@
 /** Which connections change the IP of a peer. `nat.system.test.ts` has a real move. */
 import { expect, onTestFinished, test } from "vitest";
-import { OwnIp } from "../../../../src/peer/net/addresses/own-ip.js";
+import { OwnIp } from "../../../../src/peer/net/addresses/own-ip.ts";
 
 function follow(guess: string): { moves: string[]; connect(localAddress: string, remoteAddress?: string): void } {
   const moves: string[] = [];

@@ -1,11 +1,11 @@
 /** Dials to a name, with a resolver that answers only when the test says so. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { limitLookups } from "../../../../src/peer/net/addresses/lookup-lanes.js";
-import { lookupAll } from "../../../../src/peer/net/addresses/shared-lookup.js";
-import { probeAddress, resolveName } from "../../../../src/peer/net/diagnostics/address-probe.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
-import { until } from "../../../support/patience.js";
-import { startToy } from "../native-toys.js";
+import { limitLookups } from "../../../../src/peer/net/addresses/lookup-lanes.ts";
+import { lookupAll } from "../../../../src/peer/net/addresses/shared-lookup.ts";
+import { probeAddress, resolveName } from "../../../../src/peer/net/diagnostics/address-probe.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
+import { until } from "../../../support/patience.ts";
+import { startToy } from "../native-toys.ts";
 
 const asked = vi.hoisted(() => [] as { name: string; answer: (error: Error | null, all?: object[]) => void }[]);
 vi.mock("node:dns", async (original) => ({

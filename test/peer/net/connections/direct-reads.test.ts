@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { onBytes } from "../../../../src/peer/net/connections/direct-reads.js";
+import { onBytes } from "../../../../src/peer/net/connections/direct-reads.ts";
 
 test("bytes keep their order across pauses, and the end follows them", async () => {
   const sent = Buffer.from(Uint32Array.from({ length: 1_000_000 }, (_, i) => i).buffer);

@@ -1,17 +1,17 @@
 /** Two connections, between which the test carries the bytes. */
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { NativeConnection } from "../../../../src/peer/net/connections/native-connection.js";
-import { helloOf } from "../../../../src/protocol/core/links/hello.js";
-import { SendQueue } from "../../../../src/protocol/core/links/send-queue.js";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
+import { NativeConnection } from "../../../../src/peer/net/connections/native-connection.ts";
+import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
+import { SendQueue } from "../../../../src/protocol/core/links/send-queue.ts";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
 import {
   heartbeatCapability,
   sessionCapability,
   topicsCapability,
-} from "../../../../src/protocol/core/model/message.js";
-import { UplinkWindow } from "../../../../src/protocol/core/timing/uplink-window.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+} from "../../../../src/protocol/core/model/message.ts";
+import { UplinkWindow } from "../../../../src/protocol/core/timing/uplink-window.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 const contact = { id: idOf(1), address: addressOf(1) };
 const receipt = { type: "receipt", to: idOf(2), toEpoch: 1, by: idOf(1), byEpoch: 1, seq: 1 };

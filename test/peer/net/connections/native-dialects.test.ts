@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Batch } from "../../../../src/protocol/core/model/batch.js";
-import type { Message } from "../../../../src/protocol/core/model/message.js";
-import { until } from "../../../support/patience.js";
-import { propertyRuns } from "../../../support/seeded.js";
-import { listenAsPeer, openWire, startListener, type Wire } from "../../../support/sockets.js";
-import { cutAt, gossip, heardOn, linked, probe, spoken, startToy, type ToyOnStage } from "../native-toys.js";
+import type { Batch } from "../../../../src/protocol/core/model/batch.ts";
+import type { Message } from "../../../../src/protocol/core/model/message.ts";
+import { until } from "../../../support/patience.ts";
+import { propertyRuns } from "../../../support/seeded.ts";
+import { listenAsPeer, openWire, startListener, type Wire } from "../../../support/sockets.ts";
+import { cutAt, gossip, heardOn, linked, probe, spoken, startToy, type ToyOnStage } from "../native-toys.ts";
 
 /** Answers probes with acks, and classic liveness requests with replies. */
 function answering(options = {}): Promise<ToyOnStage> {

@@ -1,16 +1,16 @@
 import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
-import { Wires } from "../../../../src/peer/net/faults/wires.js";
-import { now } from "../../../../src/peer/net/platform/clock.js";
-import { progressBytes } from "../../../../src/protocol/core/effects.js";
-import type { Straight } from "../../../../src/protocol/core/model/message.js";
-import { NativeReader } from "../../../../src/protocol/wire/native.js";
-import { atEnd } from "../../../support/cleanup.js";
-import { until } from "../../../support/patience.js";
-import { openWire, startListener } from "../../../support/sockets.js";
-import { Holdings } from "../holdings.js";
-import { gossip, heardOn, linked, probe, spoken, startToy } from "../native-toys.js";
+import { Wires } from "../../../../src/peer/net/faults/wires.ts";
+import { now } from "../../../../src/peer/net/platform/clock.ts";
+import { progressBytes } from "../../../../src/protocol/core/effects.ts";
+import type { Straight } from "../../../../src/protocol/core/model/message.ts";
+import { NativeReader } from "../../../../src/protocol/wire/native.ts";
+import { atEnd } from "../../../support/cleanup.ts";
+import { until } from "../../../support/patience.ts";
+import { openWire, startListener } from "../../../support/sockets.ts";
+import { Holdings } from "../holdings.ts";
+import { gossip, heardOn, linked, probe, spoken, startToy } from "../native-toys.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createPeer } from "../../../../src/index.js";
-import { PeerCore } from "../../../../src/protocol/core/peer-core.js";
+import { createPeer } from "../../../../src/index.ts";
+import { PeerCore } from "../../../../src/protocol/core/peer-core.ts";
 
 test("the bytes of an incomplete TLS record count as progress", async () => {
   const config = { links: { probeIntervalMs: 300 } };

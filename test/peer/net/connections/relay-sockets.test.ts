@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { expect, test } from "vitest";
-import { RelaySockets } from "../../../../src/peer/net/connections/relay-sockets.js";
-import { atEnd } from "../../../support/cleanup.js";
-import { until } from "../../../support/patience.js";
-import { serve } from "../../../support/ports.js";
+import { RelaySockets } from "../../../../src/peer/net/connections/relay-sockets.ts";
+import { atEnd } from "../../../support/cleanup.ts";
+import { until } from "../../../support/patience.ts";
+import { serve } from "../../../support/ports.ts";
 
 const name = "0123456789abcdef".repeat(2);
 

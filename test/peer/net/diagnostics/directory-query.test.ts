@@ -1,20 +1,20 @@
 import { createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { type DirectoryAnswer, queryDirectory } from "../../../../src/peer/net/diagnostics/directory-query.js";
-import { createIdentity } from "../../../../src/peer/net/security/keys.js";
-import { securityOf } from "../../../../src/peer/net/security/options.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
-import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../../../src/protocol/core/model/message.js";
-import { encodeNative, NativeReader, nativePreamble } from "../../../../src/protocol/wire/native.js";
-import { createPeer } from "../../../../src/runtime/create-peer.js";
-import { Seed } from "../../../../src/runtime/create-seed.js";
-import { environment } from "../../../../src/runtime/environment.js";
-import { plain } from "../../../support/api/loopback.js";
-import { closedAtEnd } from "../../../support/cleanup.js";
-import { idOf } from "../../../support/numbered.js";
-import { patienceMs } from "../../../support/patience.js";
-import { serve } from "../../../support/ports.js";
+import { type DirectoryAnswer, queryDirectory } from "../../../../src/peer/net/diagnostics/directory-query.ts";
+import { createIdentity } from "../../../../src/peer/net/security/keys.ts";
+import { securityOf } from "../../../../src/peer/net/security/options.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
+import type { DirectoryEntry, DirectoryPage, Hello, Message } from "../../../../src/protocol/core/model/message.ts";
+import { encodeNative, NativeReader, nativePreamble } from "../../../../src/protocol/wire/native.ts";
+import { createPeer } from "../../../../src/runtime/create-peer.ts";
+import { Seed } from "../../../../src/runtime/create-seed.ts";
+import { environment } from "../../../../src/runtime/environment.ts";
+import { plain } from "../../../support/api/loopback.ts";
+import { closedAtEnd } from "../../../support/cleanup.ts";
+import { idOf } from "../../../support/numbered.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { serve } from "../../../support/ports.ts";
 
 function ask(address: string, changes: Partial<Parameters<typeof queryDirectory>[0]> = {}): Promise<DirectoryAnswer> {
   return queryDirectory({

@@ -1,10 +1,10 @@
 /** The delivery guarantees on real sockets. The system tests check small networks, and the nightly search large ones. */
 import { expect } from "vitest";
-import type { Report } from "../actor.js";
-import { Actors, type Kind, type Played } from "../actors.js";
-import { lackingOf, started, untilAll } from "../played.js";
-import { type PartitionScene, playPartition } from "./partition.js";
-import { playStoppedPeer, type StopScene, toldOf } from "./stopped-peer.js";
+import type { Report } from "../actor.ts";
+import { Actors, type Kind, type Played } from "../actors.ts";
+import { lackingOf, started, untilAll } from "../played.ts";
+import { type PartitionScene, playPartition } from "./partition.ts";
+import { playStoppedPeer, type StopScene, toldOf } from "./stopped-peer.ts";
 
 /** Half of the peers are killed in the middle of a stream, and the others miss nothing. */
 export async function checkMassKill(kind: Kind, peers: number, rate: number): Promise<void> {

@@ -1,10 +1,10 @@
 /** What arrives on real sockets. test/protocol/core/history/ has the deadlines in virtual time, and `bench recovery` in real time. */
 import { test } from "vitest";
-import { Actors, type Kind } from "../actors.js";
-import { checkMassKill, checkPartition, checkSlowSubscribers, checkStoppedPeer } from "./checks.js";
-import { playLateJoiner } from "./late-joiner.js";
-import type { PartitionScene } from "./partition.js";
-import { shortStop } from "./stopped-peer.js";
+import { Actors, type Kind } from "../actors.ts";
+import { checkMassKill, checkPartition, checkSlowSubscribers, checkStoppedPeer } from "./checks.ts";
+import { playLateJoiner } from "./late-joiner.ts";
+import type { PartitionScene } from "./partition.ts";
+import { shortStop } from "./stopped-peer.ts";
 
 test("half of 8 processes are killed during a stream, and the others miss nothing", () =>
   checkMassKill("as processes", 8, 200));

@@ -1,7 +1,7 @@
 /** A peer joins 20 others after three of them have published. The tests and bench/recovery.ts share this scene. */
 import { expect } from "vitest";
-import type { Actors } from "../actors.js";
-import { lackingOf, started, untilAll } from "../played.js";
+import type { Actors } from "../actors.ts";
+import { lackingOf, started, untilAll } from "../played.ts";
 
 /**
  * Rejects unless the newcomer gets all `count` messages of each publisher, once and in order.

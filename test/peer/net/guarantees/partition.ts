@@ -1,10 +1,10 @@
 /** A network is split in two while every peer publishes. The tests and bench/recovery.ts share this scene. */
 import { availableParallelism } from "node:os";
-import { atEnd } from "../../../support/cleanup.js";
-import type { Report } from "../actor.js";
-import { type ActorBuild, Actors, type Kind, type Played } from "../actors.js";
-import { Crossings } from "../crossings.js";
-import { lackingOf, started, untilAll } from "../played.js";
+import { atEnd } from "../../../support/cleanup.ts";
+import type { Report } from "../actor.ts";
+import { type ActorBuild, Actors, type Kind, type Played } from "../actors.ts";
+import { Crossings } from "../crossings.ts";
+import { lackingOf, started, untilAll } from "../played.ts";
 
 /** The size of the network, and the length and kind of its partition. */
 export interface PartitionScene {

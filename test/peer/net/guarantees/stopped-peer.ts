@@ -1,8 +1,8 @@
 /** One process is stopped during a stream. The tests and bench/recovery.ts share this scene. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Report, Streamed } from "../actor.js";
-import { type ActorBuild, Actors, type Kind, type Played } from "../actors.js";
-import { lackingOf, started, untilAll } from "../played.js";
+import type { Report, Streamed } from "../actor.ts";
+import { type ActorBuild, Actors, type Kind, type Played } from "../actors.ts";
+import { lackingOf, started, untilAll } from "../played.ts";
 
 const payloadBytes = 256;
 /** Messages that every peer retains. The memory of the running peers is steady when they have that many. */

@@ -1,7 +1,7 @@
 /** Deadlines of handshakes under overload, in virtual time. */
 import { expect, test } from "vitest";
-import { HandshakeDeadlines } from "../../../../src/peer/net/handshakes/handshake-deadlines.js";
-import { LocalLoad } from "../../../../src/protocol/core/timing/local-load.js";
+import { HandshakeDeadlines } from "../../../../src/peer/net/handshakes/handshake-deadlines.ts";
+import { LocalLoad } from "../../../../src/protocol/core/timing/local-load.ts";
 
 /** When a deadline ends, if a timer fires twice per second, and is `lateMs` late. */
 function endOf(timeoutMs: number, lateMs: number): number {

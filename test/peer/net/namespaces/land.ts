@@ -7,7 +7,7 @@
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { patienceMs } from "../../../support/patience.js";
+import { patienceMs } from "../../../support/patience.ts";
 
 /** The delay, loss and cuts of the links. */
 export interface Weather {

@@ -3,7 +3,7 @@
  * a namespace too, so nothing of it can be reached from outside, and no packet leaves it.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { atEnd, killedAtEnd } from "../../../support/cleanup.js";
+import { atEnd, killedAtEnd } from "../../../support/cleanup.ts";
 
 /** The switch's own address. It is every machine's gateway and forwards nothing, so dials to private addresses hang. */
 export const switchIp = "10.78.0.254";

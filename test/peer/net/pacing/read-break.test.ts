@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { ReadBreak } from "../../../../src/peer/net/pacing/read-break.js";
+import { ReadBreak } from "../../../../src/peer/net/pacing/read-break.ts";
 
 const world = vi.hoisted(() => ({ nowMs: 0, onSleep() {} }));
 vi.mock("node:timers/promises", async (original) => ({

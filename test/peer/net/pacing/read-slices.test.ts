@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
-import { ReadSlices } from "../../../../src/peer/net/pacing/read-slices.js";
+import { ReadSlices } from "../../../../src/peer/net/pacing/read-slices.ts";
 
 afterEach(() => vi.restoreAllMocks());
 

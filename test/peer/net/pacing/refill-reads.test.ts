@@ -3,9 +3,9 @@ import { connect, createServer, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as tls from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { onBytes } from "../../../../src/peer/net/connections/direct-reads.js";
-import { canReadToEnd } from "../../../../src/peer/net/connections/read-to-end.js";
-import { RefillReads } from "../../../../src/peer/net/pacing/refill-reads.js";
+import { onBytes } from "../../../../src/peer/net/connections/direct-reads.ts";
+import { canReadToEnd } from "../../../../src/peer/net/connections/read-to-end.ts";
+import { RefillReads } from "../../../../src/peer/net/pacing/refill-reads.ts";
 
 /** A pre-shared key needs no certificate. */
 const psk = Buffer.alloc(32, 1);

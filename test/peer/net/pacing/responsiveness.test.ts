@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Responsiveness } from "../../../../src/peer/net/pacing/responsiveness.js";
-import { Ticker, type TickListener } from "../../../../src/peer/net/pacing/ticker.js";
-import { now } from "../../../../src/peer/net/platform/clock.js";
+import { Responsiveness } from "../../../../src/peer/net/pacing/responsiveness.ts";
+import { Ticker, type TickListener } from "../../../../src/peer/net/pacing/ticker.ts";
+import { now } from "../../../../src/peer/net/platform/clock.ts";
 
 /** `pass` lets the event loop wait and then work, before the next input. `run` does so without inputs. */
 function watched() {

@@ -1,15 +1,15 @@
 /** Which traffic keeps the timers of real peers' stall watches running. */
 import { afterEach, expect, test, vi } from "vitest";
-import * as timers from "../../../../src/peer/net/platform/async-context.js";
-import { linkedPeers } from "../../../support/api/loopback.js";
+import * as timers from "../../../../src/peer/net/platform/async-context.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
 
-vi.mock("../../../../src/peer/net/platform/async-context.js", { spy: true });
+vi.mock("../../../../src/peer/net/platform/async-context.ts", { spy: true });
 afterEach(() => vi.restoreAllMocks());
 
 /** Two peers on loopback. The test fires the timers of their stall watches, each exactly on time. */
 async function twoPeers() {
   const { isolatedTimeout } = await vi.importActual<typeof timers>(
-    "../../../../src/peer/net/platform/async-context.js",
+    "../../../../src/peer/net/platform/async-context.ts",
   );
   const due: (() => void)[] = [];
   vi.mocked(timers.isolatedTimeout).mockImplementation((callback, delayMs) => {

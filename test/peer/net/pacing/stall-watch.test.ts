@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { StallWatch } from "../../../../src/peer/net/pacing/stall-watch.js";
+import { StallWatch } from "../../../../src/peer/net/pacing/stall-watch.ts";
 
 afterEach(() => vi.restoreAllMocks());
 

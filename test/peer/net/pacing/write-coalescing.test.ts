@@ -2,11 +2,11 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { NativeConnection } from "../../../../src/peer/net/connections/native-connection.js";
-import { PublishLoop } from "../../../../src/peer/net/pacing/publish-loop.js";
-import { WriteCoalescing } from "../../../../src/peer/net/pacing/write-coalescing.js";
-import { nextTurn } from "../../../../src/peer/net/platform/next-turn.js";
-import { addressOf, batch } from "../../../support/numbered.js";
+import { NativeConnection } from "../../../../src/peer/net/connections/native-connection.ts";
+import { PublishLoop } from "../../../../src/peer/net/pacing/publish-loop.ts";
+import { WriteCoalescing } from "../../../../src/peer/net/pacing/write-coalescing.ts";
+import { nextTurn } from "../../../../src/peer/net/platform/next-turn.ts";
+import { addressOf, batch } from "../../../support/numbered.ts";
 
 /**
  * Sends `rates[n]` batches in millisecond n, without awaiting acks. @returns the wait of each batch, and the number of

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createPeer } from "../../../../src/index.js";
-import { Messenger } from "../../../../src/integrations/adapters/messenger.js";
+import { createPeer } from "../../../../src/index.ts";
+import { Messenger } from "../../../../src/integrations/adapters/messenger.ts";
 
 test("responders and listeners inherit no async context from a request or from each other", async () => {
   const storage = new AsyncLocalStorage<string>();
@@ -33,7 +33,7 @@ test("handlers do not see the context of a request that has loaded the package",
   vi.resetModules();
   const { isolated } = await storage.run(
     "first request",
-    () => import("../../../../src/peer/net/platform/async-context.js"),
+    () => import("../../../../src/peer/net/platform/async-context.ts"),
   );
   expect(storage.run("second request", () => isolated(() => storage.getStore()))).toBeUndefined();
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { cgroupMemory } from "../../../../src/peer/net/platform/cgroup-memory.js";
+import { cgroupMemory } from "../../../../src/peer/net/platform/cgroup-memory.ts";
 
 const none = Number.POSITIVE_INFINITY;
 const unlimited = "9223372036854771712";

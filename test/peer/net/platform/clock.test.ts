@@ -23,7 +23,7 @@ function run(ms: number): void {
 }
 
 test("the clock knows how long the machine has slept, also after it was set back", async () => {
-  const { now } = await import("../../../../src/peer/net/platform/clock.js");
+  const { now } = await import("../../../../src/peer/net/platform/clock.ts");
   run(1_000.5);
   expect(now()).toBe(start + 1_000);
   wall += hour;
@@ -36,7 +36,7 @@ test("the clock knows how long the machine has slept, also after it was set back
 });
 
 test("the clock never goes back, and does not run ahead of the machine's", async () => {
-  const { now } = await import("../../../../src/peer/net/platform/clock.js");
+  const { now } = await import("../../../../src/peer/net/platform/clock.ts");
   let last = now();
   for (let i = 0; i < 10_000; i++) {
     run(0.3);
@@ -53,7 +53,7 @@ test.each(["before", "after"])("a preemption %s a reading of the system's clock 
       run(200);
       return when === "before" ? wall : wall - 200;
     });
-  const { now } = await import("../../../../src/peer/net/platform/clock.js");
+  const { now } = await import("../../../../src/peer/net/platform/clock.ts");
   for (const preemptions of [1, 2, 3]) {
     for (let i = 0; i < preemptions; i++) preemptOnce();
     for (let i = 0; i < preemptions; i++) now();

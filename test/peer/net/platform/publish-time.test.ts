@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createPeer } from "../../../../src/runtime/create-peer.js";
+import { createPeer } from "../../../../src/runtime/create-peer.ts";
 
 test("a message's publish time follows the system clock, even after the clock is set back", async () => {
   await using peer = await createPeer({ listen: { host: "127.0.0.1" } });

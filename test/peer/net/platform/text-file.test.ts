@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { decodeText, readTextFile, readTextFileSync } from "../../../../src/peer/net/platform/text-file.js";
-import { tempFolder } from "../../../support/cleanup.js";
+import { decodeText, readTextFile, readTextFileSync } from "../../../../src/peer/net/platform/text-file.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
 
 const text = "one\n\nGrüße 🙂\n";
 const windows = text.replaceAll("\n", "\r\n");

@@ -3,9 +3,9 @@ import { createPublicKey, generateKeyPairSync, hkdfSync, scryptSync, X509Certifi
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { issueCertificate } from "../../../../src/peer/net/security/certificate.js";
-import { authorityName, authorityOf, createSecret } from "../../../../src/peer/net/security/secret.js";
-import { tempFolder } from "../../../support/cleanup.js";
+import { issueCertificate } from "../../../../src/peer/net/security/certificate.ts";
+import { authorityName, authorityOf, createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
 
 test("OpenSSL reads the certificates, and finds that one has signed the other", async () => {
   const { fingerprint, certificate, privateKey } = await authorityOf(createSecret());

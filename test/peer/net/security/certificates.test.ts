@@ -5,26 +5,26 @@ import { connect as connectPlain, createServer } from "node:net";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
-import { readCertificates } from "../../../../src/peer/net/security/certificate-files.js";
-import { helloProof, isHelloProven, trustCertificates } from "../../../../src/peer/net/security/certificate-trust.js";
-import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../../src/peer/net/security/keys.js";
-import { Security } from "../../../../src/peer/net/security/security.js";
-import type { TlsOptions } from "../../../../src/peer/net/security/security-options.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
+import { readCertificates } from "../../../../src/peer/net/security/certificate-files.ts";
+import { helloProof, isHelloProven, trustCertificates } from "../../../../src/peer/net/security/certificate-trust.ts";
+import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../../src/peer/net/security/keys.ts";
+import { Security } from "../../../../src/peer/net/security/security.ts";
+import type { TlsOptions } from "../../../../src/peer/net/security/security-options.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
 import {
   type Hello,
   heartbeatCapability,
   type Message,
   sessionCapability,
   topicsCapability,
-} from "../../../../src/protocol/core/model/message.js";
-import { encodeNative, nativePreamble } from "../../../../src/protocol/wire/native.js";
-import { atEnd, tempFolder } from "../../../support/cleanup.js";
-import { until } from "../../../support/patience.js";
-import { serve } from "../../../support/ports.js";
-import { linked, probe, startToy, type ToyOnStage } from "../native-toys.js";
-import { TestAuthority } from "./test-authority.js";
-import { setClockTo } from "./wall-clock.js";
+} from "../../../../src/protocol/core/model/message.ts";
+import { encodeNative, nativePreamble } from "../../../../src/protocol/wire/native.ts";
+import { atEnd, tempFolder } from "../../../support/cleanup.ts";
+import { until } from "../../../support/patience.ts";
+import { serve } from "../../../support/ports.ts";
+import { linked, probe, startToy, type ToyOnStage } from "../native-toys.ts";
+import { TestAuthority } from "./test-authority.ts";
+import { setClockTo } from "./wall-clock.ts";
 
 const folder = tempFolder();
 const ours = new TestAuthority(folder, "ours");

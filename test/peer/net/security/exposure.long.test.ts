@@ -2,13 +2,13 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, expect, test, vi } from "vitest";
-import { createPeer, createSeed, type PeerOptions } from "../../../../src/index.js";
-import { likelyIp } from "../../../../src/peer/net/addresses/socket-address.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { userSecret } from "../../../../src/peer/storage/user-secret.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { patienceMs } from "../../../support/patience.js";
-import { TestAuthority } from "./test-authority.js";
+import { createPeer, createSeed, type PeerOptions } from "../../../../src/index.ts";
+import { likelyIp } from "../../../../src/peer/net/addresses/socket-address.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { userSecret } from "../../../../src/peer/storage/user-secret.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { TestAuthority } from "./test-authority.ts";
 
 const folder = tempFolder();
 afterEach(() => void vi.unstubAllEnvs());

@@ -2,14 +2,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { settingsOf } from "../../../../src/integrations/redis/settings.js";
-import { createIdentity } from "../../../../src/peer/net/security/keys.js";
-import { securityOf } from "../../../../src/peer/net/security/options.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import type { Security } from "../../../../src/peer/net/security/security.js";
-import type { SecurityOptions } from "../../../../src/peer/net/security/security-options.js";
-import { atEnd, tempFolder } from "../../../support/cleanup.js";
-import { until } from "../../../support/patience.js";
+import { settingsOf } from "../../../../src/integrations/redis/settings.ts";
+import { createIdentity } from "../../../../src/peer/net/security/keys.ts";
+import { securityOf } from "../../../../src/peer/net/security/options.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import type { Security } from "../../../../src/peer/net/security/security.ts";
+import type { SecurityOptions } from "../../../../src/peer/net/security/security-options.ts";
+import { atEnd, tempFolder } from "../../../support/cleanup.ts";
+import { until } from "../../../support/patience.ts";
 
 const [secret, other] = [createSecret(), createSecret()];
 

@@ -2,29 +2,29 @@
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
-import type { Peer } from "../../../../src/index.js";
-import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../../src/peer/net/security/keys.js";
-import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.js";
-import { trustSecrets } from "../../../../src/peer/net/security/secret-trust.js";
-import { Security } from "../../../../src/peer/net/security/security.js";
-import { isProven, signaturesOf } from "../../../../src/peer/net/security/signatures.js";
-import { type Batch, type BatchHead, NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
+import type { Peer } from "../../../../src/index.ts";
+import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../../src/peer/net/security/keys.ts";
+import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { trustSecrets } from "../../../../src/peer/net/security/secret-trust.ts";
+import { Security } from "../../../../src/peer/net/security/security.ts";
+import { isProven, signaturesOf } from "../../../../src/peer/net/security/signatures.ts";
+import { type Batch, type BatchHead, NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
 import {
   heartbeatCapability,
   type Message,
   type News,
   sessionCapability,
   topicsCapability,
-} from "../../../../src/protocol/core/model/message.js";
-import type { PeerRecord } from "../../../../src/protocol/core/model/record.js";
-import type { Statement } from "../../../../src/protocol/core/model/signatures.js";
-import { sealedBatch } from "../../../../src/protocol/wire/native/batch.js";
-import { signedPartOf } from "../../../../src/protocol/wire/native/signed.js";
-import { environment } from "../../../../src/runtime/environment.js";
-import { startTestPeer } from "../../../support/api/loopback.js";
-import { until } from "../../../support/patience.js";
-import { startToy, type ToyOnStage } from "../native-toys.js";
+} from "../../../../src/protocol/core/model/message.ts";
+import type { PeerRecord } from "../../../../src/protocol/core/model/record.ts";
+import type { Statement } from "../../../../src/protocol/core/model/signatures.ts";
+import { sealedBatch } from "../../../../src/protocol/wire/native/batch.ts";
+import { signedPartOf } from "../../../../src/protocol/wire/native/signed.ts";
+import { environment } from "../../../../src/runtime/environment.ts";
+import { startTestPeer } from "../../../support/api/loopback.ts";
+import { until } from "../../../support/patience.ts";
+import { startToy, type ToyOnStage } from "../native-toys.ts";
 
 const secret = createSecret();
 let peers: readonly [alice: Peer, bob: Peer, carol: Peer];

@@ -1,9 +1,9 @@
 /** The cache of the public keys that signatures are checked with. */
 import { createPublicKey } from "node:crypto";
 import { expect, test, vi } from "vitest";
-import { createIdentity, type Identity } from "../../../../src/peer/net/security/keys.js";
-import { isProven, proofOf } from "../../../../src/peer/net/security/signatures.js";
-import { setClockTo } from "./wall-clock.js";
+import { createIdentity, type Identity } from "../../../../src/peer/net/security/keys.ts";
+import { isProven, proofOf } from "../../../../src/peer/net/security/signatures.ts";
+import { setClockTo } from "./wall-clock.ts";
 
 vi.mock("node:crypto", async (original) => {
   const crypto = await original<typeof import("node:crypto")>();

@@ -4,22 +4,22 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test, vi } from "vitest";
-import { NativeConnection } from "../../../../src/peer/net/connections/native-connection.js";
-import type { DialectOptions } from "../../../../src/peer/net/driver/dialect-options.js";
-import { HandshakeDeadlines } from "../../../../src/peer/net/handshakes/handshake-deadlines.js";
-import { createIdentity } from "../../../../src/peer/net/security/keys.js";
-import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.js";
-import { trustSecrets } from "../../../../src/peer/net/security/secret-trust.js";
-import { Security } from "../../../../src/peer/net/security/security.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
+import { NativeConnection } from "../../../../src/peer/net/connections/native-connection.ts";
+import type { DialectOptions } from "../../../../src/peer/net/driver/dialect-options.ts";
+import { HandshakeDeadlines } from "../../../../src/peer/net/handshakes/handshake-deadlines.ts";
+import { createIdentity } from "../../../../src/peer/net/security/keys.ts";
+import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { trustSecrets } from "../../../../src/peer/net/security/secret-trust.ts";
+import { Security } from "../../../../src/peer/net/security/security.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
 import {
   heartbeatCapability,
   sessionCapability,
   topicsCapability,
-} from "../../../../src/protocol/core/model/message.js";
-import { atEnd } from "../../../support/cleanup.js";
-import { until } from "../../../support/patience.js";
-import { linked, probe, startToy, type ToyOnStage } from "../native-toys.js";
+} from "../../../../src/protocol/core/model/message.ts";
+import { atEnd } from "../../../support/cleanup.ts";
+import { until } from "../../../support/patience.ts";
+import { linked, probe, startToy, type ToyOnStage } from "../native-toys.ts";
 
 const [ours, theirs] = await Promise.all([authorityOf(createSecret()), authorityOf(createSecret())]);
 

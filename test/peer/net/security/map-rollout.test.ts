@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { createPeer } from "../../../../src/runtime/create-peer.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { createPeer } from "../../../../src/runtime/create-peer.ts";
 
 test("map values survive the rollout of a network's first secret, whichever step wrote them", async () => {
   const secret = createSecret();

@@ -3,17 +3,17 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../../src/index.js";
-import { queryDirectory } from "../../../../src/peer/net/diagnostics/directory-query.js";
-import { createIdentity } from "../../../../src/peer/net/security/keys.js";
-import { securityOf } from "../../../../src/peer/net/security/options.js";
-import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.js";
-import { environment } from "../../../../src/runtime/environment.js";
-import { startPeer } from "../../../../src/runtime/start/start-peer.js";
-import { countHeard, startTestPeer } from "../../../support/api/loopback.js";
-import { atEnd, closedAtEnd, tempFolder } from "../../../support/cleanup.js";
-import { patienceMs, until } from "../../../support/patience.js";
-import { freePorts, serve } from "../../../support/ports.js";
+import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../../src/index.ts";
+import { queryDirectory } from "../../../../src/peer/net/diagnostics/directory-query.ts";
+import { createIdentity } from "../../../../src/peer/net/security/keys.ts";
+import { securityOf } from "../../../../src/peer/net/security/options.ts";
+import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { environment } from "../../../../src/runtime/environment.ts";
+import { startPeer } from "../../../../src/runtime/start/start-peer.ts";
+import { countHeard, startTestPeer } from "../../../support/api/loopback.ts";
+import { atEnd, closedAtEnd, tempFolder } from "../../../support/cleanup.ts";
+import { patienceMs, until } from "../../../support/patience.ts";
+import { freePorts, serve } from "../../../support/ports.ts";
 
 test("only peers with the secret can join, and others learn nothing but the reason", async () => {
   const secret = createSecret();

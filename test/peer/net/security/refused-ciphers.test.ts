@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import tls from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { createPeer } from "../../../../src/index.js";
-import { freePort } from "../../../support/ports.js";
+import { createPeer } from "../../../../src/index.ts";
+import { freePort } from "../../../support/ports.ts";
 
 test("a peer without options fails to start if its runtime has no usable cipher, and frees its port", async () => {
   const [port, ciphers] = [await freePort(), tls.DEFAULT_CIPHERS];

@@ -1,6 +1,6 @@
 import { test } from "vitest";
-import { Actors } from "../actors.js";
-import { playFirstSecret, playRotation } from "./rollout.js";
+import { Actors } from "../actors.ts";
+import { playFirstSecret, playRotation } from "./rollout.ts";
 
 const actors = new Actors("as processes");
 

@@ -2,13 +2,13 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.js";
-import { tempFolder } from "../../../support/cleanup.js";
-import { patienceMs } from "../../../support/patience.js";
-import { freePort } from "../../../support/ports.js";
-import type { Sayings } from "../actor.js";
-import type { Actors, Played } from "../actors.js";
-import { lackingOf, mayStall, untilAll, untilAllSay } from "../played.js";
+import { authorityOf, createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { tempFolder } from "../../../support/cleanup.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { freePort } from "../../../support/ports.ts";
+import type { Sayings } from "../actor.ts";
+import type { Actors, Played } from "../actors.ts";
+import { lackingOf, mayStall, untilAll, untilAllSay } from "../played.ts";
 
 const stream = { rate: 200, forMs: 600_000, payloadBytes: 256 };
 

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { TlsOptions } from "../../../../src/peer/net/security/security-options.js";
+import type { TlsOptions } from "../../../../src/peer/net/security/security-options.ts";
 
 /** The contents of a certificate. */
 export interface Request {

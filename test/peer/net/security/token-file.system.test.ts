@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { until, Workshop } from "../../../operate/cli/running.js";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { until, Workshop } from "../../../operate/cli/running.ts";
 
 test("a running seed takes the new token of its file, and refuses the earlier one", async () => {
   const workshop = new Workshop();

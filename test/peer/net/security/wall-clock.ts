@@ -1,5 +1,5 @@
 import { vi } from "vitest";
-import { atEnd } from "../../../support/cleanup.js";
+import { atEnd } from "../../../support/cleanup.ts";
 
 /**
  * Sets `Date.now()` forward until the test ends. A certificate that expired within seconds of real time could do so

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { DigestIndex, hashOf } from "../../../../src/protocol/core/anti-entropy/digest-index.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
-import type { PrefixSums } from "../../../../src/protocol/core/model/message.js";
+import { DigestIndex, hashOf } from "../../../../src/protocol/core/anti-entropy/digest-index.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import type { PrefixSums } from "../../../../src/protocol/core/model/message.ts";
 
 interface HashVector {
   readonly id: PeerId;

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import { BusyMap } from "../../../../src/protocol/core/collections/busy-map.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { BusyMap } from "../../../../src/protocol/core/collections/busy-map.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 seededRuns("a busy map has the entries of a plain one, in the same order", 1, (randomSeed) => {
   const random = seededRandom(randomSeed);

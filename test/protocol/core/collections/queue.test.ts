@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import { Queue } from "../../../../src/protocol/core/collections/queue.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { Queue } from "../../../../src/protocol/core/collections/queue.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 seededRuns("a queue behaves like an array while it grows, wraps around and shrinks", 3, (randomSeed) => {
   const random = seededRandom(randomSeed);

@@ -9,7 +9,7 @@ import {
   SequenceRanges,
   subtract,
   union,
-} from "../../../../src/protocol/core/collections/ranges.js";
+} from "../../../../src/protocol/core/collections/ranges.ts";
 
 const few = fc.array(fc.integer({ min: 1, max: 40 }), { maxLength: 60 });
 

@@ -1,8 +1,8 @@
 /** Copies shorten the delays on a lossy network, and stay away from uplinks that are nearly full. */
 import { expect, test, vi } from "vitest";
-import { Copies } from "../../../../src/protocol/core/copies/copies.js";
-import { LossAlarm } from "../../../../src/protocol/core/copies/loss-alarm.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import { Copies } from "../../../../src/protocol/core/copies/copies.ts";
+import { LossAlarm } from "../../../../src/protocol/core/copies/loss-alarm.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 interface Scene {
   readonly peers: number;

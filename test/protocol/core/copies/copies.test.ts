@@ -1,10 +1,10 @@
 /** After a packet loss, small frames also travel through other peers. */
 import { expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { alarmCapability } from "../../../../src/protocol/core/model/message.js";
-import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.js";
-import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.js";
-import { idOf } from "../../../support/numbered.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { alarmCapability } from "../../../../src/protocol/core/model/message.ts";
+import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.ts";
+import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.ts";
+import { idOf } from "../../../support/numbered.ts";
 
 /** Connected peers, of which the first `readers` read `news`. `got` has the texts that the second one receives. */
 async function started({ peers = 6, readers = 6, ...options }: ApiWorldOptions & Record<string, unknown> = {}) {

@@ -1,8 +1,8 @@
 /** The budget for copies follows the delay of the uplink. */
 import { expect, test } from "vitest";
-import { CopyBudget } from "../../../../src/protocol/core/copies/copy-budget.js";
-import { partIo } from "../../../support/component/context.js";
-import { addressOf, idOf, neighborOf } from "../../../support/numbered.js";
+import { CopyBudget } from "../../../../src/protocol/core/copies/copy-budget.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { addressOf, idOf, neighborOf } from "../../../support/numbered.ts";
 
 const lost = Number.POSITIVE_INFINITY;
 

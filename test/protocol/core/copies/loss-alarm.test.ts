@@ -1,6 +1,6 @@
 /** An alarm reaches the peers near a loss, and ends by itself. */
 import { expect, test } from "vitest";
-import { LossAlarm } from "../../../../src/protocol/core/copies/loss-alarm.js";
+import { LossAlarm } from "../../../../src/protocol/core/copies/loss-alarm.ts";
 
 /** Peers in a line, each connected to the one before and the one after it. */
 function line(length: number) {

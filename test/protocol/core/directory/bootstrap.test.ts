@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { DirectoryBootstrap, type JoinEvent } from "../../../../src/protocol/core/directory/bootstrap.js";
-import type { Neighbor } from "../../../../src/protocol/core/model/identity.js";
-import { partIo } from "../../../support/component/context.js";
+import { DirectoryBootstrap, type JoinEvent } from "../../../../src/protocol/core/directory/bootstrap.ts";
+import type { Neighbor } from "../../../../src/protocol/core/model/identity.ts";
+import { partIo } from "../../../support/component/context.ts";
 
 const start = 100_000;
 const neighborOf = (link: number, ageMs: number) => ({ link, since: start, epoch: start - ageMs }) as Neighbor;

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { newsOf, PeerWorld } from "../../../support/core/peer-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { newsOf, PeerWorld } from "../../../support/core/peer-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const onOffMs = 20_000;
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { newsOf, PeerWorld } from "../../../support/core/peer-world.js";
-import { testIsolation } from "./isolation.js";
+import { newsOf, PeerWorld } from "../../../support/core/peer-world.ts";
+import { testIsolation } from "./isolation.ts";
 
 describe("a member list", () => {
   testIsolation(1);

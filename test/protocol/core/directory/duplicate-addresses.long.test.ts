@@ -1,16 +1,16 @@
 /** Members that advertise one address, and the setups that only look like that. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { seedWarnings } from "../../../../src/peer/observe/log-lines.js";
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import { DuplicateAddresses } from "../../../../src/protocol/core/directory/duplicate-addresses.js";
-import { type Address, joinAddress } from "../../../../src/protocol/core/model/address.js";
-import { SeedCore, seedDefaults } from "../../../../src/protocol/seed/seed-core.js";
-import { virtualClassicSide } from "../../../../src/sim/classic-side.js";
-import { VirtualPeer } from "../../../../src/sim/virtual-peer.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { startTestPeer } from "../../../support/api/loopback.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
-import { until } from "../../../support/patience.js";
+import { seedWarnings } from "../../../../src/peer/observe/log-lines.ts";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import { DuplicateAddresses } from "../../../../src/protocol/core/directory/duplicate-addresses.ts";
+import { type Address, joinAddress } from "../../../../src/protocol/core/model/address.ts";
+import { SeedCore, seedDefaults } from "../../../../src/protocol/seed/seed-core.ts";
+import { virtualClassicSide } from "../../../../src/sim/classic-side.ts";
+import { VirtualPeer } from "../../../../src/sim/virtual-peer.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { startTestPeer } from "../../../support/api/loopback.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
+import { until } from "../../../support/patience.ts";
 
 const container = joinAddress("172.17.0.2", 7946)!;
 

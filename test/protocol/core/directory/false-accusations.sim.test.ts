@@ -1,7 +1,7 @@
 import { describe, expect } from "vitest";
-import type { Evidence } from "../../../../src/protocol/core/model/record.js";
-import { worldRegions } from "../../../../src/sim/scenario/latency.js";
-import { ScenarioRun } from "../../../../src/sim/scenario/run.js";
+import type { Evidence } from "../../../../src/protocol/core/model/record.ts";
+import { worldRegions } from "../../../../src/sim/scenario/latency.ts";
+import { ScenarioRun } from "../../../../src/sim/scenario/run.ts";
 import {
   at,
   corrupt,
@@ -10,9 +10,9 @@ import {
   scenario,
   slow,
   type Who,
-} from "../../../../src/sim/scenario/scenario.js";
-import type { TraceLine } from "../../../../src/sim/trace/trace-lines.js";
-import { seededRuns, statistically } from "../../../support/seeded.js";
+} from "../../../../src/sim/scenario/scenario.ts";
+import type { TraceLine } from "../../../../src/sim/trace/trace-lines.ts";
+import { seededRuns, statistically } from "../../../support/seeded.ts";
 
 /**
  * All reported deaths and suspicions while the liars accuse every peer twice a second, in their own and in others'

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import { FaultSchedule } from "../../../support/core/fault-schedule.js";
-import { newsOf } from "../../../support/core/peer-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import { FaultSchedule } from "../../../support/core/fault-schedule.ts";
+import { newsOf } from "../../../support/core/peer-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** After the last fault. */
 const settleMs = 10_000;

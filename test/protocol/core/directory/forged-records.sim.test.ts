@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Message } from "../../../../src/protocol/core/model/message.js";
-import type { Foe } from "../../../support/core/peer-world.js";
-import { PeerWorld, type TestPeer } from "../../../support/core/peer-world.js";
-import { randomId } from "../../../support/numbered.js";
+import type { Message } from "../../../../src/protocol/core/model/message.ts";
+import type { Foe } from "../../../support/core/peer-world.ts";
+import { PeerWorld, type TestPeer } from "../../../support/core/peer-world.ts";
+import { randomId } from "../../../support/numbered.ts";
 
 const yearMs = 31_557_600_000;
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { DirectoryGossip } from "../../../../src/protocol/core/directory/gossip.js";
-import type { DirectoryTable } from "../../../../src/protocol/core/directory/table.js";
-import type { Neighbor } from "../../../../src/protocol/core/model/identity.js";
-import type { Accusation, PeerRecord } from "../../../../src/protocol/core/model/record.js";
-import { partIo } from "../../../support/component/context.js";
+import { DirectoryGossip } from "../../../../src/protocol/core/directory/gossip.ts";
+import type { DirectoryTable } from "../../../../src/protocol/core/directory/table.ts";
+import type { Neighbor } from "../../../../src/protocol/core/model/identity.ts";
+import type { Accusation, PeerRecord } from "../../../../src/protocol/core/model/record.ts";
+import { partIo } from "../../../support/component/context.ts";
 
 const record = { id: "a", address: "10.0.0.1:5000", tags: {}, secrets: [] } as unknown as PeerRecord;
 const table = { present: 64, get: () => record, isPresent: () => true } as unknown as DirectoryTable;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PeerWorld } from "../../../support/core/peer-world.js";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
 
 /** Defines the tests of a peer that is cut off for this many hours. */
 export function testIsolation(hours: number): void {

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
-import { JoinRateLimiter } from "../../../../src/protocol/core/directory/join-rate-limiter.js";
-import type { Neighbor } from "../../../../src/protocol/core/model/identity.js";
-import type { Message } from "../../../../src/protocol/core/model/message.js";
-import { PeerCore } from "../../../../src/protocol/core/peer-core.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
+import { JoinRateLimiter } from "../../../../src/protocol/core/directory/join-rate-limiter.ts";
+import type { Neighbor } from "../../../../src/protocol/core/model/identity.ts";
+import type { Message } from "../../../../src/protocol/core/model/message.ts";
+import { PeerCore } from "../../../../src/protocol/core/peer-core.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
 
 const start = 1_700_000_000_000;
 const neighbors = [1, 2, 3, 4, 5].map((link) => ({ link }) as Neighbor);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
 
 test("with a neighbors-only member list, a peer knows only linked peers, and detects failures on its own", async () => {
   await using network = await createTestNetwork({ peers: 30, config: { directory: { directory: "neighbors" } } });

@@ -1,17 +1,17 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { PageBudget, pageAfter } from "../../../../src/protocol/core/directory/page.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
-import { type PeerId, parsePeerId } from "../../../../src/protocol/core/model/identity.js";
+import { PageBudget, pageAfter } from "../../../../src/protocol/core/directory/page.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
+import { type PeerId, parsePeerId } from "../../../../src/protocol/core/model/identity.ts";
 import {
   type DirectoryEntry,
   type DirectoryPage,
   entryKey,
   pageMax,
-} from "../../../../src/protocol/core/model/message.js";
-import { encodeNative } from "../../../../src/protocol/wire/native.js";
-import { idOf } from "../../../support/numbered.js";
-import { directoryEntry } from "../../wire/native-messages.js";
+} from "../../../../src/protocol/core/model/message.ts";
+import { encodeNative } from "../../../../src/protocol/wire/native.ts";
+import { idOf } from "../../../support/numbered.ts";
+import { directoryEntry } from "../../wire/native-messages.ts";
 
 /** What the wire takes. */
 const bodyMaxBytes = 65_536;

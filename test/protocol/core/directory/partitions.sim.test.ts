@@ -1,15 +1,15 @@
 import { describe, expect, test } from "vitest";
-import { type PartitionEvent, Partitions } from "../../../../src/protocol/core/directory/partitions.js";
-import type { DirectoryTable } from "../../../../src/protocol/core/directory/table.js";
-import type { Contact, PeerId } from "../../../../src/protocol/core/model/identity.js";
-import { IdleDetector } from "../../../../src/protocol/core/timing/idle-detector.js";
-import { runScenario } from "../../../../src/sim/scenario/run.js";
-import { scenario } from "../../../../src/sim/scenario/scenario.js";
-import { ExperimentWorld } from "../../../../tools/lab/experiments/world.js";
-import { partIo } from "../../../support/component/context.js";
-import { idOf } from "../../../support/numbered.js";
-import { regression } from "../../../support/regressions.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { type PartitionEvent, Partitions } from "../../../../src/protocol/core/directory/partitions.ts";
+import type { DirectoryTable } from "../../../../src/protocol/core/directory/table.ts";
+import type { Contact, PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { IdleDetector } from "../../../../src/protocol/core/timing/idle-detector.ts";
+import { runScenario } from "../../../../src/sim/scenario/run.ts";
+import { scenario } from "../../../../src/sim/scenario/scenario.ts";
+import { ExperimentWorld } from "../../../../tools/lab/experiments/world.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { idOf } from "../../../support/numbered.ts";
+import { regression } from "../../../support/regressions.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** One peer's partition detection, and its events with their times. */
 function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), idleDetector = new IdleDetector()) {

@@ -1,11 +1,11 @@
 /** What a peer neither sends nor verifies, because it would change nothing. A partition produces much of it. */
 import { expect, test } from "vitest";
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import { Directory } from "../../../../src/protocol/core/directory/directory.js";
-import { noSignatures } from "../../../../src/protocol/core/model/signatures.js";
-import { partIo } from "../../../support/component/context.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import { Directory } from "../../../../src/protocol/core/directory/directory.ts";
+import { noSignatures } from "../../../../src/protocol/core/model/signatures.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 const recordOf = (number: number, incarnation = 1) => ({
   id: idOf(number),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newsOf, PeerWorld } from "../../../support/core/peer-world.js";
+import { newsOf, PeerWorld } from "../../../support/core/peer-world.ts";
 
 test("a change of accepted secrets reaches all peers without an application event", () => {
   const world = new PeerWorld(5).grow(12);

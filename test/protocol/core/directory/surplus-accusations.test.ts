@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import { Directory } from "../../../../src/protocol/core/directory/directory.js";
-import { noSignatures } from "../../../../src/protocol/core/model/signatures.js";
-import { partIo } from "../../../support/component/context.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import { Directory } from "../../../../src/protocol/core/directory/directory.ts";
+import { noSignatures } from "../../../../src/protocol/core/model/signatures.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 const recordOf = (number: number) => ({
   id: idOf(number),

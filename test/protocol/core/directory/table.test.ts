@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { DigestIndex } from "../../../../src/protocol/core/anti-entropy/digest-index.js";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { DirectoryTable, digestOf, endedMinAgeMs } from "../../../../src/protocol/core/directory/table.js";
-import { parseAddress } from "../../../../src/protocol/core/model/address.js";
-import { parsePeerId } from "../../../../src/protocol/core/model/identity.js";
-import type { PeerRecord } from "../../../../src/protocol/core/model/record.js";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { survivorsOf } from "../../../support/memory.js";
+import { DigestIndex } from "../../../../src/protocol/core/anti-entropy/digest-index.ts";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { DirectoryTable, digestOf, endedMinAgeMs } from "../../../../src/protocol/core/directory/table.ts";
+import { parseAddress } from "../../../../src/protocol/core/model/address.ts";
+import { parsePeerId } from "../../../../src/protocol/core/model/identity.ts";
+import type { PeerRecord } from "../../../../src/protocol/core/model/record.ts";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { survivorsOf } from "../../../support/memory.ts";
 
 function record(number: number, changes: Partial<PeerRecord> = {}): PeerRecord {
   const id = parsePeerId(number.toString(16).padStart(2, "0").repeat(16))!;

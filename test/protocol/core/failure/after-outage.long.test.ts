@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createTestNetwork, type TestNetwork } from "../../../../src/sim/test-network.js";
+import { createTestNetwork, type TestNetwork } from "../../../../src/sim/test-network.ts";
 
 /** Cuts every path, and lets time pass. Returns a growing list for each peer, of the ids that it declares dead. */
 async function blackOut(network: TestNetwork, forMs: number): Promise<string[][]> {

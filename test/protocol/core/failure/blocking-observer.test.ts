@@ -1,6 +1,6 @@
 /** Handlers that block all the time delay a process's timeouts by some turns of its event loop, and no more. */
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
 
 async function blocking(peers, blockMs, otherOptions = {}) {
   const network = await createTestNetwork({ peers: peers - 1, randomSeed: 1, latencyMs: [1, 2] });

@@ -1,6 +1,6 @@
 /** A process crashes again and again, and its supervisor restarts it on the same address. */
 import { expect, test } from "vitest";
-import { PeerWorld, type TestPeer } from "../../../support/core/peer-world.js";
+import { PeerWorld, type TestPeer } from "../../../support/core/peer-world.ts";
 
 test("the only healthy peer dials a crashing one a few times per crash, however many ids it has had", () => {
   const world = new PeerWorld(1).grow(1);

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { FlapDamping, scoreNeeded } from "../../../../src/protocol/core/failure/flap-damping.js";
-import type { Neighbor } from "../../../../src/protocol/core/model/identity.js";
-import { parsePeerId } from "../../../../src/protocol/core/model/identity.js";
-import type { PeerRecord } from "../../../../src/protocol/core/model/record.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { FlapDamping, scoreNeeded } from "../../../../src/protocol/core/failure/flap-damping.ts";
+import type { Neighbor } from "../../../../src/protocol/core/model/identity.ts";
+import { parsePeerId } from "../../../../src/protocol/core/model/identity.ts";
+import type { PeerRecord } from "../../../../src/protocol/core/model/record.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
 
 const { flapDampingMs } = peerDefaults.directory;
 const id = parsePeerId("ab".repeat(16))!;

@@ -1,25 +1,25 @@
 import { describe, expect, test, vi } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { DirectoryTable } from "../../../../src/protocol/core/directory/table.js";
-import type { LinkId } from "../../../../src/protocol/core/effects.js";
-import { AccusationDamping } from "../../../../src/protocol/core/failure/accusation-damping.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { DirectoryTable } from "../../../../src/protocol/core/directory/table.ts";
+import type { LinkId } from "../../../../src/protocol/core/effects.ts";
+import { AccusationDamping } from "../../../../src/protocol/core/failure/accusation-damping.ts";
 import {
   type HealthCheckEvent,
   HealthChecker,
   type HealthCheckSources,
-} from "../../../../src/protocol/core/failure/health-checker.js";
-import { UntestedPeers } from "../../../../src/protocol/core/failure/untested-peers.js";
-import { joinAddress } from "../../../../src/protocol/core/model/address.js";
-import type { Neighbor } from "../../../../src/protocol/core/model/identity.js";
-import { parsePeerId } from "../../../../src/protocol/core/model/identity.js";
-import type { Hello } from "../../../../src/protocol/core/model/message.js";
-import type { Evidence, PeerRecord } from "../../../../src/protocol/core/model/record.js";
-import { reservedTags } from "../../../../src/protocol/core/model/reserved-tags.js";
-import { IdleDetector } from "../../../../src/protocol/core/timing/idle-detector.js";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { partIo } from "../../../support/component/context.js";
-import { runUnder } from "../../../support/component/loads.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+} from "../../../../src/protocol/core/failure/health-checker.ts";
+import { UntestedPeers } from "../../../../src/protocol/core/failure/untested-peers.ts";
+import { joinAddress } from "../../../../src/protocol/core/model/address.ts";
+import type { Neighbor } from "../../../../src/protocol/core/model/identity.ts";
+import { parsePeerId } from "../../../../src/protocol/core/model/identity.ts";
+import type { Hello } from "../../../../src/protocol/core/model/message.ts";
+import type { Evidence, PeerRecord } from "../../../../src/protocol/core/model/record.ts";
+import { reservedTags } from "../../../../src/protocol/core/model/reserved-tags.ts";
+import { IdleDetector } from "../../../../src/protocol/core/timing/idle-detector.ts";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { runUnder } from "../../../support/component/loads.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 const [ownId, subject, ...others] = ["a", "b", "c", "d"].map((digit) => parsePeerId(digit.repeat(32))!);
 const record: PeerRecord = {

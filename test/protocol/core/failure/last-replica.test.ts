@@ -1,8 +1,8 @@
 /** The only other peer ends while calls wait for it. */
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { ApiWorld, stateOf } from "../../../support/api/api-world.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { ApiWorld, stateOf } from "../../../support/api/api-world.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
 
 function withWork(peer: Peer): Peer {
   void peer.publish("news", "", { ack: false });

@@ -1,9 +1,9 @@
 /** A process that announces its pauses is waited for, but only while nothing shows that it is gone. */
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../../../src/index.js";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { pauseWarning } from "../../../../src/runtime/pause-warning.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { pauseWarning } from "../../../../src/runtime/pause-warning.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const maxPauseMs = 20_000;
 

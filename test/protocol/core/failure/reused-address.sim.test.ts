@@ -1,6 +1,6 @@
 /** Another peer gets the address of a dead one. */
 import { expect, test } from "vitest";
-import { PeerWorld, type TestPeer } from "../../../support/core/peer-world.js";
+import { PeerWorld, type TestPeer } from "../../../support/core/peer-world.ts";
 
 const livingAt = ({ core }: TestPeer) => core.peers().filter(({ status }) => status === "alive").length;
 

@@ -1,7 +1,7 @@
 /** What a stall costs a peer with the default timeouts. test/peer/net/ has the same stalls in real processes. */
 import { expect } from "vitest";
-import { newsOf, PeerWorld } from "../../../support/core/peer-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { newsOf, PeerWorld } from "../../../support/core/peer-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 function stall(world, forMs) {
   const stalled = world.peers[1];

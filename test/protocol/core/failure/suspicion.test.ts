@@ -1,16 +1,16 @@
 import { describe, expect, test, vi } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { AccusationDamping } from "../../../../src/protocol/core/failure/accusation-damping.js";
-import { accusersNeeded } from "../../../../src/protocol/core/failure/accuser-quorum.js";
-import { Suspicion, type SuspicionEvent, suspicionMaxMs } from "../../../../src/protocol/core/failure/suspicion.js";
-import { UntestedPeers } from "../../../../src/protocol/core/failure/untested-peers.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
-import type { Members } from "../../../../src/protocol/core/model/members.js";
-import type { Accusation, Evidence, PeerRecord } from "../../../../src/protocol/core/model/record.js";
-import { reservedTags } from "../../../../src/protocol/core/model/reserved-tags.js";
-import { noSignatures } from "../../../../src/protocol/core/model/signatures.js";
-import { partIo } from "../../../support/component/context.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { AccusationDamping } from "../../../../src/protocol/core/failure/accusation-damping.ts";
+import { accusersNeeded } from "../../../../src/protocol/core/failure/accuser-quorum.ts";
+import { Suspicion, type SuspicionEvent, suspicionMaxMs } from "../../../../src/protocol/core/failure/suspicion.ts";
+import { UntestedPeers } from "../../../../src/protocol/core/failure/untested-peers.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import type { Members } from "../../../../src/protocol/core/model/members.ts";
+import type { Accusation, Evidence, PeerRecord } from "../../../../src/protocol/core/model/record.ts";
+import { reservedTags } from "../../../../src/protocol/core/model/reserved-tags.ts";
+import { noSignatures } from "../../../../src/protocol/core/model/signatures.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 const { refusedGraceMs, silentGraceMs } = peerDefaults.directory;
 

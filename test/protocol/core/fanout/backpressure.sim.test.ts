@@ -1,6 +1,6 @@
 /** Which subscribers a publisher waits for, and which it leaves behind. */
 import { describe, expect, test } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 const smallRows = new Uint8Array(250_000);
 

@@ -2,8 +2,8 @@
  * A peer with a slow uplink hands the fan-out to others. A busy CPU or a slow reader does not count as a slow uplink.
  */
 import { expect, test } from "vitest";
-import { holdMs } from "../../../../src/protocol/core/fanout/sender.js";
-import { settled, upTo } from "./streams.js";
+import { holdMs } from "../../../../src/protocol/core/fanout/sender.ts";
+import { settled, upTo } from "./streams.ts";
 
 /** Eight peers, of which one publishes 3 MB a second, and some get a turn only now and then. */
 async function streamed(count, busy, { turnMs, apartMs }) {

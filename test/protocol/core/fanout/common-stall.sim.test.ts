@@ -1,7 +1,7 @@
 /** Processes on one host stall together. Once they run again, nothing is left to wait for. */
 import { expect } from "vitest";
-import { createTestNetwork } from "../../../../src/index.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 for (const [who, stallMs] of [
   ["all readers", 1_000],

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { declarePause } from "../../../../src/peer/api/recent-stall.js";
-import { StraightWorld, upTo } from "./streams.js";
+import { declarePause } from "../../../../src/peer/api/recent-stall.ts";
+import { StraightWorld, upTo } from "./streams.ts";
 
 const retain = false;
 

@@ -1,8 +1,8 @@
 /** Batches that arrive before their publisher's peer record wait for it, within one limit for all connections. */
 import { expect, test } from "vitest";
-import { FanoutReceiver } from "../../../../src/protocol/core/fanout/receiver.js";
-import { partIo } from "../../../support/component/context.js";
-import { batch, idOf } from "../../../support/numbered.js";
+import { FanoutReceiver } from "../../../../src/protocol/core/fanout/receiver.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { batch, idOf } from "../../../support/numbered.ts";
 
 /** The batches of one publisher take a little more than a quarter of the limit of 16 MiB. */
 const seqs = [1, 2, 3, 4];

@@ -1,9 +1,9 @@
 /** A publisher with more to send than its uplink carries is late, but loses nothing and adds no work. */
 import { expect, test } from "vitest";
-import { runScenario } from "../../../../src/sim/index.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { regression } from "../../../support/regressions.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { runScenario } from "../../../../src/sim/index.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { regression } from "../../../support/regressions.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** Three peers, of which one publishes three times what its uplink carries, while neighbors dial each other anew. */
 const overfull = regression("full-uplink");

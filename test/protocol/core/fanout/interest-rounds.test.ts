@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { idOf } from "../../../support/numbered.js";
-import { sessionsWith } from "../session/scene.js";
+import { idOf } from "../../../support/numbered.ts";
+import { sessionsWith } from "../session/scene.ts";
 
 test("a peer without neighbors resumes waiting for a suspect that is cleared during the same round", () => {
   // A mixed network, in which no poll is of use.

@@ -1,7 +1,7 @@
 /** A peer on a slow link slows only itself, unless it subscribes to a topic of the publisher. */
 import { describe, expect } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const megabyte = 1_000_000;
 

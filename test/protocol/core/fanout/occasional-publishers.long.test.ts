@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.js";
+import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.ts";
 
 /** Peers that all listen to the topic `news`. */
 async function fleet(size: number, options: ApiWorldOptions = {}) {

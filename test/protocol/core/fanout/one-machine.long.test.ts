@@ -1,11 +1,11 @@
 /** Copies for peers on the publisher's machine do not use its uplink. */
 
 import { expect, test, vi } from "vitest";
-import { isSameHost, parseAddress } from "../../../../src/protocol/core/model/address.js";
-import { settled, upTo } from "./streams.js";
+import { isSameHost, parseAddress } from "../../../../src/protocol/core/model/address.ts";
+import { settled, upTo } from "./streams.ts";
 
 // Each simulated peer has its own IP, so a test says which of them share a machine.
-vi.mock("../../../../src/protocol/core/model/address.js", async (original) => {
+vi.mock("../../../../src/protocol/core/model/address.ts", async (original) => {
   const real = await original();
   return { ...real, isSameHost: vi.fn(real.isSameHost) };
 });

@@ -1,9 +1,9 @@
 /** An overloaded network must not answer its delays with more work. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { Session } from "../../../../src/protocol/core/session/session.js";
-import { StraightWorld, settled, upTo } from "./streams.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { Session } from "../../../../src/protocol/core/session/session.ts";
+import { StraightWorld, settled, upTo } from "./streams.ts";
 
 /** Lets a peer run for a millisecond in every 200, like one of many processes on a full machine. */
 async function starve(world: StraightWorld, peer: Peer, forMs: number, atEach = () => {}) {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { PublishOptions } from "../../../../src/index.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
+import type { PublishOptions } from "../../../../src/index.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
 
 /**
  * Cuts a steady publisher off from all but two peers, neither of which is its neighbor. Returns the longest time that

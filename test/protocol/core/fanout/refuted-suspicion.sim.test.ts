@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { StraightWorld, upTo } from "./streams.js";
+import { StraightWorld, upTo } from "./streams.ts";
 
 // The length of the pause decides whether an ack timeout ends between the refutation and the first ack.
 test.each([6_000, 7_000, 8_000])(

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from "vitest";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.js";
-import { stateOf } from "../../../support/api/api-world.js";
-import { settled, trees, upTo } from "./streams.js";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.ts";
+import { stateOf } from "../../../support/api/api-world.ts";
+import { settled, trees, upTo } from "./streams.ts";
 
 describe("in a small network", () => {
   test("in a small network, messages, requests, checks and shuffles share one connection per pair", async () => {

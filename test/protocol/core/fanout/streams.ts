@@ -1,9 +1,9 @@
-import type { PublishOptions } from "../../../../src/peer/api/outbound/call-options.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import type { SubscribeOptions } from "../../../../src/peer/api/subscribe/subscription.js";
-import type { PeerTuning } from "../../../../src/protocol/core/config.js";
-import type { Gap } from "../../../../src/protocol/core/peer-events.js";
-import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.js";
+import type { PublishOptions } from "../../../../src/peer/api/outbound/call-options.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import type { SubscribeOptions } from "../../../../src/peer/api/subscribe/subscription.ts";
+import type { PeerTuning } from "../../../../src/protocol/core/config.ts";
+import type { Gap } from "../../../../src/protocol/core/peer-events.ts";
+import { ApiWorld, type ApiWorldOptions } from "../../../support/api/api-world.ts";
 
 export const trees: PeerTuning = { broadcast: { straightPeersMax: 0 } };
 

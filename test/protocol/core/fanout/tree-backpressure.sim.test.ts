@@ -1,7 +1,7 @@
 /** A publisher waits for its subscribers also if its messages take a tree, or if it has no connection to them yet. */
 import { describe, expect, test } from "vitest";
-import { subjectOf } from "../../../../src/protocol/core/session/subject.js";
-import { StraightWorld, upTo } from "./streams.js";
+import { subjectOf } from "../../../../src/protocol/core/session/subject.ts";
+import { StraightWorld, upTo } from "./streams.ts";
 
 /** A publisher, and a subscriber of `topic` that is not its neighbor. */
 async function among(size: number, { topic = "rows", retainedMaxBytes = 4_194_304 } = {}) {

@@ -1,6 +1,6 @@
 /** Unretained messages that a subscriber misses because their publisher does not know of it. */
 import { expect, test } from "vitest";
-import { settled, upTo } from "./streams.js";
+import { settled, upTo } from "./streams.ts";
 
 const live = { retain: false, allowAlone: true };
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { applyPage, OwnInterest } from "../../../../src/protocol/core/session/interest.js";
-import { OwnTopics } from "../../../../src/protocol/core/topics/own-topics.js";
-import { TopicSet } from "../../../../src/protocol/core/topics/topic-set.js";
-import { stateOf } from "../../../support/api/api-world.js";
-import { settled, trees, upTo } from "./streams.js";
+import { applyPage, OwnInterest } from "../../../../src/protocol/core/session/interest.ts";
+import { OwnTopics } from "../../../../src/protocol/core/topics/own-topics.ts";
+import { TopicSet } from "../../../../src/protocol/core/topics/topic-set.ts";
+import { stateOf } from "../../../support/api/api-world.ts";
+import { settled, trees, upTo } from "./streams.ts";
 
 const retain = false;
 

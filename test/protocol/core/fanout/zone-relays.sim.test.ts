@@ -1,10 +1,10 @@
 /** A batch enters each other zone once, and nothing that a relay does or suffers costs a message or its order. */
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import type { Straight } from "../../../../src/protocol/core/model/message.js";
-import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.js";
-import { StraightWorld, upTo } from "./streams.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import type { Straight } from "../../../../src/protocol/core/model/message.ts";
+import { forgeryMarker } from "../../../../src/sim/scenario/forgeries.ts";
+import { StraightWorld, upTo } from "./streams.ts";
 
 /** Peers retain so little that repair can't hide a loss in a burst. */
 const shortRetention = { history: { retainedMaxBytes: 2_000_000 } };

@@ -1,10 +1,10 @@
 /** Zone relays on real sockets and with real signatures, beside peers of the last release. */
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { createPeer, type Peer } from "../../../../src/index.js";
-import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.js";
-import { closedAtEnd, tempFolder } from "../../../support/cleanup.js";
-import { upTo } from "./streams.js";
+import { createPeer, type Peer } from "../../../../src/index.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.ts";
+import { closedAtEnd, tempFolder } from "../../../support/cleanup.ts";
+import { upTo } from "./streams.ts";
 
 const common = { secret: "a secret of the zone test", listen: { host: "127.0.0.1" } };
 const bytes = 20_000;

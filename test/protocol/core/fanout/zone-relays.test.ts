@@ -1,6 +1,6 @@
 /** The basic rules of zone relays. `zone-relays.sim.test.ts` has bursts, slow links and all other faults. */
 import { expect, test } from "vitest";
-import { StraightWorld, upTo } from "./streams.js";
+import { StraightWorld, upTo } from "./streams.ts";
 
 /** A publisher in zone `a`, and three readers in zone `b`. */
 async function started() {

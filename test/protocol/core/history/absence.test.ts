@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { Absence } from "../../../../src/protocol/core/history/absence.js";
-import { historyCapability } from "../../../../src/protocol/core/model/message.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
-import { idOf } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { Absence } from "../../../../src/protocol/core/history/absence.ts";
+import { historyCapability } from "../../../../src/protocol/core/model/message.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
+import { idOf } from "../../../support/numbered.ts";
 
 /** A peer that has known the network since the time 0. */
 function scene() {

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { Sequencer } from "../../../../src/protocol/core/history/sequencer.js";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { ScenarioRun } from "../../../../src/sim/scenario/run.js";
-import { at, scenario } from "../../../../src/sim/scenario/scenario.js";
-import { batch, idOf } from "../../../support/numbered.js";
-import { settled, upTo } from "../fanout/streams.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { Sequencer } from "../../../../src/protocol/core/history/sequencer.ts";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { ScenarioRun } from "../../../../src/sim/scenario/run.ts";
+import { at, scenario } from "../../../../src/sim/scenario/scenario.ts";
+import { batch, idOf } from "../../../support/numbered.ts";
+import { settled, upTo } from "../fanout/streams.ts";
 
 test.each([
   [3, 0],

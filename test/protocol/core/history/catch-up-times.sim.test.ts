@@ -3,7 +3,7 @@
  * sockets, where computing can hide a wait or look like one. A failure here is one of the protocol.
  */
 import { expect, test } from "vitest";
-import { settled, upTo } from "../fanout/streams.js";
+import { settled, upTo } from "../fanout/streams.ts";
 
 const catchUpMs = 5_000;
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { CatchUp } from "../../../../src/protocol/core/history/catch-up.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { partIo } from "../../../support/component/context.js";
-import { batch, idOf, neighborOf } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { CatchUp } from "../../../../src/protocol/core/history/catch-up.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { batch, idOf, neighborOf } from "../../../support/numbered.ts";
 
 const { reconcile } = peerDefaults;
 const { holeAfterMs } = reconcile;

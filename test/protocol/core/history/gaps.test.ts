@@ -1,12 +1,12 @@
 /** A hole delays all later messages of its publisher, so a peer must find out soon whether it can still be filled. */
 import { expect, test, vi } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { Gaps } from "../../../../src/protocol/core/history/gaps.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { Inventory } from "../../../../src/protocol/core/history/inventory.js";
-import { RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.js";
-import { partIo } from "../../../support/component/context.js";
-import { batch, idOf, neighborOf } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { Gaps } from "../../../../src/protocol/core/history/gaps.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { Inventory } from "../../../../src/protocol/core/history/inventory.ts";
+import { RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { batch, idOf, neighborOf } from "../../../support/numbered.ts";
 
 /**
  * A peer has messages 1 and 5 to 9. Its five neighbors answer each `ask` at once, and never complete a repair.

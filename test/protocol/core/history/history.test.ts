@@ -1,14 +1,14 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { intersect } from "../../../../src/protocol/core/collections/ranges.js";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { evictionGraceMs } from "../../../../src/protocol/core/history/eviction-buffer.js";
-import { type Dropped, History } from "../../../../src/protocol/core/history/history.js";
-import type { Gap } from "../../../../src/protocol/core/peer-events.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { batch, idOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { intersect } from "../../../../src/protocol/core/collections/ranges.ts";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { evictionGraceMs } from "../../../../src/protocol/core/history/eviction-buffer.ts";
+import { type Dropped, History } from "../../../../src/protocol/core/history/history.ts";
+import type { Gap } from "../../../../src/protocol/core/peer-events.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { batch, idOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const config = { ...peerDefaults.history, retainedMax: 100, holesMax: 8, originsMax: 50 };
 const keptOf = (history, origin, epoch) => history.epoch(origin, epoch)?.kept.bounds.slice() ?? [];

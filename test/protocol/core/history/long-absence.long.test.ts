@@ -1,7 +1,7 @@
 /** After an absence that is longer than messages are kept, a peer learns what it has missed, and nothing else. */
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
 
 /** The gaps of a peer from now on, as `first+count`. */
 function gapsOf(peer: Peer): string[] {

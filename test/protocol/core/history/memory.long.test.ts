@@ -1,10 +1,10 @@
 /** A batch that has left the history must not stay in memory, whichever limit has removed it. */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { collectGarbage } from "../../../support/memory.js";
-import { batch } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { collectGarbage } from "../../../support/memory.ts";
+import { batch } from "../../../support/numbered.ts";
 
 const retained = 100;
 const limits = {

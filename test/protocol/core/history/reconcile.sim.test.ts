@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import type { Batch } from "../../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
-import { type Random, sample, seededRandom } from "../../../../src/protocol/core/random.js";
-import { encodeNative } from "../../../../src/protocol/wire/native.js";
-import { type ReconcilePeer, ReconcileWorld } from "../../../../tools/lab/experiments/reconcile-world.js";
-import { batch, idOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import type { Batch } from "../../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { type Random, sample, seededRandom } from "../../../../src/protocol/core/random.ts";
+import { encodeNative } from "../../../../src/protocol/wire/native.ts";
+import { type ReconcilePeer, ReconcileWorld } from "../../../../tools/lab/experiments/reconcile-world.ts";
+import { batch, idOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const epoch = 1_700_000_000_000;
 

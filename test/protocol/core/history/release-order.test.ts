@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { inReleaseOrder } from "../../../../src/protocol/core/history/sequencer.js";
-import type { Batch } from "../../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
+import { inReleaseOrder } from "../../../../src/protocol/core/history/sequencer.ts";
+import type { Batch } from "../../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
 
 function batch(origin: string, epoch: number, seq: number): Batch {
   return { origin: origin as PeerId, epoch, seq } as Batch;

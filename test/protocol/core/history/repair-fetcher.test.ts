@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { type IsComing, noTree, RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.js";
-import { Sequencer } from "../../../../src/protocol/core/history/sequencer.js";
-import { type Neighbor, parsePeerId } from "../../../../src/protocol/core/model/identity.js";
-import { createTiming } from "../../../../src/protocol/core/timing/timing.js";
-import { batch, idOf } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { type IsComing, noTree, RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.ts";
+import { Sequencer } from "../../../../src/protocol/core/history/sequencer.ts";
+import { type Neighbor, parsePeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { createTiming } from "../../../../src/protocol/core/timing/timing.ts";
+import { batch, idOf } from "../../../support/numbered.ts";
 
 test("another neighbor is asked immediately when the first no longer retains a message", () => {
   const fetch = new RepairFetcher(new History(peerDefaults.history), createTiming());

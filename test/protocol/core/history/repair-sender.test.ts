@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import type { LinkId } from "../../../../src/protocol/core/effects.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { RepairSender, type RepairSenderEvent } from "../../../../src/protocol/core/history/repair-sender.js";
-import type { Want } from "../../../../src/protocol/core/model/message.js";
-import { noSignatures } from "../../../../src/protocol/core/model/signatures.js";
-import { partIo } from "../../../support/component/context.js";
-import { batch, idOf, neighborOf } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import type { LinkId } from "../../../../src/protocol/core/effects.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { RepairSender, type RepairSenderEvent } from "../../../../src/protocol/core/history/repair-sender.ts";
+import type { Want } from "../../../../src/protocol/core/model/message.ts";
+import { noSignatures } from "../../../../src/protocol/core/model/signatures.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { batch, idOf, neighborOf } from "../../../support/numbered.ts";
 
 const payloadBytes = 20_000;
 const count = 100;

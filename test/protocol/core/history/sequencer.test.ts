@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { type HistoryConfig, type HistoryLimits, peerDefaults } from "../../../../src/protocol/core/config.js";
-import { gapOf, History } from "../../../../src/protocol/core/history/history.js";
-import { Sequencer } from "../../../../src/protocol/core/history/sequencer.js";
-import type { Batch } from "../../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
-import type { Gap } from "../../../../src/protocol/core/peer-events.js";
-import { sample, seededRandom } from "../../../../src/protocol/core/random.js";
-import { batch, idOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { type HistoryConfig, type HistoryLimits, peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { gapOf, History } from "../../../../src/protocol/core/history/history.ts";
+import { Sequencer } from "../../../../src/protocol/core/history/sequencer.ts";
+import type { Batch } from "../../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import type { Gap } from "../../../../src/protocol/core/peer-events.ts";
+import { sample, seededRandom } from "../../../../src/protocol/core/random.ts";
+import { batch, idOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 function make(config: Partial<HistoryConfig & HistoryLimits> = {}) {
   const limits = { ...peerDefaults.history, ...config };

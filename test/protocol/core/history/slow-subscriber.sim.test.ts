@@ -1,6 +1,6 @@
 /** A publisher's queue for a subscriber on a slow link can hold messages that every history has evicted. */
 import { expect, test } from "vitest";
-import { StraightWorld, upTo } from "../fanout/streams.js";
+import { StraightWorld, upTo } from "../fanout/streams.ts";
 
 test.each([500_000, 1_200_000])(
   "a subscriber at %i bytes/s does not give up batches that are queued at their publisher",

@@ -1,8 +1,8 @@
 /** A stopped peer must not make the others keep a stream in memory. `bench recovery` measures real processes. */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { PeerWorld } from "../../../support/core/peer-world.js";
-import { collectGarbage } from "../../../support/memory.js";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
+import { collectGarbage } from "../../../support/memory.ts";
 
 const retained = 100;
 

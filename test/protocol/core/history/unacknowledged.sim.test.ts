@@ -1,7 +1,7 @@
 /** A slow publisher's history can evict its own messages before any other peer has them. */
 import { expect } from "vitest";
-import { seededRuns } from "../../../support/seeded.js";
-import { StraightWorld, upTo } from "../fanout/streams.js";
+import { seededRuns } from "../../../support/seeded.ts";
+import { StraightWorld, upTo } from "../fanout/streams.ts";
 
 seededRuns("a slow publisher loses nothing while the bulk data of another fills its history", 3, async (randomSeed) => {
   const world = new StraightWorld({ history: { retainedMaxBytes: 8_388_608 } }, { randomSeed });

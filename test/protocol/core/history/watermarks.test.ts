@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import { Watermarks } from "../../../../src/protocol/core/history/watermarks.js";
-import { historyCapability, type Message, type Watermark } from "../../../../src/protocol/core/model/message.js";
-import { partIo } from "../../../support/component/context.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
-import { idOf } from "../../../support/numbered.js";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import { Watermarks } from "../../../../src/protocol/core/history/watermarks.ts";
+import { historyCapability, type Message, type Watermark } from "../../../../src/protocol/core/model/message.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
+import { idOf } from "../../../support/numbered.ts";
 
 function scene() {
   const world = new PeerWorld(1).grow(2);

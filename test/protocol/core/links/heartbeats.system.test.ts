@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect, test, vi } from "vitest";
-import { createPeer, type Peer } from "../../../../src/index.js";
-import { createSecret } from "../../../../src/peer/net/security/secret.js";
-import { Keepalive } from "../../../../src/protocol/core/links/keepalive.js";
-import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.js";
-import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../../../support/cleanup.js";
+import { createPeer, type Peer } from "../../../../src/index.ts";
+import { createSecret } from "../../../../src/peer/net/security/secret.ts";
+import { Keepalive } from "../../../../src/protocol/core/links/keepalive.ts";
+import { buildRelease, hasRelease, lastRelease } from "../../../../tools/build/release.ts";
+import { atEnd, closedAtEnd, killedAtEnd, tempFolder } from "../../../support/cleanup.ts";
 
 const access = { listen: { host: "127.0.0.1" }, secret: createSecret() };
 /** Peers become calm after two seconds, and a round of turns lasts one. */

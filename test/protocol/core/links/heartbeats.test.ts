@@ -1,17 +1,17 @@
 /** The rules of turns and heartbeats, for one keepalive whose neighbors are scripted. */
 import { describe, expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { Keepalive, type KeepaliveEvent } from "../../../../src/protocol/core/links/keepalive.js";
-import { isRoundRobinNonce, noncesMax } from "../../../../src/protocol/core/links/probe-nonces.js";
-import type { Neighbor } from "../../../../src/protocol/core/model/identity.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { Keepalive, type KeepaliveEvent } from "../../../../src/protocol/core/links/keepalive.ts";
+import { isRoundRobinNonce, noncesMax } from "../../../../src/protocol/core/links/probe-nonces.ts";
+import type { Neighbor } from "../../../../src/protocol/core/model/identity.ts";
 import {
   type Ack,
   type Heartbeat,
   heartbeatCapability,
   type Probe,
-} from "../../../../src/protocol/core/model/message.js";
-import { partIo } from "../../../support/component/context.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+} from "../../../../src/protocol/core/model/message.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 type Frame = Probe | Ack | Heartbeat;
 

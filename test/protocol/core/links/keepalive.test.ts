@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { Keepalive, type KeepaliveEvent } from "../../../../src/protocol/core/links/keepalive.js";
-import type { Contact, Neighbor } from "../../../../src/protocol/core/model/identity.js";
-import { partIo } from "../../../support/component/context.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { Keepalive, type KeepaliveEvent } from "../../../../src/protocol/core/links/keepalive.ts";
+import type { Contact, Neighbor } from "../../../../src/protocol/core/model/identity.ts";
+import { partIo } from "../../../support/component/context.ts";
 
 interface Scene {
   readonly watch: Keepalive;

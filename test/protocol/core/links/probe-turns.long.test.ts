@@ -1,6 +1,6 @@
 /** In a large network, peers contact their neighbors in turn. */
 import { expect, test } from "vitest";
-import { settled } from "../fanout/streams.js";
+import { settled } from "../fanout/streams.ts";
 
 async function idle() {
   const { world } = await settled(24);

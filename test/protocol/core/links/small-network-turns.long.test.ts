@@ -1,9 +1,9 @@
 /** In a network of up to 13 peers, calm peers take turns too, and detect failures as they would without. */
 import { expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { type PeerTuning, presets } from "../../../../src/protocol/core/config.js";
-import { heartbeatCapability } from "../../../../src/protocol/core/model/message.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { type PeerTuning, presets } from "../../../../src/protocol/core/config.ts";
+import { heartbeatCapability } from "../../../../src/protocol/core/model/message.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 /** A network whose upkeep has slowed down. `oldCount` of its peers appear to run a release without heartbeats. */
 async function idle(size: number, oldCount = 0, tuning: PeerTuning = {}): Promise<ApiWorld> {

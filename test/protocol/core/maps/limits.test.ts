@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { keysMax } from "../../../../src/protocol/core/maps/store.js";
-import { tombstoneAgeMs } from "../../../../src/protocol/core/maps/tombstones.js";
-import type { Entry } from "../../../../src/protocol/core/model/message.js";
-import { current, entryOf, stateScene } from "./played-neighbors.js";
+import { keysMax } from "../../../../src/protocol/core/maps/store.ts";
+import { tombstoneAgeMs } from "../../../../src/protocol/core/maps/tombstones.ts";
+import type { Entry } from "../../../../src/protocol/core/model/message.ts";
+import { current, entryOf, stateScene } from "./played-neighbors.ts";
 
 const many = (count: number, fields: Partial<Entry>) =>
   Array.from({ length: count }, (_, index) => entryOf(`${index}`, fields));

@@ -8,7 +8,7 @@ import {
   markedSignatures,
   other,
   stateScene,
-} from "./played-neighbors.js";
+} from "./played-neighbors.ts";
 
 const signed = { signatures: markedSignatures };
 

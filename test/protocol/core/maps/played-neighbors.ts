@@ -1,10 +1,10 @@
 /** The shared state of one peer, with two neighbors that the test plays. */
 
-import { type MapsEvent, ReplicatedMaps } from "../../../../src/protocol/core/maps/replicated-maps.js";
-import type { Neighbor, PeerId } from "../../../../src/protocol/core/model/identity.js";
-import { copiesCapability, type Entry } from "../../../../src/protocol/core/model/message.js";
-import { noSignatures, type Signatures } from "../../../../src/protocol/core/model/signatures.js";
-import { partIo } from "../../../support/component/context.js";
+import { type MapsEvent, ReplicatedMaps } from "../../../../src/protocol/core/maps/replicated-maps.ts";
+import type { Neighbor, PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { copiesCapability, type Entry } from "../../../../src/protocol/core/model/message.ts";
+import { noSignatures, type Signatures } from "../../../../src/protocol/core/model/signatures.ts";
+import { partIo } from "../../../support/component/context.ts";
 
 export const epoch = 1_000;
 export const idOf = (digit: number) => String(digit).repeat(32) as PeerId;

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { ReplicatedMaps } from "../../../../src/protocol/core/maps/replicated-maps.js";
-import type { Neighbor, PeerId } from "../../../../src/protocol/core/model/identity.js";
-import type { Entry, Message } from "../../../../src/protocol/core/model/message.js";
-import { noSignatures } from "../../../../src/protocol/core/model/signatures.js";
-import { partIo } from "../../../support/component/context.js";
+import { ReplicatedMaps } from "../../../../src/protocol/core/maps/replicated-maps.ts";
+import type { Neighbor, PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import type { Entry, Message } from "../../../../src/protocol/core/model/message.ts";
+import { noSignatures } from "../../../../src/protocol/core/model/signatures.ts";
+import { partIo } from "../../../support/component/context.ts";
 
 const self = { contact: { id: "1".repeat(32) as PeerId, address: "10.0.0.1:5000" }, epoch: 1_000, network: "test" };
 const neighbor = { link: 7, slot: 0, contact: { id: "3".repeat(32) } } as Neighbor;

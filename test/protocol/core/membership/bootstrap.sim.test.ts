@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { Handshakes } from "../../../../src/protocol/core/links/handshake.js";
-import { Reconnect } from "../../../../src/protocol/core/membership/reconnect.js";
-import { type Address, joinAddress } from "../../../../src/protocol/core/model/address.js";
-import type { Contact } from "../../../../src/protocol/core/model/identity.js";
-import { partIo } from "../../../support/component/context.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
-import { addressOf, contactOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { Handshakes } from "../../../../src/protocol/core/links/handshake.ts";
+import { Reconnect } from "../../../../src/protocol/core/membership/reconnect.ts";
+import { type Address, joinAddress } from "../../../../src/protocol/core/model/address.ts";
+import type { Contact } from "../../../../src/protocol/core/model/identity.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
+import { addressOf, contactOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const minuteMs = 60_000;
 

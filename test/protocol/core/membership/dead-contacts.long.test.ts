@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import type { Peer } from "../../../../src/index.js";
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
-import { PeerCore } from "../../../../src/protocol/core/peer-core.js";
-import type { PeerEvent } from "../../../../src/protocol/core/peer-events.js";
-import type { PeerEffects } from "../../../../src/protocol/core/wiring/components.js";
-import { virtualClassicSide } from "../../../../src/sim/classic-side.js";
-import { createTestNetwork, type TestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
-import { randomId } from "../../../support/numbered.js";
+import type { Peer } from "../../../../src/index.ts";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
+import { PeerCore } from "../../../../src/protocol/core/peer-core.ts";
+import type { PeerEvent } from "../../../../src/protocol/core/peer-events.ts";
+import type { PeerEffects } from "../../../../src/protocol/core/wiring/components.ts";
+import { virtualClassicSide } from "../../../../src/sim/classic-side.ts";
+import { createTestNetwork, type TestNetwork, type TestNetworkOptions } from "../../../../src/sim/test-network.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
+import { randomId } from "../../../support/numbered.ts";
 
 /** The default `joinTimeoutMs`, after which `createPeer` stops waiting. */
 const joinMs = 5_000;

@@ -1,7 +1,7 @@
 /** Many peers that name one address, and the restart of the peer there. */
 import { expect } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** A first peer without contacts, and others that all join through it. */
 async function star(size: number, randomSeed: number) {

@@ -1,7 +1,7 @@
 /** A peer that has lost all its links is not alone while it lists another one, and it lists a lost one only for a while. */
 import { describe, expect, test } from "vitest";
-import { createTestNetwork, type Peer, type TestNetwork, type TestPeerOptions } from "../../../../src/index.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { createTestNetwork, type Peer, type TestNetwork, type TestPeerOptions } from "../../../../src/index.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 interface Replicas {
   readonly network: TestNetwork;

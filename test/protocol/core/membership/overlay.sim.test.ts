@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { OverlayWorld } from "../../../support/core/overlay-peers.js";
-import { twoWay } from "../../../support/graph.js";
-import { contactOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { OverlayWorld } from "../../../support/core/overlay-peers.ts";
+import { twoWay } from "../../../support/graph.ts";
+import { contactOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** Links come and go; what must not stay is anything wrong with them. */
 function expectSound(world: OverlayWorld): void {

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
-import type { LinkId } from "../../../../src/protocol/core/effects.js";
-import { Registration, type RegistrationEvent } from "../../../../src/protocol/core/membership/registration.js";
-import { type Hello, seedCapability } from "../../../../src/protocol/core/model/message.js";
-import type { AnyMessage } from "../../../../src/sim/virtual-peer.js";
-import { partIo } from "../../../support/component/context.js";
-import { OriginalSeedCore } from "../../../support/core/toy-cores.js";
-import { type Member, seedAddress } from "../../../support/core/world.js";
-import { idOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
-import { helloOf, peerAddress, type RegisteringCore, SeedWorld } from "../../seed/registering-peers.js";
+import type { LinkId } from "../../../../src/protocol/core/effects.ts";
+import { Registration, type RegistrationEvent } from "../../../../src/protocol/core/membership/registration.ts";
+import { type Hello, seedCapability } from "../../../../src/protocol/core/model/message.ts";
+import type { AnyMessage } from "../../../../src/sim/virtual-peer.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { OriginalSeedCore } from "../../../support/core/toy-cores.ts";
+import { type Member, seedAddress } from "../../../support/core/world.ts";
+import { idOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
+import { helloOf, peerAddress, type RegisteringCore, SeedWorld } from "../../seed/registering-peers.ts";
 
 const secondMs = 1_000;
 const minuteMs = 60 * secondMs;

@@ -1,6 +1,6 @@
 /** A peer whose neighbors all fall silent at once. */
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
 
 const neighborsOf = (peer) => peer.neighbors().map(({ id }) => id);
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { Views } from "../../../../src/protocol/core/membership/views.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
-import { parsePeerId } from "../../../../src/protocol/core/model/identity.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { Views } from "../../../../src/protocol/core/membership/views.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
+import { parsePeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
 
 /** Which IPs the neighbors have that may give way to a new one. */
 function expendable(ips: readonly string[], ip: string): string {

@@ -8,7 +8,7 @@ import {
   parseAddress,
   splitAddress,
   withIp,
-} from "../../../../src/protocol/core/model/address.js";
+} from "../../../../src/protocol/core/model/address.ts";
 
 describe("an address", () => {
   test.each([

@@ -1,7 +1,7 @@
 /** What the table of reserved tags promises for each of its rows. */
 import { expect, test } from "vitest";
-import { ownTags } from "../../../../src/peer/api/membership/peer-filter.js";
-import { applicationTags, reservedTags } from "../../../../src/protocol/core/model/reserved-tags.js";
+import { ownTags } from "../../../../src/peer/api/membership/peer-filter.ts";
+import { applicationTags, reservedTags } from "../../../../src/protocol/core/model/reserved-tags.ts";
 
 test.each(Object.values(reservedTags))("an application can neither set nor see the tag %s", (name) => {
   expect(() => ownTags({ [name]: "true" })).toThrow(`the tag ${name} is reserved`);

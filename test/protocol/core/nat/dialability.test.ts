@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Neighbor } from "../../../../src/protocol/core/model/identity.js";
-import { relayCapability } from "../../../../src/protocol/core/model/message.js";
-import { Dialability, type DialabilityEvent } from "../../../../src/protocol/core/nat/dialability.js";
-import { partIo } from "../../../support/component/context.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+import type { Neighbor } from "../../../../src/protocol/core/model/identity.ts";
+import { relayCapability } from "../../../../src/protocol/core/model/message.ts";
+import { Dialability, type DialabilityEvent } from "../../../../src/protocol/core/nat/dialability.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 test("a reachability test without a report is retried with another neighbor, within a rate limit", () => {
   const { io, neighbors, dialed, run } = partIo<DialabilityEvent>();

@@ -1,12 +1,12 @@
 /** Which dials a member may ask for. The dials are only recorded. */
 import { expect, test } from "vitest";
-import type { ComponentContext } from "../../../../src/protocol/core/component.js";
-import { UntestedPeers } from "../../../../src/protocol/core/failure/untested-peers.js";
-import type { PooledConnection } from "../../../../src/protocol/core/links/connection.js";
-import { helloOf } from "../../../../src/protocol/core/links/hello.js";
-import { type Address, parseAddress } from "../../../../src/protocol/core/model/address.js";
-import { RequestedDials, type RequestedDialsSources } from "../../../../src/protocol/core/nat/requested-dials.js";
-import { idOf } from "../../../support/numbered.js";
+import type { ComponentContext } from "../../../../src/protocol/core/component.ts";
+import { UntestedPeers } from "../../../../src/protocol/core/failure/untested-peers.ts";
+import type { PooledConnection } from "../../../../src/protocol/core/links/connection.ts";
+import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
+import { type Address, parseAddress } from "../../../../src/protocol/core/model/address.ts";
+import { RequestedDials, type RequestedDialsSources } from "../../../../src/protocol/core/nat/requested-dials.ts";
+import { idOf } from "../../../support/numbered.ts";
 
 const at = (host: string) => parseAddress(`${host}:7946`)!;
 const selfOf = (number: number, host: string) => ({

@@ -1,16 +1,16 @@
 /** Peers that can't be dialed, in virtual time. `test/peer/net/nat.system.test.ts` has real NATs. */
 
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { type PeerTuning, peerConfig } from "../../../../src/protocol/core/config.js";
-import { type Address, joinAddress, splitAddress } from "../../../../src/protocol/core/model/address.js";
-import { SeedCore, seedDefaults } from "../../../../src/protocol/seed/seed-core.js";
-import { virtualClassicSide } from "../../../../src/sim/classic-side.js";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
-import { VirtualPeer } from "../../../../src/sim/virtual-peer.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
-import { seededRuns, statistically } from "../../../support/seeded.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { type PeerTuning, peerConfig } from "../../../../src/protocol/core/config.ts";
+import { type Address, joinAddress, splitAddress } from "../../../../src/protocol/core/model/address.ts";
+import { SeedCore, seedDefaults } from "../../../../src/protocol/seed/seed-core.ts";
+import { virtualClassicSide } from "../../../../src/sim/classic-side.ts";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
+import { VirtualPeer } from "../../../../src/sim/virtual-peer.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
+import { seededRuns, statistically } from "../../../support/seeded.ts";
 
 /** What the first container of each Docker host has. */
 const privateAddress = joinAddress("172.17.0.2", 7946)!;

@@ -1,17 +1,17 @@
 /** Tests which frames one peer's broadcast sends in response to each input. */
 import { describe, expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import type { LinkId } from "../../../../src/protocol/core/effects.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { noTree, RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.js";
-import type { Address } from "../../../../src/protocol/core/model/address.js";
-import { type Batch, NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import type { Announcement, Beacon } from "../../../../src/protocol/core/model/message.js";
-import { announcementsMax } from "../../../../src/protocol/core/plumtree/announcements.js";
-import { Plumtree, type PlumtreeEvent } from "../../../../src/protocol/core/plumtree/plumtree.js";
-import { treesMax } from "../../../../src/protocol/core/plumtree/trees.js";
-import { partIo } from "../../../support/component/context.js";
-import { spreadIdOf as idOf, neighborOf } from "../../../support/numbered.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import type { LinkId } from "../../../../src/protocol/core/effects.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { noTree, RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.ts";
+import type { Address } from "../../../../src/protocol/core/model/address.ts";
+import { type Batch, NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import type { Announcement, Beacon } from "../../../../src/protocol/core/model/message.ts";
+import { announcementsMax } from "../../../../src/protocol/core/plumtree/announcements.ts";
+import { Plumtree, type PlumtreeEvent } from "../../../../src/protocol/core/plumtree/plumtree.ts";
+import { treesMax } from "../../../../src/protocol/core/plumtree/trees.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { spreadIdOf as idOf, neighborOf } from "../../../support/numbered.ts";
 
 function batch(origin: number, seq: number, count = 1): Batch {
   const address = "127.0.0.1:6001" as Address;

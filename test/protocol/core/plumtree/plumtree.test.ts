@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { Forest } from "../../../support/core/broadcast-peers.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { Forest } from "../../../support/core/broadcast-peers.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 describe("the broadcast", () => {
   seededRuns("reaches each peer once, and sends no duplicate once its tree has formed", 2, (randomSeed) => {

@@ -1,10 +1,10 @@
 /** How trees repair themselves while neighbors change, without any message to show where they are broken. */
 import { expect, test } from "vitest";
-import { Trees } from "../../../../src/protocol/core/plumtree/trees.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { neighborOf, spreadIdOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { Trees } from "../../../../src/protocol/core/plumtree/trees.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { neighborOf, spreadIdOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const root = spreadIdOf(0);
 const degreeMax = 5;

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { type PublishConfig, peerDefaults } from "../../../../src/protocol/core/config.js";
-import type { LinkId } from "../../../../src/protocol/core/effects.js";
-import { BandwidthEstimator } from "../../../../src/protocol/core/fanout/bandwidth-estimator.js";
-import { type Batch, NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import type { PeerId } from "../../../../src/protocol/core/model/identity.js";
-import { Publisher, type PublisherEvent } from "../../../../src/protocol/core/publish/publisher.js";
-import { partIo } from "../../../support/component/context.js";
-import { runUnder } from "../../../support/component/loads.js";
-import { neighborOf } from "../../../support/numbered.js";
+import { type PublishConfig, peerDefaults } from "../../../../src/protocol/core/config.ts";
+import type { LinkId } from "../../../../src/protocol/core/effects.ts";
+import { BandwidthEstimator } from "../../../../src/protocol/core/fanout/bandwidth-estimator.ts";
+import { type Batch, NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { Publisher, type PublisherEvent } from "../../../../src/protocol/core/publish/publisher.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { runUnder } from "../../../support/component/loads.ts";
+import { neighborOf } from "../../../support/numbered.ts";
 
 interface Scene {
   readonly publisher: Publisher;

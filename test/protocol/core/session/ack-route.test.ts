@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import { ReliableReceiver } from "../../../../src/protocol/core/session/reliable-receiver.js";
-import { processOf } from "./scene.js";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import { ReliableReceiver } from "../../../../src/protocol/core/session/reliable-receiver.ts";
+import { processOf } from "./scene.ts";
 
 test("a late duplicate on an abandoned connection does not take the ack away from the one in use", () => {
   const [self, other] = [processOf(1), processOf(2)];

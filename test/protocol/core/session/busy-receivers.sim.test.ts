@@ -1,7 +1,7 @@
 /** A process with long turns keeps receiving. */
 import { describe, expect } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const megabyte = 1_000_000;
 

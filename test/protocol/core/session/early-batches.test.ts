@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { EarlyBatches } from "../../../../src/protocol/core/session/early-batches.js";
-import { broadcastLimits } from "../../../../src/protocol/core/session/lane.js";
+import { EarlyBatches } from "../../../../src/protocol/core/session/early-batches.ts";
+import { broadcastLimits } from "../../../../src/protocol/core/session/lane.ts";
 
 /** Two frames of this size fill the buffer. */
 const halfBytes = broadcastLimits.backlogBytes;

@@ -1,13 +1,13 @@
 /** The timeout of a message that waits for the first link to its reader. */
 import { expect, test } from "vitest";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { helloOf } from "../../../../src/protocol/core/links/hello.js";
-import { capabilitiesOf } from "../../../../src/protocol/core/model/capabilities.js";
-import { straightCapability } from "../../../../src/protocol/core/model/message.js";
-import { OwnEpoch } from "../../../../src/protocol/core/publish/own-epoch.js";
-import { Publisher } from "../../../../src/protocol/core/publish/publisher.js";
-import { codeOf, peersOf } from "../../../peer/api/calls/scene.js";
-import { processOf, sessionsWith } from "./scene.js";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
+import { capabilitiesOf } from "../../../../src/protocol/core/model/capabilities.ts";
+import { straightCapability } from "../../../../src/protocol/core/model/message.ts";
+import { OwnEpoch } from "../../../../src/protocol/core/publish/own-epoch.ts";
+import { Publisher } from "../../../../src/protocol/core/publish/publisher.ts";
+import { codeOf, peersOf } from "../../../peer/api/calls/scene.ts";
+import { processOf, sessionsWith } from "./scene.ts";
 
 const reader = processOf(2);
 

@@ -1,8 +1,8 @@
 /** A process whose timers are late blames itself, and not its links. */
 import { expect, test } from "vitest";
-import { helloOf } from "../../../../src/protocol/core/links/hello.js";
-import { sessionCapability, straightCapability } from "../../../../src/protocol/core/model/message.js";
-import { processOf, sessionsWith } from "./scene.js";
+import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
+import { sessionCapability, straightCapability } from "../../../../src/protocol/core/model/message.ts";
+import { processOf, sessionsWith } from "./scene.ts";
 
 const other = processOf(2);
 const contents = [{ topic: "t", payload: new Uint8Array(1) }];

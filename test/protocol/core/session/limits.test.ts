@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { NewBatch } from "../../../../src/protocol/core/model/batch.js";
-import { LaneQueue, reliableLimits } from "../../../../src/protocol/core/session/lane.js";
-import { sliceOf } from "../../../../src/protocol/core/session/slicer.js";
-import { processOf, sessionsWith } from "./scene.js";
+import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
+import { LaneQueue, reliableLimits } from "../../../../src/protocol/core/session/lane.ts";
+import { sliceOf } from "../../../../src/protocol/core/session/slicer.ts";
+import { processOf, sessionsWith } from "./scene.ts";
 
 const other = processOf(2);
 const contents = [{ topic: "t", payload: new Uint8Array(1) }];

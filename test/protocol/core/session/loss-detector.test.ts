@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LossDetector } from "../../../../src/protocol/core/session/loss-detector.js";
+import { LossDetector } from "../../../../src/protocol/core/session/loss-detector.ts";
 
 /** A detector whose process is responsive. `reports` plays frames with these delays, and lists the reported ones. */
 function detecting({ everyMs = 10_000, origin = "sender", payloadBytes = 100 } = {}) {

@@ -1,12 +1,12 @@
 /** Sessions on random histories, against a model of two lists that knows nothing of links, numbers or routes. */
 import { afterEach, expect, test, vi } from "vitest";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { BroadcastSender } from "../../../../src/protocol/core/session/broadcast-sender.js";
-import { LaneQueue } from "../../../../src/protocol/core/session/lane.js";
-import { ReliableReceiver } from "../../../../src/protocol/core/session/reliable-receiver.js";
-import { RemoteProcess } from "../../../../src/protocol/core/session/remote-process.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { BroadcastSender } from "../../../../src/protocol/core/session/broadcast-sender.ts";
+import { LaneQueue } from "../../../../src/protocol/core/session/lane.ts";
+import { ReliableReceiver } from "../../../../src/protocol/core/session/reliable-receiver.ts";
+import { RemoteProcess } from "../../../../src/protocol/core/session/remote-process.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const places = [0, 1, 2];
 

@@ -1,6 +1,6 @@
 /** After a packet loss, a small frame follows one whose ack is late, so that TCP need not wait for its timeout. */
 import { describe, expect, test } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 const stepMs = 50;
 /** A loss that is repaired within this time has needed only the first nudge. */

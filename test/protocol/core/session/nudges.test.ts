@@ -1,6 +1,6 @@
 /** The basic rule of nudges. `nudges.long.test.ts` has their limits, and the cases that must not cause any. */
 import { expect, test } from "vitest";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 test.each(["publish", "send"])(
   "after one lost packet, a nudge lets TCP repeat the next lost %s at once",

@@ -1,14 +1,14 @@
 /** The sessions of one peer, without a network. The test plays the driver and the other peers. */
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import { DirectoryTable } from "../../../../src/protocol/core/directory/table.js";
-import { DirectFanout } from "../../../../src/protocol/core/fanout/direct-fanout.js";
-import { ConnectionPool } from "../../../../src/protocol/core/links/connection-pool.js";
-import { noSignatures } from "../../../../src/protocol/core/model/signatures.js";
-import { Sessions } from "../../../../src/protocol/core/session/sessions.js";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { OwnTopics } from "../../../../src/protocol/core/topics/own-topics.js";
-import { partIo } from "../../../support/component/context.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import { DirectoryTable } from "../../../../src/protocol/core/directory/table.ts";
+import { DirectFanout } from "../../../../src/protocol/core/fanout/direct-fanout.ts";
+import { ConnectionPool } from "../../../../src/protocol/core/links/connection-pool.ts";
+import { noSignatures } from "../../../../src/protocol/core/model/signatures.ts";
+import { Sessions } from "../../../../src/protocol/core/session/sessions.ts";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { OwnTopics } from "../../../../src/protocol/core/topics/own-topics.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
 
 export const processOf = (number: number) => ({ id: idOf(number), address: addressOf(number), epoch: 1 });
 

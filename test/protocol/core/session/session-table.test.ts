@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { idOf } from "../../../support/numbered.js";
-import { processOf, sessionsWith } from "./scene.js";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { idOf } from "../../../support/numbered.ts";
+import { processOf, sessionsWith } from "./scene.ts";
 
 const topics = { needsDirectQuery: () => false, of: () => undefined, poll: (now, _kind, end) => end(now) };
 const numbers = (count: number) => Array.from({ length: count }, (_none, index) => index + 2);

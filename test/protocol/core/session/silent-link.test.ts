@@ -1,6 +1,6 @@
 /** A silent connection may still deliver, while a new one can't be opened. So sessions keep writing on it. */
 import { expect, test } from "vitest";
-import { createTestNetwork } from "../../../../src/sim/test-network.js";
+import { createTestNetwork } from "../../../../src/sim/test-network.ts";
 
 const outages = {
   "is frozen behind NAT": {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { AckDelay } from "../../../../src/protocol/core/timing/ack-delay.js";
+import { AckDelay } from "../../../../src/protocol/core/timing/ack-delay.ts";
 
 /** An estimator that has seen one prompt ack, from a receiver whose clock is ahead. */
 function afterPromptAck(aheadMs = 86_400_000) {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { backoffMs } from "../../../../src/protocol/core/timing/backoff.js";
+import { backoffMs } from "../../../../src/protocol/core/timing/backoff.ts";
 
 test.for([
   [0, 500, 15_000, 500],

@@ -1,21 +1,21 @@
 /** Under load, gossip takes fewer frames and maintenance takes fewer wakeups. */
 
 import { expect, test } from "vitest";
-import { AntiEntropy } from "../../../../src/protocol/core/anti-entropy/anti-entropy.js";
-import { noDigests } from "../../../../src/protocol/core/anti-entropy/digest-index.js";
-import { InitialSync } from "../../../../src/protocol/core/anti-entropy/initial-sync.js";
-import { peerDefaults } from "../../../../src/protocol/core/config.js";
-import { DirectoryGossip } from "../../../../src/protocol/core/directory/gossip.js";
-import { Gaps } from "../../../../src/protocol/core/history/gaps.js";
-import { History } from "../../../../src/protocol/core/history/history.js";
-import { Inventory } from "../../../../src/protocol/core/history/inventory.js";
-import { noTree, RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.js";
-import { topicsCapability } from "../../../../src/protocol/core/model/message.js";
-import { Plumtree } from "../../../../src/protocol/core/plumtree/plumtree.js";
-import { TopicFeed } from "../../../../src/protocol/core/topics/topic-feed.js";
-import { partIo } from "../../../support/component/context.js";
-import { runUnder } from "../../../support/component/loads.js";
-import { addressOf, batch, idOf, neighborOf } from "../../../support/numbered.js";
+import { AntiEntropy } from "../../../../src/protocol/core/anti-entropy/anti-entropy.ts";
+import { noDigests } from "../../../../src/protocol/core/anti-entropy/digest-index.ts";
+import { InitialSync } from "../../../../src/protocol/core/anti-entropy/initial-sync.ts";
+import { peerDefaults } from "../../../../src/protocol/core/config.ts";
+import { DirectoryGossip } from "../../../../src/protocol/core/directory/gossip.ts";
+import { Gaps } from "../../../../src/protocol/core/history/gaps.ts";
+import { History } from "../../../../src/protocol/core/history/history.ts";
+import { Inventory } from "../../../../src/protocol/core/history/inventory.ts";
+import { noTree, RepairFetcher } from "../../../../src/protocol/core/history/repair-fetcher.ts";
+import { topicsCapability } from "../../../../src/protocol/core/model/message.ts";
+import { Plumtree } from "../../../../src/protocol/core/plumtree/plumtree.ts";
+import { TopicFeed } from "../../../../src/protocol/core/topics/topic-feed.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { runUnder } from "../../../support/component/loads.ts";
+import { addressOf, batch, idOf, neighborOf } from "../../../support/numbered.ts";
 
 const neighbor = { ...neighborOf(0, 100), capabilities: topicsCapability };
 const other = neighborOf(1, 101);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { partIo } from "../../../support/component/context.js";
+import { partIo } from "../../../support/component/context.ts";
 
 function scene() {
   const { io, run } = partIo();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { IdleDetector } from "../../../../src/protocol/core/timing/idle-detector.js";
-import { ExperimentWorld } from "../../../../tools/lab/experiments/world.js";
+import { IdleDetector } from "../../../../src/protocol/core/timing/idle-detector.ts";
+import { ExperimentWorld } from "../../../../tools/lab/experiments/world.ts";
 
 describe("idle detection", () => {
   test("a peer is idle from 30 s after the last change until the next one", () => {

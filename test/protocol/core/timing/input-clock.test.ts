@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { ApiWorld } from "../../../support/api/api-world.js";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { ApiWorld } from "../../../support/api/api-world.ts";
 
 test.each([
   ["a frame", (core, now) => core.receive(now, 999, { type: "probe", nonce: 1 })],

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { LocalLoad } from "../../../../src/protocol/core/timing/local-load.js";
-import { Timers } from "../../../../src/protocol/core/timing/timers.js";
+import { LocalLoad } from "../../../../src/protocol/core/timing/local-load.ts";
+import { Timers } from "../../../../src/protocol/core/timing/timers.ts";
 
 test.each([
   [1_000, 2_000],

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { createTiming } from "../../../../src/protocol/core/timing/timing.js";
-import { impose } from "../../../support/component/loads.js";
-import { idOf } from "../../../support/numbered.js";
+import { createTiming } from "../../../../src/protocol/core/timing/timing.ts";
+import { impose } from "../../../support/component/loads.ts";
+import { idOf } from "../../../support/numbered.ts";
 
 const [slow, quick, third, stranger] = [1, 2, 3, 4].map(idOf);
 

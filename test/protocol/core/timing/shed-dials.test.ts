@@ -1,18 +1,18 @@
 /** Under load, a late reply means a slow peer. Further dials and copies would make it slower. */
 
 import { expect, test } from "vitest";
-import { Handshakes } from "../../../../src/protocol/core/links/handshake.js";
-import { helloOf } from "../../../../src/protocol/core/links/hello.js";
-import { Reconnect } from "../../../../src/protocol/core/membership/reconnect.js";
-import { relayCapability, sessionCapability, straightCapability } from "../../../../src/protocol/core/model/message.js";
-import { reservedTags } from "../../../../src/protocol/core/model/reserved-tags.js";
-import { Dialability } from "../../../../src/protocol/core/nat/dialability.js";
-import { ReverseDials } from "../../../../src/protocol/core/nat/reverse-dials.js";
-import { partIo } from "../../../support/component/context.js";
-import { impose, runUnder } from "../../../support/component/loads.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
-import { addressOf, idOf } from "../../../support/numbered.js";
-import { processOf, sessionsWith } from "../session/scene.js";
+import { Handshakes } from "../../../../src/protocol/core/links/handshake.ts";
+import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
+import { Reconnect } from "../../../../src/protocol/core/membership/reconnect.ts";
+import { relayCapability, sessionCapability, straightCapability } from "../../../../src/protocol/core/model/message.ts";
+import { reservedTags } from "../../../../src/protocol/core/model/reserved-tags.ts";
+import { Dialability } from "../../../../src/protocol/core/nat/dialability.ts";
+import { ReverseDials } from "../../../../src/protocol/core/nat/reverse-dials.ts";
+import { partIo } from "../../../support/component/context.ts";
+import { impose, runUnder } from "../../../support/component/loads.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
+import { addressOf, idOf } from "../../../support/numbered.ts";
+import { processOf, sessionsWith } from "../session/scene.ts";
 
 const self = { contact: processOf(1), epoch: 1, network: "test" };
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => 2 + index);

@@ -1,8 +1,8 @@
 /** Each dial costs two peers a handshake. So the overlay of a large network does without most while CPU time is short. */
 import { expect, test } from "vitest";
-import { impose, type Load } from "../../../support/component/loads.js";
-import { OverlayWorld } from "../../../support/core/overlay-peers.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { impose, type Load } from "../../../support/component/loads.ts";
+import { OverlayWorld } from "../../../support/core/overlay-peers.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 /** Peers that count their dials. */
 class LoadedWorld extends OverlayWorld {

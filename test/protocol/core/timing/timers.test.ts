@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { type TimerName, Timers } from "../../../../src/protocol/core/timing/timers.js";
-import { PeerWorld } from "../../../support/core/peer-world.js";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { type TimerName, Timers } from "../../../../src/protocol/core/timing/timers.ts";
+import { PeerWorld } from "../../../support/core/peer-world.ts";
 
 test("due timers run once each, in the order of the list", () => {
   const timers = new Timers();

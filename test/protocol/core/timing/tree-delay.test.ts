@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { TreeDelay } from "../../../../src/protocol/core/timing/tree-delay.js";
-import { spreadIdOf } from "../../../support/numbered.js";
+import { TreeDelay } from "../../../../src/protocol/core/timing/tree-delay.ts";
+import { spreadIdOf } from "../../../support/numbered.ts";
 
 /** Batches of eight origins, ten a second, whose clocks are an hour apart. */
 function carry(delay: TreeDelay, from: number, to: number, oneWayMs: number) {

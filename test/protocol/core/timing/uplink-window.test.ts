@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { UplinkWindow } from "../../../../src/protocol/core/timing/uplink-window.js";
+import { UplinkWindow } from "../../../../src/protocol/core/timing/uplink-window.ts";
 
 const seconds = 30;
 const fast = Number.POSITIVE_INFINITY;

@@ -1,8 +1,8 @@
 /** The Bloom filter with which a publisher of `retain: false` skips most peers. It must never skip a reader. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { SubscriptionFilter } from "../../../../src/protocol/core/session/subscription-filter.js";
-import { TopicSet } from "../../../../src/protocol/core/topics/topic-set.js";
-import { settled, upTo } from "../fanout/streams.js";
+import { SubscriptionFilter } from "../../../../src/protocol/core/session/subscription-filter.ts";
+import { TopicSet } from "../../../../src/protocol/core/topics/topic-set.ts";
+import { settled, upTo } from "../fanout/streams.ts";
 
 async function fleet() {
   const { world, publisher, reader } = await settled(20);

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import type { Members } from "../../../../src/protocol/core/model/members.js";
-import type { TopicEntry, TopicPage } from "../../../../src/protocol/core/model/message.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { advertisedMax, OwnTopics } from "../../../../src/protocol/core/topics/own-topics.js";
-import { exact, TopicSet } from "../../../../src/protocol/core/topics/topic-set.js";
-import { TopicTable } from "../../../../src/protocol/core/topics/topic-table.js";
-import { idOf } from "../../../support/numbered.js";
-import { seededRuns } from "../../../support/seeded.js";
+import type { Members } from "../../../../src/protocol/core/model/members.ts";
+import type { TopicEntry, TopicPage } from "../../../../src/protocol/core/model/message.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { advertisedMax, OwnTopics } from "../../../../src/protocol/core/topics/own-topics.ts";
+import { exact, TopicSet } from "../../../../src/protocol/core/topics/topic-set.ts";
+import { TopicTable } from "../../../../src/protocol/core/topics/topic-table.ts";
+import { idOf } from "../../../support/numbered.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 const members = { get: () => ({ epoch: 1, hasLeft: false }), isPresent: () => true } as unknown as Members;
 

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { type PeerTuning, peerConfig } from "../../../../src/protocol/core/config.js";
-import { joinAddress } from "../../../../src/protocol/core/model/address.js";
-import { seededRandom } from "../../../../src/protocol/core/random.js";
-import { Components, type PeerEffects } from "../../../../src/protocol/core/wiring/components.js";
-import { EventRouter } from "../../../../src/protocol/core/wiring/event-router.js";
-import { virtualClassicSide } from "../../../../src/sim/classic-side.js";
-import { batch, idOf } from "../../../support/numbered.js";
+import { type PeerTuning, peerConfig } from "../../../../src/protocol/core/config.ts";
+import { joinAddress } from "../../../../src/protocol/core/model/address.ts";
+import { seededRandom } from "../../../../src/protocol/core/random.ts";
+import { Components, type PeerEffects } from "../../../../src/protocol/core/wiring/components.ts";
+import { EventRouter } from "../../../../src/protocol/core/wiring/event-router.ts";
+import { virtualClassicSide } from "../../../../src/sim/classic-side.ts";
+import { batch, idOf } from "../../../support/numbered.ts";
 
 test("events come out in their order, each followed by its consequences", () => {
   const consequences: Record<string, string[]> = { a: ["a1", "a2", "a3"], a2: ["a2x"], c: ["c1"] };

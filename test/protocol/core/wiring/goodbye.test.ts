@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newsOf, PeerWorld } from "../../../support/core/peer-world.js";
+import { newsOf, PeerWorld } from "../../../support/core/peer-world.ts";
 
 /** Two peers. One of them has been frozen until the other dropped it, and has just woken without reading anything. */
 function afterFreeze(before = (_world, _sleeper, _survivor) => {}) {

@@ -1,23 +1,23 @@
 /** The checker itself: its plans, and for each guarantee a bug that it must report. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { DispatchedJob } from "../../../../src/peer/api/calls/jobs/dispatched-job.js";
-import { Isolation } from "../../../../src/peer/api/calls/jobs/isolation.js";
-import { WorkerSlots } from "../../../../src/peer/api/calls/jobs/worker-slots.js";
-import { Request } from "../../../../src/peer/api/calls/requester.js";
-import { CoreEventSink } from "../../../../src/peer/api/core-event-sink.js";
-import { Presence } from "../../../../src/peer/api/maps/views.js";
-import { Peer } from "../../../../src/peer/api/peer.js";
-import { Absence } from "../../../../src/protocol/core/history/absence.js";
-import { FinalSync } from "../../../../src/protocol/core/history/final-sync.js";
-import { Sequencer } from "../../../../src/protocol/core/history/sequencer.js";
-import { broadcastLimits } from "../../../../src/protocol/core/session/lane.js";
-import { drawPlan } from "../../../../tools/checker/common/draw-plan.js";
-import { type Call, isSubscribed, type Plan } from "../../../../tools/checker/common/plan.js";
-import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";
-import { VirtualHost } from "../../../../tools/checker/common/virtual-host.js";
-import { shrinkPlan } from "../../../../tools/checker/shrink.js";
-import { seededRuns } from "../../../support/seeded.js";
+import { DispatchedJob } from "../../../../src/peer/api/calls/jobs/dispatched-job.ts";
+import { Isolation } from "../../../../src/peer/api/calls/jobs/isolation.ts";
+import { WorkerSlots } from "../../../../src/peer/api/calls/jobs/worker-slots.ts";
+import { Request } from "../../../../src/peer/api/calls/requester.ts";
+import { CoreEventSink } from "../../../../src/peer/api/core-event-sink.ts";
+import { Presence } from "../../../../src/peer/api/maps/views.ts";
+import { Peer } from "../../../../src/peer/api/peer.ts";
+import { Absence } from "../../../../src/protocol/core/history/absence.ts";
+import { FinalSync } from "../../../../src/protocol/core/history/final-sync.ts";
+import { Sequencer } from "../../../../src/protocol/core/history/sequencer.ts";
+import { broadcastLimits } from "../../../../src/protocol/core/session/lane.ts";
+import { drawPlan } from "../../../../tools/checker/common/draw-plan.ts";
+import { type Call, isSubscribed, type Plan } from "../../../../tools/checker/common/plan.ts";
+import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.ts";
+import { VirtualHost } from "../../../../tools/checker/common/virtual-host.ts";
+import { shrinkPlan } from "../../../../tools/checker/shrink.ts";
+import { seededRuns } from "../../../support/seeded.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -1,8 +1,8 @@
 /** Builds histories line by line, for tests of the checker's rules. */
-import type { Check } from "../../../../tools/checker/common/checks/violation.js";
-import { History } from "../../../../tools/checker/common/history.js";
-import type { Entry, Line, Reader } from "../../../../tools/checker/common/lines.js";
-import type { Call, Outage, Plan, Slot } from "../../../../tools/checker/common/plan.js";
+import type { Check } from "../../../../tools/checker/common/checks/violation.ts";
+import { History } from "../../../../tools/checker/common/history.ts";
+import type { Entry, Line, Reader } from "../../../../tools/checker/common/lines.ts";
+import type { Call, Outage, Plan, Slot } from "../../../../tools/checker/common/plan.ts";
 
 /** Process `n` runs in slot `n - 1`, and is named `pn`. All start at 0 ms, know each other, and have no pause. */
 export class Story {

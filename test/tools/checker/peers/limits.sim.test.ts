@@ -1,7 +1,7 @@
 /** Plans that reach a stated limit. The checker stays as strict for them as for all others. No other guarantee may suffer. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";
+import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.ts";
 
 const planOf = (name) => JSON.parse(readFileSync(new URL(`limits/${name}.json`, import.meta.url), "utf8"));
 

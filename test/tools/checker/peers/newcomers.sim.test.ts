@@ -1,16 +1,16 @@
 /** The checker's handoffs and shared addresses: the plans that have them, and the bugs that they must reveal. */
 import { afterEach, expect, test, vi } from "vitest";
-import { UnclaimedMessages } from "../../../../src/peer/api/subscribe/unclaimed-messages.js";
-import { DuplicateAddresses } from "../../../../src/protocol/core/directory/duplicate-addresses.js";
-import { drawPlan } from "../../../../tools/checker/common/draw-plan.js";
-import { withDrawnHandoffs } from "../../../../tools/checker/common/handoffs.js";
-import type { Plan, Slot } from "../../../../tools/checker/common/plan.js";
+import { UnclaimedMessages } from "../../../../src/peer/api/subscribe/unclaimed-messages.ts";
+import { DuplicateAddresses } from "../../../../src/protocol/core/directory/duplicate-addresses.ts";
+import { drawPlan } from "../../../../tools/checker/common/draw-plan.ts";
+import { withDrawnHandoffs } from "../../../../tools/checker/common/handoffs.ts";
+import type { Plan, Slot } from "../../../../tools/checker/common/plan.ts";
 import {
   hasSharedAddress,
   noFalseAddressReport,
   withDrawnSharedAddress,
-} from "../../../../tools/checker/common/shared-addresses.js";
-import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";
+} from "../../../../tools/checker/common/shared-addresses.ts";
+import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -1,7 +1,7 @@
 /** Shrunk plans that have violated a guarantee. Each file is named after what must hold. */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.js";
+import { simulatePeers } from "../../../../tools/checker/common/virtual-cluster.ts";
 
 const folder = new URL("regressions/", import.meta.url);
 

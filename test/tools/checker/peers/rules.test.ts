@@ -1,14 +1,14 @@
 /** For each rule of the checker, a history that violates it, and a similar one that does not. */
 import { describe, expect, test } from "vitest";
-import { isExcused, resultOrStatedError } from "../../../../tools/checker/common/checks/calls.js";
-import { failuresAreNoticed } from "../../../../tools/checker/common/checks/detection.js";
-import { noFalseGap } from "../../../../tools/checker/common/checks/gaps.js";
-import { noIdleWorker } from "../../../../tools/checker/common/checks/jobs.js";
-import { dropsAreReported, noIdleDrop } from "../../../../tools/checker/common/checks/loops.js";
-import { aliveMeansAlive } from "../../../../tools/checker/common/checks/members.js";
-import { callsArrive, handlersKeepUp } from "../../../../tools/checker/common/checks/progress.js";
-import type { Call, Loop, Outage } from "../../../../tools/checker/common/plan.js";
-import { Story } from "./histories.js";
+import { isExcused, resultOrStatedError } from "../../../../tools/checker/common/checks/calls.ts";
+import { failuresAreNoticed } from "../../../../tools/checker/common/checks/detection.ts";
+import { noFalseGap } from "../../../../tools/checker/common/checks/gaps.ts";
+import { noIdleWorker } from "../../../../tools/checker/common/checks/jobs.ts";
+import { dropsAreReported, noIdleDrop } from "../../../../tools/checker/common/checks/loops.ts";
+import { aliveMeansAlive } from "../../../../tools/checker/common/checks/members.ts";
+import { callsArrive, handlersKeepUp } from "../../../../tools/checker/common/checks/progress.ts";
+import type { Call, Loop, Outage } from "../../../../tools/checker/common/plan.ts";
+import { Story } from "./histories.ts";
 
 const freeze = (slot: number, forMs = 8_000): Outage => ({ do: "freeze", slot, forMs });
 const partition = (slot: number, others: number[], forMs = 8_000): Outage => ({ do: "partition", slot, others, forMs });

@@ -1,8 +1,8 @@
 /** Which differences between two builds count, and which of them the list of accepted ones excuses. */
 import { describe, expect, test } from "vitest";
-import { type Accepted, classesOf, unusedOf } from "../../../../tools/checker/programs/classes.js";
-import { differencesOf, exactly, type Facts, fault, seconds } from "../../../../tools/checker/programs/facts.js";
-import { describeProgram, parseProgram, programsOf, sampleOf } from "../../../../tools/checker/programs/program.js";
+import { type Accepted, classesOf, unusedOf } from "../../../../tools/checker/programs/classes.ts";
+import { differencesOf, exactly, type Facts, fault, seconds } from "../../../../tools/checker/programs/facts.ts";
+import { describeProgram, parseProgram, programsOf, sampleOf } from "../../../../tools/checker/programs/program.ts";
 
 const changesOf = (base: Facts, changed: Facts) => differencesOf({ base, changed }).map(({ change }) => change);
 

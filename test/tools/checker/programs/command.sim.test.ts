@@ -1,7 +1,7 @@
 /** `npm run check -- --workload programs`, with the last release and a planted bug. */
 import { expect, test } from "vitest";
-import { lastRelease } from "../../../../tools/build/release.js";
-import { eventsOfChecker, runChecker } from "../run-checker.js";
+import { lastRelease } from "../../../../tools/build/release.ts";
+import { eventsOfChecker, runChecker } from "../run-checker.ts";
 
 const programs = ["--workload", "programs", "--threads", "1"];
 const planted = [...programs, "--plant", "dropped-handoff"];

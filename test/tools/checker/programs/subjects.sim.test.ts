@@ -1,12 +1,12 @@
 /** The facts of a program must not depend on its neighbors in a network, or on a harmless change of timing. */
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.js";
-import { openShards } from "../../../../src/durable/shards/index.js";
-import { createTestNetwork } from "../../../../src/index.js";
-import { differencesOf, fault } from "../../../../tools/checker/programs/facts.js";
-import { play } from "../../../../tools/checker/programs/play.js";
-import { describeProgram, parseProgram, programsOf, sampleOf } from "../../../../tools/checker/programs/program.js";
-import { subjectNames } from "../../../../tools/checker/programs/subjects/index.js";
+import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { openShards } from "../../../../src/durable/shards/index.ts";
+import { createTestNetwork } from "../../../../src/index.ts";
+import { differencesOf, fault } from "../../../../tools/checker/programs/facts.ts";
+import { play } from "../../../../tools/checker/programs/play.ts";
+import { describeProgram, parseProgram, programsOf, sampleOf } from "../../../../tools/checker/programs/program.ts";
+import { subjectNames } from "../../../../tools/checker/programs/subjects/index.ts";
 
 const library = { createTestNetwork, openQueue, openShards };
 

@@ -1,10 +1,10 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
-import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
-import { isKind, isSubscribed, messageKinds, modelOf, requestKinds } from "../plan.js";
-import { costOf, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
-import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.js";
-import { runningDuring, wasDisconnected } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.ts";
+import { isKind, isSubscribed, messageKinds, modelOf, requestKinds } from "../plan.ts";
+import { costOf, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.ts";
+import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.ts";
+import { runningDuring, wasDisconnected } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** The default `timeoutMs` of requests. */
 const requestTimeoutMs = 30_000;

@@ -1,6 +1,6 @@
 /** The conditions under which guarantees apply: which faults were in effect, and what a process knew. */
 
-import { type HandlerRun, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { type HandlerRun, type History, isBefore, type LineOf, type ProcessRecord } from "../history.ts";
 
 /**
  * All peers must have noticed a kill after this time. It is several times what they need to notice a frozen process.

@@ -1,12 +1,12 @@
 /** Upper bounds for delays between healthy processes, derived from link speeds, latency, handler times and pauses. */
-import { sliceMs } from "../../../../src/peer/api/scheduling/handler-slices.js";
-import { suspicionMaxMs } from "../../../../src/protocol/core/failure/suspicion.js";
-import { smallNetworkMax } from "../../../../src/protocol/core/model/members.js";
-import { receiveBuffer } from "../../../../src/sim/receive-buffers.js";
-import type { CallRecord, HandlerRun, History, ProcessRecord } from "../history.js";
-import { isKind, isSubscribed } from "../plan.js";
-import { costOf } from "./conditions.js";
-import { needsRelay, runningDuring } from "./outages.js";
+import { sliceMs } from "../../../../src/peer/api/scheduling/handler-slices.ts";
+import { suspicionMaxMs } from "../../../../src/protocol/core/failure/suspicion.ts";
+import { smallNetworkMax } from "../../../../src/protocol/core/model/members.ts";
+import { receiveBuffer } from "../../../../src/sim/receive-buffers.ts";
+import type { CallRecord, HandlerRun, History, ProcessRecord } from "../history.ts";
+import { isKind, isSubscribed } from "../plan.ts";
+import { costOf } from "./conditions.ts";
+import { needsRelay, runningDuring } from "./outages.ts";
 
 /**
  * The documented flow control: a window starts at 16 KiB and doubles in each round trip, up to 4 MiB of published

@@ -1,12 +1,12 @@
 /** Checks that killed, frozen and cut-off processes are declared dead in the documented time. */
-import { smallNetworkMax } from "../../../../src/protocol/core/model/members.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
-import type { Outage } from "../plan.js";
-import { detectionMs, hadOutage, listedSince } from "./conditions.js";
-import { blockedMs, overload, wasOverloaded } from "./delays.js";
-import { affects, isStop, needsRelay, runningDuring, wasDisconnected } from "./outages.js";
-import { pauseMsOf } from "./pauses.js";
-import { type Violation, violation } from "./violation.js";
+import { smallNetworkMax } from "../../../../src/protocol/core/model/members.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.ts";
+import type { Outage } from "../plan.ts";
+import { detectionMs, hadOutage, listedSince } from "./conditions.ts";
+import { blockedMs, overload, wasOverloaded } from "./delays.ts";
+import { affects, isStop, needsRelay, runningDuring, wasDisconnected } from "./outages.ts";
+import { pauseMsOf } from "./pauses.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** The bound with too few accusers: a grace period of 30 s, after the probe and the check. */
 const unconfirmedMs = 35_000;

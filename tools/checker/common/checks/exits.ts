@@ -1,7 +1,7 @@
 /** Checks of the plans in `draw-exits.ts`. No process crashes in them, and the network has no fault. */
-import { type History, isBefore } from "../history.js";
-import { isSubscribed } from "../plan.js";
-import { type Violation, violation } from "./violation.js";
+import { type History, isBefore } from "../history.ts";
+import { isSubscribed } from "../plan.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** How long `close` may take. The search for a peer that stays is documented to take about a second. */
 const closeMs = 3_000;

@@ -1,14 +1,14 @@
 /** Checks that each `gap` has a cause. */
 
-import { peerConfig } from "../../../../src/protocol/core/config.js";
-import { unretainedSeqMin } from "../../../../src/protocol/core/model/batch.js";
-import { smallNetworkMax } from "../../../../src/protocol/core/model/members.js";
-import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
-import { isKind, isSubscribed, tuningOf } from "../plan.js";
-import { detectionMs, gossipMs, listedSince } from "./conditions.js";
-import { blockedMs, bytesOf, followsSince, pausedMs } from "./delays.js";
-import { runningDuring, wasDisconnected } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+import { peerConfig } from "../../../../src/protocol/core/config.ts";
+import { unretainedSeqMin } from "../../../../src/protocol/core/model/batch.ts";
+import { smallNetworkMax } from "../../../../src/protocol/core/model/members.ts";
+import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.ts";
+import { isKind, isSubscribed, tuningOf } from "../plan.ts";
+import { detectionMs, gossipMs, listedSince } from "./conditions.ts";
+import { blockedMs, bytesOf, followsSince, pausedMs } from "./delays.ts";
+import { runningDuring, wasDisconnected } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** A peer reports a missing message after this long without progress. */
 const missingMaxMs = 30_000;

@@ -1,8 +1,8 @@
 /** Checks of the plans in `draw-incidents.ts`. They have no other load or fault, so their bounds need no excuses. */
-import { type History, isBefore, type ProcessRecord } from "../history.js";
-import { detectionMs, listedSince, steadyMembers } from "./conditions.js";
-import { affects } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+import { type History, isBefore, type ProcessRecord } from "../history.ts";
+import { detectionMs, listedSince, steadyMembers } from "./conditions.ts";
+import { affects } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** How long a small message or the news of a handler may take between connected processes. */
 const promptMs = 1_000;

@@ -6,11 +6,11 @@ import {
   isBefore,
   type LineOf,
   type ProcessRecord,
-} from "../history.js";
-import { computedMs, detectionMs, gossipMs, listedSince } from "./conditions.js";
-import { blockedMs } from "./delays.js";
-import { affects, wasDisconnected } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+} from "../history.ts";
+import { computedMs, detectionMs, gossipMs, listedSince } from "./conditions.ts";
+import { blockedMs } from "./delays.ts";
+import { affects, wasDisconnected } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** The longest backoff before a retry, and the longest time that slots are kept empty for an isolated job. */
 const idleMaxMs = 5_000 + 10_000;

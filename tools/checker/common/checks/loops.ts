@@ -1,7 +1,7 @@
 /** Checks of subscriptions with a small buffer. */
-import { type History, isBefore, type LineOf } from "../history.js";
-import { type Loop, topicOf } from "../plan.js";
-import { type Violation, violation } from "./violation.js";
+import { type History, isBefore, type LineOf } from "../history.ts";
+import { type Loop, topicOf } from "../plan.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** A loop loses messages only if it is behind by its own fault, or if more arrive at once than its buffer holds. */
 export function* noIdleDrop({ processes }: History): Iterable<Violation> {

@@ -1,8 +1,8 @@
 /** Checks of shared maps and presence. */
-import type { CallRecord, History } from "../history.js";
-import { isKind } from "../plan.js";
-import { runningDuring } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+import type { CallRecord, History } from "../history.ts";
+import { isKind } from "../plan.ts";
+import { runningDuring } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /**
  * Two writes within this time may take effect in either order. Timestamps have a resolution of 1 ms, and run ahead by

@@ -1,8 +1,8 @@
 /** Checks of member lists. */
-import { type History, isBefore, type LineOf } from "../history.js";
-import { listedSince } from "./conditions.js";
-import { wasDisconnected } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+import { type History, isBefore, type LineOf } from "../history.ts";
+import { listedSince } from "./conditions.ts";
+import { wasDisconnected } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /**
  * A healthy process is never declared dead by one that can reach it, however long its handlers compute in total,

@@ -1,7 +1,7 @@
 /** Checks of messages: order, acknowledgements and losses. */
 
-import { partBytesOf } from "../../../../src/peer/api/outbound/multipart.js";
-import { groupMax } from "../../../../src/peer/api/scheduling/handler-queue.js";
+import { partBytesOf } from "../../../../src/peer/api/outbound/multipart.ts";
+import { groupMax } from "../../../../src/peer/api/scheduling/handler-queue.ts";
 import {
   type CallRecord,
   type HandlerRun,
@@ -9,12 +9,12 @@ import {
   isBefore,
   type LineOf,
   type ProcessRecord,
-} from "../history.js";
-import type { Reader } from "../lines.js";
-import { isKind, isSubscribed, messageKinds } from "../plan.js";
-import { costOf, endedAbruptly, listedSince } from "./conditions.js";
-import { wasDisconnected } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+} from "../history.ts";
+import type { Reader } from "../lines.ts";
+import { isKind, isSubscribed, messageKinds } from "../plan.ts";
+import { costOf, endedAbruptly, listedSince } from "./conditions.ts";
+import { wasDisconnected } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** A drain that takes longer may have given up on late messages. */
 const drainSyncMs = 5_000;

@@ -3,10 +3,10 @@
  * deaths only on those paths, and until the end of its recovery. A bandwidth limit never excuses a false death. A freeze
  * within a declared pause is no outage: it explains only a delay of its own length.
  */
-import type { History, LineOf, ProcessRecord } from "../history.js";
-import type { Outage, Plan } from "../plan.js";
-import { detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.js";
-import { pauseMsOf } from "./pauses.js";
+import type { History, LineOf, ProcessRecord } from "../history.ts";
+import type { Outage, Plan } from "../plan.ts";
+import { detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.ts";
+import { pauseMsOf } from "./pauses.ts";
 
 /** Whether an outage stops the processes of its slot. */
 export function isStop(outage: Outage): boolean {

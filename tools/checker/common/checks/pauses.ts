@@ -1,5 +1,5 @@
 /** How long each process may stall: by its option `maxPauseMs`, or by the pause that a worker declares. */
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.ts";
 
 /** The documented pause of a worker. Not imported, so that another value would be news. */
 const workPauseMs = 30_000;

@@ -1,10 +1,10 @@
 /** Checks of the process around a peer: it keeps running, shuts down cleanly, and leaks nothing. */
-import { type CallRecord, type History, isBefore, type LineOf } from "../history.js";
-import { isKind } from "../plan.js";
-import { hadEnding, isHandler } from "./conditions.js";
-import { blockedMs } from "./delays.js";
-import { wasDisconnected } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+import { type CallRecord, type History, isBefore, type LineOf } from "../history.ts";
+import { isKind } from "../plan.ts";
+import { hadEnding, isHandler } from "./conditions.ts";
+import { blockedMs } from "./delays.ts";
+import { wasDisconnected } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** `drain` does not wait for `ask`, nor for the generator of a canceled stream, which may never yield again. */
 function isAwaitedByDrain({ plan, settled, caller }: CallRecord, closed: LineOf): boolean {

@@ -1,10 +1,10 @@
 /** Checks that backlogs shrink between healthy processes, first on the network and then in the handlers' queues. */
-import { type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
-import { isKind } from "../plan.js";
-import { gossipMs, steadyMembers } from "./conditions.js";
-import { blockedMs, forwardersOf, queuedMs, transitMs } from "./delays.js";
-import { runningDuring, wasDisconnected } from "./outages.js";
-import { type Violation, violation } from "./violation.js";
+import { type HandlerRun, type History, isBefore, type LineOf } from "../history.ts";
+import { isKind } from "../plan.ts";
+import { gossipMs, steadyMembers } from "./conditions.ts";
+import { blockedMs, forwardersOf, queuedMs, transitMs } from "./delays.ts";
+import { runningDuring, wasDisconnected } from "./outages.ts";
+import { type Violation, violation } from "./violation.ts";
 
 /** Each message and request reaches a healthy process within the time that links and handlers explain. */
 export function* callsArrive(history: History): Iterable<Violation> {

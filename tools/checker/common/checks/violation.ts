@@ -1,5 +1,5 @@
 /** What a check reports. */
-import type { History, LineOf } from "../history.js";
+import type { History, LineOf } from "../history.ts";
 
 /**
  * The guarantees that the checker knows. A line that begins with a workload gives that workload's rule.

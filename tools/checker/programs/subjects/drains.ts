@@ -2,9 +2,9 @@
  * Drains with awaited jobs. The steps are the code of a parent job, which adds jobs to a second queue and awaits them.
  * Its process works on both queues, and drains at the step `drain`. Afterwards, another process runs what is left.
  */
-import type { Queue } from "../../../../src/durable/queue/index.js";
-import { type Facts, fault, seconds } from "../facts.js";
-import { countOf, hooksOf, type Scene, type Step, type Subject } from "../subject.js";
+import type { Queue } from "../../../../src/durable/queue/index.ts";
+import { type Facts, fault, seconds } from "../facts.ts";
+import { countOf, hooksOf, type Scene, type Step, type Subject } from "../subject.ts";
 
 interface Setup {
   readonly concurrency: number;

@@ -1,8 +1,8 @@
 /** Elections: the candidates for one task stall, are cut off, end and join. Each step is observed until all is quiet. */
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { exactly, type Facts, fault, seconds } from "../facts.js";
-import { countOf, type Scene, type Step, type Subject } from "../subject.js";
-import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { exactly, type Facts, fault, seconds } from "../facts.ts";
+import { countOf, type Scene, type Step, type Subject } from "../subject.ts";
+import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.ts";
 
 interface World {
   readonly scene: Scene;

@@ -1,6 +1,6 @@
 /** The processes of an election or of shards, the faults that strike them, and the tasks that run in them. */
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import type { Scene } from "../subject.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import type { Scene } from "../subject.ts";
 
 /** The options of all hosts. */
 export interface HostSetup {

@@ -1,10 +1,10 @@
 /** The subjects of the workload `programs`. */
-import type { Subject } from "../subject.js";
-import { drains } from "./drains.js";
-import { elections } from "./elections.js";
-import { messages } from "./messages.js";
-import { requests } from "./requests.js";
-import { shards } from "./shards.js";
+import type { Subject } from "../subject.ts";
+import { drains } from "./drains.ts";
+import { elections } from "./elections.ts";
+import { messages } from "./messages.ts";
+import { requests } from "./requests.ts";
+import { shards } from "./shards.ts";
 
 /** A value of `--subject`. */
 export type SubjectName = "messages" | "requests" | "drains" | "elections" | "shards";

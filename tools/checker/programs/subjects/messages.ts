@@ -1,7 +1,7 @@
 /** Readers and direct messages: one peer sends messages on a topic, while another starts and ends readers of it. */
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { type Facts, fault, seconds } from "../facts.js";
-import { countOf, type Scene, type Step, type Subject } from "../subject.js";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { type Facts, fault, seconds } from "../facts.ts";
+import { countOf, type Scene, type Step, type Subject } from "../subject.ts";
 
 interface Sent {
   readonly at: number;

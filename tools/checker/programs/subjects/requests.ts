@@ -2,11 +2,11 @@
  * Requests under overload: one caller sends bursts, pools and steady streams to responders whose handlers block the
  * event loop. Loads are given in seconds of work for all responders, or as a multiple of their capacity.
  */
-import type { Answer } from "../../../../src/peer/api/outbound/unicast.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import type { PeerRunner } from "../../../../src/peer/api/runner.js";
-import { type Facts, fault, seconds } from "../facts.js";
-import { hooksOf, type Scene, type Step, type Subject } from "../subject.js";
+import type { Answer } from "../../../../src/peer/api/outbound/unicast.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import type { PeerRunner } from "../../../../src/peer/api/runner.ts";
+import { type Facts, fault, seconds } from "../facts.ts";
+import { hooksOf, type Scene, type Step, type Subject } from "../subject.ts";
 
 interface Setup {
   readonly route: "any" | "key" | "shard";

@@ -3,11 +3,11 @@
  * The same hosts run a second set of shards, which are tasks. Each step is observed until all is quiet.
  */
 
-import type { Shard, ShardContext, ShardQuestion, Shards } from "../../../../src/durable/shards/index.js";
-import type { Peer } from "../../../../src/peer/api/peer.js";
-import { exactly, type Facts, fault, seconds } from "../facts.js";
-import { countOf, type Scene, type Step, type Subject } from "../subject.js";
-import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.js";
+import type { Shard, ShardContext, ShardQuestion, Shards } from "../../../../src/durable/shards/index.ts";
+import type { Peer } from "../../../../src/peer/api/peer.ts";
+import { exactly, type Facts, fault, seconds } from "../facts.ts";
+import { countOf, type Scene, type Step, type Subject } from "../subject.ts";
+import { type HostSetup, Hosts, hostSetups, quietMs, stallsMs } from "./hosts.ts";
 
 /** What the client has seen in one step. */
 interface Tally {

@@ -1,12 +1,12 @@
 /** Between which lines a call or the start of a job has taken effect. */
-import { detectionMs, hadOutage } from "../../common/checks/conditions.js";
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../common/history.js";
-import { isKind } from "../../common/plan.js";
-import { farMs } from "../client.js";
-import { earlinessMs } from "../clocks.js";
-import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.js";
-import { needsMajority } from "../volumes.js";
-import { contains, mayBeAnsweredAlone, type Period } from "./periods.js";
+import { detectionMs, hadOutage } from "../../common/checks/conditions.ts";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../common/history.ts";
+import { isKind } from "../../common/plan.ts";
+import { farMs } from "../client.ts";
+import { earlinessMs } from "../clocks.ts";
+import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.ts";
+import { needsMajority } from "../volumes.ts";
+import { contains, mayBeAnsweredAlone, type Period } from "./periods.ts";
 
 /** Whether a call changes nothing. */
 export function isRead({ plan }: CallRecord): boolean {

@@ -4,13 +4,13 @@
  * The history does not show when a job is assigned, handed back or backed off. So a job that may be due counts as
  * waiting, delayed or running, whichever fits, while one that can't be due yet is exactly what its calls have made it.
  */
-import type { JobListState } from "../../../../src/durable/queue/types.js";
-import type { CallRecord, HandlerRun } from "../../common/history.js";
-import type { Result, Sighting } from "../../common/lines.js";
-import type { Call } from "../../common/plan.js";
-import { farMs, isLastAttempt } from "../client.js";
-import { isSuccess } from "../jobs.js";
-import type { Model } from "./linearize.js";
+import type { JobListState } from "../../../../src/durable/queue/types.ts";
+import type { CallRecord, HandlerRun } from "../../common/history.ts";
+import type { Result, Sighting } from "../../common/lines.ts";
+import type { Call } from "../../common/plan.ts";
+import { farMs, isLastAttempt } from "../client.ts";
+import { isSuccess } from "../jobs.ts";
+import type { Model } from "./linearize.ts";
 
 /** The end of an attempt, which a leader may record at any later time. */
 interface Outcome {

@@ -1,15 +1,15 @@
 /** Sorts the calls and runs of a history by the key or job that they are about. */
-import { type CallRecord, type History, isBefore } from "../../common/history.js";
-import { isKind } from "../../common/plan.js";
-import { farMs } from "../client.js";
-import { earlinessMs } from "../clocks.js";
-import { transitMs, wasDisturbed } from "../conditions.js";
-import { callsOf } from "../jobs.js";
-import { isRead, mayActIn, resultIn, sentFrom } from "./intervals.js";
-import { JobModel, type JobRules, type KeyState } from "./job-model.js";
-import type { Operation } from "./linearize.js";
-import type { Period } from "./periods.js";
-import { type Subject, subjectOf } from "./subject.js";
+import { type CallRecord, type History, isBefore } from "../../common/history.ts";
+import { isKind } from "../../common/plan.ts";
+import { farMs } from "../client.ts";
+import { earlinessMs } from "../clocks.ts";
+import { transitMs, wasDisturbed } from "../conditions.ts";
+import { callsOf } from "../jobs.ts";
+import { isRead, mayActIn, resultIn, sentFrom } from "./intervals.ts";
+import { JobModel, type JobRules, type KeyState } from "./job-model.ts";
+import type { Operation } from "./linearize.ts";
+import type { Period } from "./periods.ts";
+import { type Subject, subjectOf } from "./subject.ts";
 
 /** No plan has enough faults to use up this many attempts and crashes. */
 export const ampleAttempts = 50;

@@ -2,7 +2,7 @@
  * Searches for an order of concurrent operations that a sequential model accepts, and that respects which of them had
  * ended before another began. That is linearizability (Herlihy and Wing, 1990).
  */
-import type { LineOf } from "../../common/history.js";
+import type { LineOf } from "../../common/history.ts";
 
 /** A call, or the start of a job. It takes effect at one moment between two lines. */
 export interface Operation<State> {

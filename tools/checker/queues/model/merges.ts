@@ -1,14 +1,14 @@
 /** Checks what a queue still guarantees when both sides of a partition can confirm calls. */
-import { gossipMs } from "../../common/checks/conditions.js";
-import { type Violation, violation } from "../../common/checks/violation.js";
-import { type CallRecord, type History, isBefore, type LineOf } from "../../common/history.js";
-import { isKind } from "../../common/plan.js";
-import { farMs } from "../client.js";
-import { replicasOf, steadyReplicas, wasDisturbed } from "../conditions.js";
-import { callsOf, mayActBetween } from "../jobs.js";
-import { isDamaged, sharersOf, volumeOf } from "../volumes.js";
-import { isSingleServer } from "./periods.js";
-import { registersOf } from "./registers.js";
+import { gossipMs } from "../../common/checks/conditions.ts";
+import { type Violation, violation } from "../../common/checks/violation.ts";
+import { type CallRecord, type History, isBefore, type LineOf } from "../../common/history.ts";
+import { isKind } from "../../common/plan.ts";
+import { farMs } from "../client.ts";
+import { replicasOf, steadyReplicas, wasDisturbed } from "../conditions.ts";
+import { callsOf, mayActBetween } from "../jobs.ts";
+import { isDamaged, sharersOf, volumeOf } from "../volumes.ts";
+import { isSingleServer } from "./periods.ts";
+import { registersOf } from "./registers.ts";
 
 /**
  * Each side of a partition keeps the pause, the settings and the schedules: no read shows a value whose replacement all

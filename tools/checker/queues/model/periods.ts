@@ -5,8 +5,8 @@
  * during another fault. Other queues don't promise it if a replica loses its data during another fault, or during faults
  * among more than 2 × `copies` − 1 replicas. Their reads are also left out while a replica may answer alone.
  */
-import { detectionMs, endedAbruptly } from "../../common/checks/conditions.js";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.js";
+import { detectionMs, endedAbruptly } from "../../common/checks/conditions.ts";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.ts";
 import {
   copiesOf,
   isMergedAt,
@@ -16,9 +16,9 @@ import {
   replicasOf,
   steadyReplicas,
   transitMs,
-} from "../conditions.js";
-import { firstFatalLossOf } from "../majorities.js";
-import { isProtected, needsMajority, recoveryOf } from "../volumes.js";
+} from "../conditions.ts";
+import { firstFatalLossOf } from "../majorities.ts";
+import { isProtected, needsMajority, recoveryOf } from "../volumes.ts";
 
 /** A span of time in a history. `toMs` may be infinite. */
 export interface Period {

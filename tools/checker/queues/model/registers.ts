@@ -1,12 +1,12 @@
 /** The pause, the settings and each schedule, as registers: a read returns what the last write has stored. */
-import type { QueueSettings } from "../../../../src/durable/queue/types.js";
-import type { CallRecord, History, LineOf } from "../../common/history.js";
-import type { Result } from "../../common/lines.js";
-import { callsOf } from "../jobs.js";
-import { mayActIn, resultIn, sentFrom } from "./intervals.js";
-import type { Operation } from "./linearize.js";
-import { contains, type Period } from "./periods.js";
-import { type Subject, subjectOf } from "./subject.js";
+import type { QueueSettings } from "../../../../src/durable/queue/types.ts";
+import type { CallRecord, History, LineOf } from "../../common/history.ts";
+import type { Result } from "../../common/lines.ts";
+import { callsOf } from "../jobs.ts";
+import { mayActIn, resultIn, sentFrom } from "./intervals.ts";
+import type { Operation } from "./linearize.ts";
+import { contains, type Period } from "./periods.ts";
+import { type Subject, subjectOf } from "./subject.ts";
 
 /** A call that sets a register. */
 export interface Write {

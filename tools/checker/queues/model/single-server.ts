@@ -1,11 +1,11 @@
 /** Checks that a queue behaves like a single server wherever it guarantees that. */
-import type { Violation } from "../../common/checks/violation.js";
-import type { CallRecord, History } from "../../common/history.js";
-import { resultIn } from "./intervals.js";
-import { backlogSubjects, jobSubjects } from "./job-subjects.js";
-import { type Period, singleServerPeriods } from "./periods.js";
-import { registerSubject, registersOf } from "./registers.js";
-import type { Subject } from "./subject.js";
+import type { Violation } from "../../common/checks/violation.ts";
+import type { CallRecord, History } from "../../common/history.ts";
+import { resultIn } from "./intervals.ts";
+import { backlogSubjects, jobSubjects } from "./job-subjects.ts";
+import { type Period, singleServerPeriods } from "./periods.ts";
+import { registerSubject, registersOf } from "./registers.ts";
+import type { Subject } from "./subject.ts";
 
 /** How much of some runs the models have checked. */
 export interface Coverage {

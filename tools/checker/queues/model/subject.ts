@@ -1,7 +1,7 @@
 /** A part of a queue that is checked on its own: a key, a job, a register or the number of delayed jobs. */
-import { type Violation, violation } from "../../common/checks/violation.js";
-import type { CallRecord, LineOf } from "../../common/history.js";
-import { contradictionIn, type Model, type Operation } from "./linearize.js";
+import { type Violation, violation } from "../../common/checks/violation.ts";
+import type { CallRecord, LineOf } from "../../common/history.ts";
+import { contradictionIn, type Model, type Operation } from "./linearize.ts";
 
 /** The check of one key, job, register or count in one period. */
 export interface Subject {

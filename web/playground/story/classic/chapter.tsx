@@ -1,7 +1,7 @@
-import { Paragraph } from "../paragraph.js";
-import type { Frame } from "./frames.js";
-import { Picture } from "./picture.js";
-import type { ClassicStep } from "./steps.js";
+import { Paragraph } from "../paragraph.tsx";
+import type { Frame } from "./frames.ts";
+import { Picture } from "./picture.tsx";
+import type { ClassicStep } from "./steps.ts";
 
 /** The build runs the simulations, so that the first steps appear without downloading the simulator. */
 declare const CLASSIC_FRAMES: Readonly<Record<ClassicStep["letter"], readonly Frame[]>>;

@@ -2,10 +2,10 @@
  * What the steps about the classic system show. Each is a simulated run that the reader advances one exchange at a time.
  * The names and numbers in the texts come from that run.
  */
-import { classicTextOf } from "../../../../src/sim/classic-text.js";
-import type { Knowledge } from "./network.js";
-import { type Arrival, ClassicRun } from "./run.js";
-import type { ClassicStep } from "./steps.js";
+import { classicTextOf } from "../../../../src/sim/classic-text.ts";
+import type { Knowledge } from "./network.ts";
+import { type Arrival, ClassicRun } from "./run.ts";
+import type { ClassicStep } from "./steps.ts";
 
 /** A text between two programs. `dropped`: the receiver had the message already. `missed`: no reply came. */
 export interface Arrow {

@@ -1,13 +1,13 @@
 /** Three seeds and some classic peers on the virtual network. They run the code of `npm run seed` and `npm run peer`. */
-import { ClassicPeerCore, type ClassicPeerEvent } from "../../../../src/protocol/classic/classic-peer-core.js";
-import { type ClassicPeerConfig, classicPeerDefaults } from "../../../../src/protocol/core/classic.js";
-import type { Effects } from "../../../../src/protocol/core/effects.js";
-import { type Address, joinAddress } from "../../../../src/protocol/core/model/address.js";
-import { parsePeerId } from "../../../../src/protocol/core/model/identity.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../../../src/protocol/seed/seed-core.js";
-import { VirtualNetwork, type VirtualNetworkOptions } from "../../../../src/sim/network.js";
-import type { VirtualProcess } from "../../../../src/sim/process.js";
-import type { AnyMessage } from "../../../../src/sim/virtual-peer.js";
+import { ClassicPeerCore, type ClassicPeerEvent } from "../../../../src/protocol/classic/classic-peer-core.ts";
+import { type ClassicPeerConfig, classicPeerDefaults } from "../../../../src/protocol/core/classic.ts";
+import type { Effects } from "../../../../src/protocol/core/effects.ts";
+import { type Address, joinAddress } from "../../../../src/protocol/core/model/address.ts";
+import { parsePeerId } from "../../../../src/protocol/core/model/identity.ts";
+import { SeedCore, type SeedEvent, seedDefaults } from "../../../../src/protocol/seed/seed-core.ts";
+import { VirtualNetwork, type VirtualNetworkOptions } from "../../../../src/sim/network.ts";
+import type { VirtualProcess } from "../../../../src/sim/process.ts";
+import type { AnyMessage } from "../../../../src/sim/virtual-peer.ts";
 
 /** What the programs know at one moment. */
 export interface Knowledge {

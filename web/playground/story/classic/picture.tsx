@@ -1,4 +1,4 @@
-import type { Arrow, Frame } from "./frames.js";
+import type { Arrow, Frame } from "./frames.ts";
 
 type Place = readonly [x: number, y: number];
 

@@ -1,7 +1,7 @@
 /** A run of the classic network that the story advances one exchange at a time. */
-import type { ClassicPeerEvent } from "../../../../src/protocol/classic/classic-peer-core.js";
-import type { ClassicMessage } from "../../../../src/protocol/core/classic.js";
-import { ClassicNetwork } from "./network.js";
+import type { ClassicPeerEvent } from "../../../../src/protocol/classic/classic-peer-core.ts";
+import type { ClassicMessage } from "../../../../src/protocol/core/classic.ts";
+import { ClassicNetwork } from "./network.ts";
 
 /** A text that has arrived, with the names of its sender and receiver. */
 export interface Arrival {

@@ -1,5 +1,5 @@
 /** What a leader keeps in memory between two pages of one call. */
-import type { Schedule } from "../../../../peer/api/scheduling/schedule.js";
+import type { Schedule } from "../../../../peer/api/scheduling/schedule.ts";
 
 /** The leader can't tell whether a caller has died. So a value is dropped after this time without a request. */
 const unusedMs = 30_000;

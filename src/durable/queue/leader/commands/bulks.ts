@@ -3,12 +3,12 @@
  * its pages are collected in memory. The last one adds all jobs as one group of the log.
  */
 
-import { addTo, type Footprint, noFootprint } from "../../model/footprint.js";
-import type { JobRecord } from "../../model/records.js";
-import type { BulkPage, BulkVerdicts, CommandContext, CommandResult, Handlers } from "../../protocol/commands.js";
-import type { LeaderParts } from "../leader-parts.js";
-import { BetweenPages } from "./between-pages.js";
-import { nameBytes } from "./selections.js";
+import { addTo, type Footprint, noFootprint } from "../../model/footprint.ts";
+import type { JobRecord } from "../../model/records.ts";
+import type { BulkPage, BulkVerdicts, CommandContext, CommandResult, Handlers } from "../../protocol/commands.ts";
+import type { LeaderParts } from "../leader-parts.ts";
+import { BetweenPages } from "./between-pages.ts";
+import { nameBytes } from "./selections.ts";
 
 /** Upper bound for the JSON of a duplicate, apart from its name. */
 const duplicateBytes = 32;

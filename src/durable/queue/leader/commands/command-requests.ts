@@ -1,9 +1,9 @@
 /** Decides when the leader runs a batch of commands, and when it replies. That depends on the batch's lane. */
 
-import { leaseMs } from "../../consensus/leases.js";
-import { isStore } from "../../model/store-name.js";
-import type { Handover } from "../../placement/handover.js";
-import type { ArgsOf, BulkPage } from "../../protocol/commands.js";
+import { leaseMs } from "../../consensus/leases.ts";
+import { isStore } from "../../model/store-name.ts";
+import type { Handover } from "../../placement/handover.ts";
+import type { ArgsOf, BulkPage } from "../../protocol/commands.ts";
 import {
   type Answer,
   type Refusal,
@@ -11,11 +11,11 @@ import {
   type Request,
   refusal,
   type StreamPosition,
-} from "../../protocol/messages.js";
-import type { Replication } from "../../replication/replication.js";
-import { holdMs, type Term } from "../../replication/term.js";
-import type { Scheduler } from "../scheduler.js";
-import type { Executor } from "./executor.js";
+} from "../../protocol/messages.ts";
+import type { Replication } from "../../replication/replication.ts";
+import { holdMs, type Term } from "../../replication/term.ts";
+import type { Scheduler } from "../scheduler.ts";
+import type { Executor } from "./executor.ts";
 
 /**
  * How long a reply waits for the replicas that its call does not need. A partition may follow the call at once, and a

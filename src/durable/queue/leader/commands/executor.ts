@@ -3,12 +3,12 @@
  * leader has the changes also has the results, and a command that is sent again runs only once.
  */
 
-import { itemBytes, pack, unpack } from "../../protocol/batch.js";
-import { type Command, type CommandName, type CommandResult, type Handlers, lanes } from "../../protocol/commands.js";
-import type { Answer, Request } from "../../protocol/messages.js";
-import type { Log } from "../../replication/log.js";
-import type { Term } from "../../replication/term.js";
-import { mayBeForgotten, tooLate } from "./late-resends.js";
+import { itemBytes, pack, unpack } from "../../protocol/batch.ts";
+import { type Command, type CommandName, type CommandResult, type Handlers, lanes } from "../../protocol/commands.ts";
+import type { Answer, Request } from "../../protocol/messages.ts";
+import type { Log } from "../../replication/log.ts";
+import type { Term } from "../../replication/term.ts";
+import { mayBeForgotten, tooLate } from "./late-resends.ts";
 
 /** The results of a batch's first commands. */
 export interface BatchResults extends Pick<Answer<"commands">, "results" | "records"> {

@@ -5,15 +5,15 @@
  * A schedule keeps advancing during an export, and is useless without the run that it names. So that run also follows
  * the schedule in the same page, which shows both at the same moment.
  */
-import { firstReaching } from "../../../../protocol/core/collections/binary-search.js";
-import { logPrefix } from "../../model/attributes.js";
-import { scheduleIn, splitName } from "../../model/export-items.js";
-import type { StoredJob } from "../../model/job-index.js";
-import type { MissingJobs } from "../../model/missing-jobs.js";
-import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../../model/records.js";
-import { currentRecordOf } from "../../model/views.js";
-import type { ExportCursor, ResultOf } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
+import { firstReaching } from "../../../../protocol/core/collections/binary-search.ts";
+import { logPrefix } from "../../model/attributes.ts";
+import { scheduleIn, splitName } from "../../model/export-items.ts";
+import type { StoredJob } from "../../model/job-index.ts";
+import type { MissingJobs } from "../../model/missing-jobs.ts";
+import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../../model/records.ts";
+import { currentRecordOf } from "../../model/views.ts";
+import type { ExportCursor, ResultOf } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
 
 /** The listing keeps deleted jobs from being garbage-collected, so it is dropped after this time without a request. */
 const unusedMs = 60_000;

@@ -1,8 +1,8 @@
 /** Counts finished jobs per minute. The list of minutes is long, so it is a second entry that changes once a minute. */
 
-import type { Entries } from "../../model/entries.js";
-import type { History } from "../../protocol/commands.js";
-import type { JobWriter } from "../job-writer.js";
+import type { Entries } from "../../model/entries.ts";
+import type { History } from "../../protocol/commands.ts";
+import type { JobWriter } from "../job-writer.ts";
 
 const minuteMs = 60_000;
 

@@ -1,9 +1,9 @@
 /** The state that a job gets when it is imported. Its versions begin again, and no worker of the new queue runs it. */
 
-import type { WholeJob } from "../../model/export-items.js";
-import type { StateRecord } from "../../model/records.js";
-import { workerOf } from "../../model/transitions.js";
-import { termAfter, versionAfter } from "../../model/versions.js";
+import type { WholeJob } from "../../model/export-items.ts";
+import type { StateRecord } from "../../model/records.ts";
+import { workerOf } from "../../model/transitions.ts";
+import { termAfter, versionAfter } from "../../model/versions.ts";
 
 /** Whether a job still waits for its first attempt. */
 export function isUnstarted(state: StateRecord | undefined): boolean {

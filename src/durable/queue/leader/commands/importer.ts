@@ -3,12 +3,12 @@
  * is sent again adds nothing.
  */
 
-import { firstReaching } from "../../../../protocol/core/collections/binary-search.js";
-import { logPrefix } from "../../model/attributes.js";
-import { scheduleIn, splitName, type WholeJob } from "../../model/export-items.js";
-import { footprintOf, footprintOfText } from "../../model/footprint.js";
-import type { StoredJob } from "../../model/job-index.js";
-import { stateOf } from "../../model/job-life-cycle.js";
+import { firstReaching } from "../../../../protocol/core/collections/binary-search.ts";
+import { logPrefix } from "../../model/attributes.ts";
+import { scheduleIn, splitName, type WholeJob } from "../../model/export-items.ts";
+import { footprintOf, footprintOfText } from "../../model/footprint.ts";
+import type { StoredJob } from "../../model/job-index.ts";
+import { stateOf } from "../../model/job-life-cycle.ts";
 import {
   type AttributeRecord,
   type EntryRecord,
@@ -18,12 +18,12 @@ import {
   recordBytes,
   runKeyOf,
   scheduleOf,
-} from "../../model/records.js";
-import type { ScheduleEntry } from "../../model/schedule-entry.js";
-import { done } from "../../model/transitions.js";
-import { emptyImportCounts, type ImportCounts, type ResultOf } from "../../protocol/commands.js";
-import type { LeaderParts } from "../leader-parts.js";
-import { isUnstarted, stateOnImport } from "./imported-state.js";
+} from "../../model/records.ts";
+import type { ScheduleEntry } from "../../model/schedule-entry.ts";
+import { done } from "../../model/transitions.ts";
+import { emptyImportCounts, type ImportCounts, type ResultOf } from "../../protocol/commands.ts";
+import type { LeaderParts } from "../leader-parts.ts";
+import { isUnstarted, stateOnImport } from "./imported-state.ts";
 
 /** What the import has done with a record. Undefined if the record is not counted. */
 type Verdict = keyof ImportCounts | "full" | undefined;

@@ -1,8 +1,8 @@
 /** The commands that add and change jobs. */
 
-import { attributeBytes, cutLogLine, logFloor, logMaxBytes, logPrefix } from "../../model/attributes.js";
-import { footprintOfText } from "../../model/footprint.js";
-import { priorityOf, type StoredJob } from "../../model/job-index.js";
+import { attributeBytes, cutLogLine, logFloor, logMaxBytes, logPrefix } from "../../model/attributes.ts";
+import { footprintOfText } from "../../model/footprint.ts";
+import { priorityOf, type StoredJob } from "../../model/job-index.ts";
 import {
   type AttributeRecord,
   failureOf,
@@ -11,13 +11,13 @@ import {
   nameOf,
   type QueueRecord,
   settingsOf,
-} from "../../model/records.js";
-import { amended, done, extensionOf, isClaimed, keptDelayed, requeued, retried } from "../../model/transitions.js";
-import { whyViewTooLarge } from "../../model/views.js";
-import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js";
-import { failureDeletions, forgetFailure } from "../last-failure.js";
-import type { LeaderParts } from "../leader-parts.js";
-import { nameBytes, visit } from "./selections.js";
+} from "../../model/records.ts";
+import { amended, done, extensionOf, isClaimed, keptDelayed, requeued, retried } from "../../model/transitions.ts";
+import { whyViewTooLarge } from "../../model/views.ts";
+import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.ts";
+import { failureDeletions, forgetFailure } from "../last-failure.ts";
+import type { LeaderParts } from "../leader-parts.ts";
+import { nameBytes, visit } from "./selections.ts";
 
 /** One job's log may take at most this share of `maxBytes`, which matters in small queues. */
 const logShare = 0.25;

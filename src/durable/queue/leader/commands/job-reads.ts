@@ -1,14 +1,14 @@
 /** The commands that read jobs. */
 
-import { compareFailures, priorityOf, type StoredJob } from "../../model/job-index.js";
-import { sourceOf, takePage } from "../../model/pages.js";
-import { nameOf, type QueueRecord, recordBytes, type StateRecord } from "../../model/records.js";
-import { currentRecordOf, viewRecordsOf } from "../../model/views.js";
-import { itemBytes } from "../../protocol/batch.js";
-import type { Handlers, Range, ResultOf } from "../../protocol/commands.js";
-import type { JobListState } from "../../types.js";
-import type { LeaderParts } from "../leader-parts.js";
-import { countOf, nameBytes, sliceOf, visit } from "./selections.js";
+import { compareFailures, priorityOf, type StoredJob } from "../../model/job-index.ts";
+import { sourceOf, takePage } from "../../model/pages.ts";
+import { nameOf, type QueueRecord, recordBytes, type StateRecord } from "../../model/records.ts";
+import { currentRecordOf, viewRecordsOf } from "../../model/views.ts";
+import { itemBytes } from "../../protocol/batch.ts";
+import type { Handlers, Range, ResultOf } from "../../protocol/commands.ts";
+import type { JobListState } from "../../types.ts";
+import type { LeaderParts } from "../leader-parts.ts";
+import { countOf, nameBytes, sliceOf, visit } from "./selections.ts";
 
 /** The handlers of the commands that read jobs, bound to one leader's parts. */
 export function jobReads({

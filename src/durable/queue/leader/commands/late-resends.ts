@@ -3,9 +3,9 @@
  * partition. A resend from a forgotten sender would look like a new call, and take effect twice. So a sender says how
  * long it has been trying, and the leader does not run the command if it has forgotten anything from that time.
  */
-import { resendMaxMs } from "../../model/call-results.js";
-import type { Command, CommandName, CommandResult } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
+import { resendMaxMs } from "../../model/call-results.ts";
+import type { Command, CommandName, CommandResult } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
 
 /** Allows for the time that the request has taken, and for differences between the replicas' clocks. */
 const marginMs = resendMaxMs / 2;

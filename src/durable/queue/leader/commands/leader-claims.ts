@@ -5,10 +5,10 @@
  * which fences a late result, and a lease, which frees a job that a running process has abandoned.
  */
 
-import { lruSet } from "../../../../protocol/core/collections/lru.js";
-import { noFootprint } from "../../model/footprint.js";
-import { priorityOf, type StoredJob } from "../../model/job-index.js";
-import { stateOf } from "../../model/job-life-cycle.js";
+import { lruSet } from "../../../../protocol/core/collections/lru.ts";
+import { noFootprint } from "../../model/footprint.ts";
+import { priorityOf, type StoredJob } from "../../model/job-index.ts";
+import { stateOf } from "../../model/job-life-cycle.ts";
 import {
   type AttributeRecord,
   errorCharactersMax,
@@ -17,7 +17,7 @@ import {
   type StateExtension,
   type StateRecord,
   scheduleOf,
-} from "../../model/records.js";
+} from "../../model/records.ts";
 import {
   adopted,
   completed,
@@ -29,19 +29,19 @@ import {
   started,
   versionOf,
   workerOf,
-} from "../../model/transitions.js";
-import { truncate } from "../../model/truncate.js";
-import { viewRecordsOf, whyViewTooLarge } from "../../model/views.js";
-import { itemBytes } from "../../protocol/batch.js";
-import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../../protocol/commands.js";
-import type { Capacity } from "../capacity.js";
-import type { JobWriter } from "../job-writer.js";
-import { failureDeletions } from "../last-failure.js";
-import type { Limits } from "../limits.js";
-import type { Retainer } from "../retention.js";
-import type { Scheduler } from "../scheduler.js";
-import { countInHistory } from "./finish-counts.js";
-import { nameBytes } from "./selections.js";
+} from "../../model/transitions.ts";
+import { truncate } from "../../model/truncate.ts";
+import { viewRecordsOf, whyViewTooLarge } from "../../model/views.ts";
+import { itemBytes } from "../../protocol/batch.ts";
+import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../../protocol/commands.ts";
+import type { Capacity } from "../capacity.ts";
+import type { JobWriter } from "../job-writer.ts";
+import { failureDeletions } from "../last-failure.ts";
+import type { Limits } from "../limits.ts";
+import type { Retainer } from "../retention.ts";
+import type { Scheduler } from "../scheduler.ts";
+import { countInHistory } from "./finish-counts.ts";
+import { nameBytes } from "./selections.ts";
 
 const refusedTokensMax = 10_000;
 

@@ -1,15 +1,15 @@
 /** The commands about the queue as a whole: its settings, schedules, deduplication keys and events. */
 
-import { type EntryKind, erasedLabel, isDatabaseLabel } from "../../model/entries.js";
-import { sourceOf, takePage } from "../../model/pages.js";
-import type { EventRecord, JobRecord } from "../../model/records.js";
-import { nameOf, recordBytes } from "../../model/records.js";
-import { jobListStates } from "../../options.js";
-import type { Handlers } from "../../protocol/commands.js";
-import { firstKey } from "../keys/key-commands.js";
-import type { LeaderParts } from "../leader-parts.js";
-import { historyOf } from "./finish-counts.js";
-import { sliceOf, visitsMax } from "./selections.js";
+import { type EntryKind, erasedLabel, isDatabaseLabel } from "../../model/entries.ts";
+import { sourceOf, takePage } from "../../model/pages.ts";
+import type { EventRecord, JobRecord } from "../../model/records.ts";
+import { nameOf, recordBytes } from "../../model/records.ts";
+import { jobListStates } from "../../options.ts";
+import type { Handlers } from "../../protocol/commands.ts";
+import { firstKey } from "../keys/key-commands.ts";
+import type { LeaderParts } from "../leader-parts.ts";
+import { historyOf } from "./finish-counts.ts";
+import { sliceOf, visitsMax } from "./selections.ts";
 
 type Names =
   | "pause"

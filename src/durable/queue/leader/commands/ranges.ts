@@ -4,10 +4,10 @@
  * caller begins again.
  */
 
-import type { Range, RangePage } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
-import { BetweenPages } from "./between-pages.js";
-import { visitsMax } from "./selections.js";
+import type { Range, RangePage } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
+import { BetweenPages } from "./between-pages.ts";
+import { visitsMax } from "./selections.ts";
 
 /** A list that a {@link Range} refers to. */
 export interface Indexed<Item> {

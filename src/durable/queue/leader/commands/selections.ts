@@ -1,9 +1,9 @@
 /** Finds the jobs of a {@link Selection} in the index, by position or by cursor, without visiting the others. */
-import { compareStarts, dueAtOf, type JobIndex, priorityOf, rankOf, type StoredJob } from "../../model/job-index.js";
-import { SortedList } from "../../model/sorted-list.js";
-import type { Cursor, Selection } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
-import type { JobListState } from "../../types.js";
+import { compareStarts, dueAtOf, type JobIndex, priorityOf, rankOf, type StoredJob } from "../../model/job-index.ts";
+import { SortedList } from "../../model/sorted-list.ts";
+import type { Cursor, Selection } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
+import type { JobListState } from "../../types.ts";
 
 type Position = Cursor["position"];
 

@@ -5,12 +5,12 @@
  * the result even if retention or a full queue deletes the job at once.
  */
 
-import { repeatDelayMs } from "../../group/condition.js";
-import { endingOf, hasEnded } from "../../model/job-ending.js";
-import type { StoredJob } from "../../model/job-index.js";
-import { idOf, isOfBullmq, keepResultMsOf, keyOf, type QueueRecord, recordBytes } from "../../model/records.js";
-import { type Handlers, watchRenewalMs } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
+import { repeatDelayMs } from "../../group/condition.ts";
+import { endingOf, hasEnded } from "../../model/job-ending.ts";
+import type { StoredJob } from "../../model/job-index.ts";
+import { idOf, isOfBullmq, keepResultMsOf, keyOf, type QueueRecord, recordBytes } from "../../model/records.ts";
+import { type Handlers, watchRenewalMs } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
 
 /** A process that has missed this many renewals has no callers left, or is gone. */
 const renewalsMissedMax = 3;

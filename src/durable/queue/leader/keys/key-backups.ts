@@ -5,16 +5,16 @@
  * keeps that view for the later pages, which no other leader can continue.
  */
 
-import { firstReaching } from "../../../../protocol/core/collections/binary-search.js";
-import { budgetBytesOf } from "../../model/key-index.js";
-import { lockPrefix, type ValueRecord } from "../../model/key-records.js";
-import type { MissingJobs } from "../../model/missing-jobs.js";
-import { recordBytes } from "../../model/records.js";
-import type { ArgsOf, KeyImportCounts, ResultOf } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
-import type { Capacity } from "../capacity.js";
-import { firstKey } from "./key-commands.js";
-import type { KeyWriter } from "./key-writer.js";
+import { firstReaching } from "../../../../protocol/core/collections/binary-search.ts";
+import { budgetBytesOf } from "../../model/key-index.ts";
+import { lockPrefix, type ValueRecord } from "../../model/key-records.ts";
+import type { MissingJobs } from "../../model/missing-jobs.ts";
+import { recordBytes } from "../../model/records.ts";
+import type { ArgsOf, KeyImportCounts, ResultOf } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
+import type { Capacity } from "../capacity.ts";
+import { firstKey } from "./key-commands.ts";
+import type { KeyWriter } from "./key-writer.ts";
 
 /** A view keeps replaced values in memory, so few are kept, and none for long without a request. */
 const viewsMax = 4;

@@ -1,12 +1,12 @@
 /** The commands for the keys of a store. */
 
-import { budgetBytesOf } from "../../model/key-index.js";
-import { lockPrefix, type ValueRecord } from "../../model/key-records.js";
-import { recordBytes } from "../../model/records.js";
-import type { CommandResult, Handlers, KeyCommandName } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
-import type { Capacity } from "../capacity.js";
-import type { KeyWriter } from "./key-writer.js";
+import { budgetBytesOf } from "../../model/key-index.ts";
+import { lockPrefix, type ValueRecord } from "../../model/key-records.ts";
+import { recordBytes } from "../../model/records.ts";
+import type { CommandResult, Handlers, KeyCommandName } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
+import type { Capacity } from "../capacity.ts";
+import type { KeyWriter } from "./key-writer.ts";
 
 /** The lowest key that an application can have. Locks sort before it. */
 export const firstKey: string = String.fromCharCode(lockPrefix.charCodeAt(0) + 1);

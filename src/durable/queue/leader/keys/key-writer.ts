@@ -1,7 +1,7 @@
 /** Gives a store's writes their versions, and deletes the keys that expire. */
 
-import type { ValueRecord } from "../../model/key-records.js";
-import type { Term } from "../../replication/term.js";
+import type { ValueRecord } from "../../model/key-records.ts";
+import type { Term } from "../../replication/term.ts";
 
 /**
  * A version is at least the time in microseconds. So versions keep rising even where no floor has survived, as after a

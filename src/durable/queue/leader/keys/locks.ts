@@ -8,11 +8,11 @@
  * Specification: docs/internals/protocol/stores.md, "Locks".
  */
 
-import { type LockValue, lockPrefix, type ValueRecord } from "../../model/key-records.js";
-import { type Handlers, type LockCommandName, lockPollMs } from "../../protocol/commands.js";
-import type { Term } from "../../replication/term.js";
-import { firstKey } from "./key-commands.js";
-import type { KeyWriter } from "./key-writer.js";
+import { type LockValue, lockPrefix, type ValueRecord } from "../../model/key-records.ts";
+import { type Handlers, type LockCommandName, lockPollMs } from "../../protocol/commands.ts";
+import type { Term } from "../../replication/term.ts";
+import { firstKey } from "./key-commands.ts";
+import type { KeyWriter } from "./key-writer.ts";
 
 /** A full store must not stop elections, so locks have this limit instead of the store's budget. */
 const locksMax = 50_000;

@@ -1,7 +1,7 @@
 /** A move's access to a queue on Hearsay, whose backend has methods for it. */
 import type { IQueueBackend } from "bullmq";
-import type { MoveReads } from "../../reading.js";
-import { defaultLockMs, type Storage, unknownStorage } from "./storage.js";
+import type { MoveReads } from "../../reading.ts";
+import { defaultLockMs, type Storage, unknownStorage } from "./storage.ts";
 
 /**
  * A backlog that does not fit fills only this share of the capacity. The application that starts after the move needs

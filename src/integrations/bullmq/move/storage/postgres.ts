@@ -1,6 +1,6 @@
 /** A move's direct access to the tables of BullMQ's PostgreSQL backend. */
 import type { JobsOptions, PostgresQueueBackend } from "bullmq";
-import { type Storage, unknownStorage } from "./storage.js";
+import { type Storage, unknownStorage } from "./storage.ts";
 
 /** The storage of a queue on PostgreSQL. */
 export function postgresStorage(backend: PostgresQueueBackend, queue: string): Storage {

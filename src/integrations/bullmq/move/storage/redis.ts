@@ -1,6 +1,6 @@
 /** A move's direct access to the keys of BullMQ's Redis backend. */
 import type { JobsOptions, RedisQueueBackend } from "bullmq";
-import { type Storage, unknownStorage } from "./storage.js";
+import { type Storage, unknownStorage } from "./storage.ts";
 
 /** The low 12 bits of a score in Redis order the jobs within a millisecond. */
 const scoresPerMs = 0x1000;

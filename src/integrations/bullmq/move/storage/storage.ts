@@ -1,6 +1,6 @@
 /** What a move needs beyond BullMQ's interface for backends, and therefore does differently on each of them. */
 import type { JobJson } from "bullmq";
-import type { NewJob } from "../../translate.js";
+import type { NewJob } from "../../translate.ts";
 
 /** A job as the target gets it. */
 export type Copy = JobJson & NewJob;

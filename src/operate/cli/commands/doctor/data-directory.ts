@@ -1,18 +1,18 @@
 /** The data directory of the service that `hearsay doctor` examines. */
 
-import { servicesText } from "../../../../durable/queue-admin/voters.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.js";
-import { readProfile } from "../../../../peer/storage/data-directory/profile.js";
-import { environment } from "../../../../runtime/environment.js";
-import { failureOf } from "../../failure.js";
-import { readContacts } from "../../options/contacts.js";
-import { directoryContacts } from "../../options/directory-contacts.js";
-import { checkFiles } from "./files.js";
-import type { Findings } from "./findings.js";
-import type { DoctorOptions } from "./service.js";
-import { checkSockets } from "./sockets.js";
-import { checkVolume } from "./volume.js";
+import { servicesText } from "../../../../durable/queue-admin/voters.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.ts";
+import { readProfile } from "../../../../peer/storage/data-directory/profile.ts";
+import { environment } from "../../../../runtime/environment.ts";
+import { failureOf } from "../../failure.ts";
+import { readContacts } from "../../options/contacts.ts";
+import { directoryContacts } from "../../options/directory-contacts.ts";
+import { checkFiles } from "./files.ts";
+import type { Findings } from "./findings.ts";
+import type { DoctorOptions } from "./service.ts";
+import { checkSockets } from "./sockets.ts";
+import { checkVolume } from "./volume.ts";
 
 /**
  * Checks the data directory, if the service has one.

@@ -1,6 +1,6 @@
 /** Parses an env file as `node --env-file` does, and finds the lines that Node.js does not read as they are written. */
 import { parseEnv } from "node:util";
-import { decoderFor, decodeText } from "../../../../peer/net/platform/text-file.js";
+import { decoderFor, decodeText } from "../../../../peer/net/platform/text-file.ts";
 
 /** A mistake in a file, and its fix. */
 type Mistake = readonly [reason: string, remedy: string];

@@ -1,7 +1,7 @@
 /** Finds the replicated queues that have too few voters to survive the loss of one. */
-import type { QueueStatus } from "../../../../durable/queue/index.js";
-import { titleOf } from "../../../../durable/queue/internal.js";
-import type { Findings } from "./findings.js";
+import type { QueueStatus } from "../../../../durable/queue/index.ts";
+import { titleOf } from "../../../../durable/queue/internal.ts";
+import type { Findings } from "./findings.ts";
 
 /** Such queues work, and lose nothing, so this is only a warning, and one for all queues. */
 export function reportFewVoters(statuses: readonly QueueStatus[], findings: Findings): void {

@@ -18,13 +18,13 @@ import {
   titleOf,
   type VoterList,
   whyForeign,
-} from "../../../../durable/queue/internal.js";
-import { addressesOf } from "../../../../durable/queue-admin/voters.js";
-import { readProfile } from "../../../../peer/storage/data-directory/profile.js";
-import { fileTrouble } from "../../../../peer/storage/file-trouble.js";
-import { damagedCopiesOf, siblingsOf, targetOf } from "../../../../peer/storage/whole-file.js";
-import type { Findings } from "./findings.js";
-import { reportGap } from "./gaps.js";
+} from "../../../../durable/queue/internal.ts";
+import { addressesOf } from "../../../../durable/queue-admin/voters.ts";
+import { readProfile } from "../../../../peer/storage/data-directory/profile.ts";
+import { fileTrouble } from "../../../../peer/storage/file-trouble.ts";
+import { damagedCopiesOf, siblingsOf, targetOf } from "../../../../peer/storage/whole-file.ts";
+import type { Findings } from "./findings.ts";
+import { reportGap } from "./gaps.ts";
 
 const gapRecords = new Set(["clear", "horizon", "replicaCount", "vote", "voters"]);
 /** A copy that was emptied is whole again once it has one of these. */

@@ -1,7 +1,7 @@
 /** What `hearsay doctor` finds, and how it prints that. */
 import pc from "picocolors";
-import { counted, printable } from "../../../../peer/observe/format.js";
-import { type Output, type OutputOptions, wantsColor } from "../../terminal/output.js";
+import { counted, printable } from "../../../../peer/observe/format.ts";
+import { type Output, type OutputOptions, wantsColor } from "../../terminal/output.ts";
 
 /** The subjects of findings, in the order of the output. */
 export type Check =

@@ -1,10 +1,10 @@
 /** Finds queues that may lack jobs because their other replicas are out of reach. */
 
-import { type MissingJobs, Transfer, withVisitor } from "../../../../durable/queue/internal.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { gapRemedy, gapText } from "../queue/gap-text.js";
-import type { Findings } from "./findings.js";
+import { type MissingJobs, Transfer, withVisitor } from "../../../../durable/queue/internal.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { gapRemedy, gapText } from "../queue/gap-text.ts";
+import type { Findings } from "./findings.ts";
 
 /**
  * Asks a queue's leader whether it may lack jobs. Undefined if not, or if the leader is silent, which is reported

@@ -1,10 +1,10 @@
 /** Finds live processes that share an identity, for `hearsay doctor`. */
-import { type Address, splitAddress } from "../../../../protocol/core/model/address.js";
-import type { Contact, PeerId } from "../../../../protocol/core/model/identity.js";
-import type { Findings } from "./findings.js";
-import { isLocalAddress } from "./members.js";
-import { type Answer, reach } from "./reach.js";
-import type { Service } from "./service.js";
+import { type Address, splitAddress } from "../../../../protocol/core/model/address.ts";
+import type { Contact, PeerId } from "../../../../protocol/core/model/identity.ts";
+import type { Findings } from "./findings.ts";
+import { isLocalAddress } from "./members.ts";
+import { type Answer, reach } from "./reach.ts";
+import type { Service } from "./service.ts";
 
 /** Maximum number of ids to check, and of addresses to dial for each. */
 const dialedMax = 8;

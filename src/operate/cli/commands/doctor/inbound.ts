@@ -1,15 +1,15 @@
 /** Finds out for `hearsay doctor` whether other machines can dial the service, and why not. */
 
-import { knownInterfaces } from "../../../../peer/net/addresses/interfaces.js";
-import { askToDial, resolveName } from "../../../../peer/net/diagnostics/address-probe.js";
-import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../../protocol/core/model/address.js";
-import type { DialOutcome } from "../../../../protocol/core/model/message.js";
-import { isUndialable } from "../../../../protocol/core/model/reserved-tags.js";
-import { reachableAddress } from "../../../../runtime/environment.js";
-import type { Fault, Findings } from "./findings.js";
-import { viewOf } from "./members.js";
-import { type Answer, isAbsent, lookupFault, reach } from "./reach.js";
-import type { Service } from "./service.js";
+import { knownInterfaces } from "../../../../peer/net/addresses/interfaces.ts";
+import { askToDial, resolveName } from "../../../../peer/net/diagnostics/address-probe.ts";
+import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../../protocol/core/model/address.ts";
+import type { DialOutcome } from "../../../../protocol/core/model/message.ts";
+import { isUndialable } from "../../../../protocol/core/model/reserved-tags.ts";
+import { reachableAddress } from "../../../../runtime/environment.ts";
+import type { Fault, Findings } from "./findings.ts";
+import { viewOf } from "./members.ts";
+import { type Answer, isAbsent, lookupFault, reach } from "./reach.ts";
+import type { Service } from "./service.ts";
 
 /** The IP or name that the service advertises, if that is known without a link. */
 export function advertisedHost(running: readonly Answer[], { advertise }: Service): string | undefined {

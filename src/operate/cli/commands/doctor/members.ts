@@ -1,15 +1,15 @@
 /** Checks the other peers for `hearsay doctor`: whether they are at their addresses, and whether they are one network. */
 
-import { isLocalIp } from "../../../../peer/net/addresses/socket-address.js";
-import { queryDirectory } from "../../../../peer/net/diagnostics/directory-query.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { type Address, isLoopback, splitAddress } from "../../../../protocol/core/model/address.js";
-import type { PeerId } from "../../../../protocol/core/model/identity.js";
-import { type DirectoryEntry, seedCapability } from "../../../../protocol/core/model/message.js";
-import { isObserver, isUndialable } from "../../../../protocol/core/model/reserved-tags.js";
-import type { Fault, Findings } from "./findings.js";
-import { type Answer, isAbsent, reach } from "./reach.js";
-import type { Service } from "./service.js";
+import { isLocalIp } from "../../../../peer/net/addresses/socket-address.ts";
+import { queryDirectory } from "../../../../peer/net/diagnostics/directory-query.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { type Address, isLoopback, splitAddress } from "../../../../protocol/core/model/address.ts";
+import type { PeerId } from "../../../../protocol/core/model/identity.ts";
+import { type DirectoryEntry, seedCapability } from "../../../../protocol/core/model/message.ts";
+import { isObserver, isUndialable } from "../../../../protocol/core/model/reserved-tags.ts";
+import type { Fault, Findings } from "./findings.ts";
+import { type Answer, isAbsent, reach } from "./reach.ts";
+import type { Service } from "./service.ts";
 
 /** A peer or seed that has answered, with the living peers in its member list. A peer lists itself too. */
 export interface View extends Answer {

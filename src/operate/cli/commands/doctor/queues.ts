@@ -1,16 +1,16 @@
 /** Checks the queues and stores of the network for `hearsay doctor`. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { QueueListing, QueueStatus } from "../../../../durable/queue/index.js";
-import { contentOf, listQueuesAndStoresWithin, titleOf } from "../../../../durable/queue/internal.js";
-import { confirmationMs, surveyedTroubles, surveyQueue } from "../../../../durable/queue-admin/survey.js";
-import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { countedQueues } from "../queue/counted-queues.js";
-import { reportFewVoters } from "./few-voters.js";
-import type { Findings } from "./findings.js";
-import { gapAtLeader, reportGap } from "./gaps.js";
-import { reportZoneMajorities } from "./zones.js";
+import type { QueueListing, QueueStatus } from "../../../../durable/queue/index.ts";
+import { contentOf, listQueuesAndStoresWithin, titleOf } from "../../../../durable/queue/internal.ts";
+import { confirmationMs, surveyedTroubles, surveyQueue } from "../../../../durable/queue-admin/survey.ts";
+import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { countedQueues } from "../queue/counted-queues.ts";
+import { reportFewVoters } from "./few-voters.ts";
+import type { Findings } from "./findings.ts";
+import { gapAtLeader, reportGap } from "./gaps.ts";
+import { reportZoneMajorities } from "./zones.ts";
 
 /**
  * Reports the queues and stores that need an operator. A network without any gets no finding.

@@ -1,13 +1,13 @@
 /** Dials an address for `hearsay doctor`, and explains why no peer or seed of the service's network answers there. */
 
-import { upgradeStep } from "../../../../peer/net/connections/outdated-peers.js";
-import { type Probed, probeAddress, resolveName } from "../../../../peer/net/diagnostics/address-probe.js";
-import { oneSecretAdvice } from "../../../../peer/net/security/security.js";
-import { type Address, isIPv4, joinAddress, splitAddress } from "../../../../protocol/core/model/address.js";
-import type { Hello } from "../../../../protocol/core/model/message.js";
-import { secretDigits } from "../../../../protocol/core/model/record.js";
-import type { Fault } from "./findings.js";
-import type { Service } from "./service.js";
+import { upgradeStep } from "../../../../peer/net/connections/outdated-peers.ts";
+import { type Probed, probeAddress, resolveName } from "../../../../peer/net/diagnostics/address-probe.ts";
+import { oneSecretAdvice } from "../../../../peer/net/security/security.ts";
+import { type Address, isIPv4, joinAddress, splitAddress } from "../../../../protocol/core/model/address.ts";
+import type { Hello } from "../../../../protocol/core/model/message.ts";
+import { secretDigits } from "../../../../protocol/core/model/record.ts";
+import type { Fault } from "./findings.ts";
+import type { Service } from "./service.ts";
 
 /** The handshake of a peer or seed that belongs to the service's network. */
 export interface Answer {

@@ -1,15 +1,15 @@
 /** Compares the versions and clocks of other peers with this machine's, for `hearsay doctor`. */
 
 import ms from "ms";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { upgradeStep } from "../../../../peer/net/connections/outdated-peers.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { type PeerReport, type ReportRequest, reportTopic } from "../../../../peer/observe/peer-report.js";
-import { version } from "../../../../peer/observe/version.js";
-import { parseAddress } from "../../../../protocol/core/model/address.js";
-import type { Contact } from "../../../../protocol/core/model/identity.js";
-import type { PeerState } from "../../../../protocol/core/model/record.js";
-import type { Findings } from "./findings.js";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { upgradeStep } from "../../../../peer/net/connections/outdated-peers.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { type PeerReport, type ReportRequest, reportTopic } from "../../../../peer/observe/peer-report.ts";
+import { version } from "../../../../peer/observe/version.ts";
+import { parseAddress } from "../../../../protocol/core/model/address.ts";
+import type { Contact } from "../../../../protocol/core/model/identity.ts";
+import type { PeerState } from "../../../../protocol/core/model/record.ts";
+import type { Findings } from "./findings.ts";
 
 /** The parts of one peer's report that are compared with this machine. */
 interface Sample {

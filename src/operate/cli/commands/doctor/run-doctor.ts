@@ -5,27 +5,27 @@
  * own identity and port. It joins through a single peer, because a peer with links into two networks would merge them.
  */
 
-import { HearsayError } from "../../../../peer/api/errors.js";
-import { directoryOf } from "../../../../protocol/core/links/hello.js";
-import { type Address, splitAddress } from "../../../../protocol/core/model/address.js";
-import type { Contact } from "../../../../protocol/core/model/identity.js";
-import { given } from "../../../../runtime/option-checks.js";
-import { type StartedPeer, startPeer } from "../../../../runtime/start/start-peer.js";
-import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import { secretOf } from "../../options/security.js";
-import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { checkDirectory, examinedServices } from "./data-directory.js";
-import { Findings } from "./findings.js";
-import { checkIdentities } from "./identities.js";
-import { advertisedHost, checkAdvertised, checkInbound } from "./inbound.js";
-import { checkMembers, isLocalAddress, isSeed } from "./members.js";
-import { checkQueues } from "./queues.js";
-import { type Answer, isAbsent, reach } from "./reach.js";
-import { checkReports, skipReports } from "./reports.js";
-import { checkJoined, findRunning } from "./running.js";
-import { type DoctorOptions, examineSettings, type Service } from "./service.js";
-import { checkVariables, useEnvFile } from "./variables.js";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import { directoryOf } from "../../../../protocol/core/links/hello.ts";
+import { type Address, splitAddress } from "../../../../protocol/core/model/address.ts";
+import type { Contact } from "../../../../protocol/core/model/identity.ts";
+import { given } from "../../../../runtime/option-checks.ts";
+import { type StartedPeer, startPeer } from "../../../../runtime/start/start-peer.ts";
+import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
+import { secretOf } from "../../options/security.ts";
+import { takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { checkDirectory, examinedServices } from "./data-directory.ts";
+import { Findings } from "./findings.ts";
+import { checkIdentities } from "./identities.ts";
+import { advertisedHost, checkAdvertised, checkInbound } from "./inbound.ts";
+import { checkMembers, isLocalAddress, isSeed } from "./members.ts";
+import { checkQueues } from "./queues.ts";
+import { type Answer, isAbsent, reach } from "./reach.ts";
+import { checkReports, skipReports } from "./reports.ts";
+import { checkJoined, findRunning } from "./running.ts";
+import { type DoctorOptions, examineSettings, type Service } from "./service.ts";
+import { checkVariables, useEnvFile } from "./variables.ts";
 
 /** Examines the service. Resolves with the exit code, which is 1 if there is a problem. */
 export async function runDoctor(options: DoctorOptions): Promise<number> {

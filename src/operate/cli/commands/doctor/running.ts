@@ -1,9 +1,9 @@
 /** Looks at the service's own ports for `hearsay doctor`: whether it runs there, and whether it has joined. */
-import { joinAddress, splitAddress } from "../../../../protocol/core/model/address.js";
-import type { Fault, Findings } from "./findings.js";
-import { isAlone, isSeed, type View, viewOf } from "./members.js";
-import { type Answer, reach } from "./reach.js";
-import type { Service } from "./service.js";
+import { joinAddress, splitAddress } from "../../../../protocol/core/model/address.ts";
+import type { Fault, Findings } from "./findings.ts";
+import { isAlone, isSeed, type View, viewOf } from "./members.ts";
+import { type Answer, reach } from "./reach.ts";
+import type { Service } from "./service.ts";
 
 /** Maximum number of ports to dial in a range. Processes take the lowest free ones. */
 const portsMax = 16;

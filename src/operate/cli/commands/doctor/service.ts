@@ -2,22 +2,22 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import ms from "ms";
-import { isLocalIp } from "../../../../peer/net/addresses/socket-address.js";
-import { resolveName } from "../../../../peer/net/diagnostics/address-probe.js";
-import { ExposedError } from "../../../../peer/net/errors.js";
-import { checkExposure, isConfined } from "../../../../peer/net/security/exposure.js";
-import { createIdentity } from "../../../../peer/net/security/keys.js";
-import type { Security } from "../../../../peer/net/security/security.js";
-import { loadIdentity } from "../../../../peer/storage/identity-file.js";
-import { isWildcard, joinAddress } from "../../../../protocol/core/model/address.js";
-import type { PeerId } from "../../../../protocol/core/model/identity.js";
-import { environment, listenPlace, reachableAddress } from "../../../../runtime/environment.js";
-import { nativeSecurity } from "../../../../runtime/native-security.js";
-import { failureOf } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Contacts, impliedConfig, readContacts } from "../../options/contacts.js";
-import { secretOf } from "../../options/security.js";
-import type { Findings } from "./findings.js";
+import { isLocalIp } from "../../../../peer/net/addresses/socket-address.ts";
+import { resolveName } from "../../../../peer/net/diagnostics/address-probe.ts";
+import { ExposedError } from "../../../../peer/net/errors.ts";
+import { checkExposure, isConfined } from "../../../../peer/net/security/exposure.ts";
+import { createIdentity } from "../../../../peer/net/security/keys.ts";
+import type { Security } from "../../../../peer/net/security/security.ts";
+import { loadIdentity } from "../../../../peer/storage/identity-file.ts";
+import { isWildcard, joinAddress } from "../../../../protocol/core/model/address.ts";
+import type { PeerId } from "../../../../protocol/core/model/identity.ts";
+import { environment, listenPlace, reachableAddress } from "../../../../runtime/environment.ts";
+import { nativeSecurity } from "../../../../runtime/native-security.ts";
+import { failureOf } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Contacts, impliedConfig, readContacts } from "../../options/contacts.ts";
+import { secretOf } from "../../options/security.ts";
+import type { Findings } from "./findings.ts";
 
 /** The options of `hearsay doctor`. `port`, `host`, `advertise` and `identity` are those of the service. */
 export interface DoctorOptions extends ObserverOptions {

@@ -2,10 +2,10 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { layoutOf, removeIfPossible } from "../../../../peer/storage/data-directory/layout.js";
-import { ProcessSocket, socketNameOf } from "../../../../peer/storage/data-directory/sockets.js";
-import { UnfitFolderError, unfitRemedy } from "../../../../peer/storage/data-directory/unfit-folder.js";
-import type { Findings } from "./findings.js";
+import { layoutOf, removeIfPossible } from "../../../../peer/storage/data-directory/layout.ts";
+import { ProcessSocket, socketNameOf } from "../../../../peer/storage/data-directory/sockets.ts";
+import { UnfitFolderError, unfitRemedy } from "../../../../peer/storage/data-directory/unfit-folder.ts";
+import type { Findings } from "./findings.ts";
 
 /** Creates a socket as a process would, and removes it. Nothing else tells what a file system allows. */
 export async function checkSockets(path: string, findings: Findings): Promise<void> {

@@ -2,18 +2,18 @@
  * Checks the service's environment variables for `hearsay doctor`: its env file, and names that Hearsay does not read.
  */
 
-import { mayListVariables } from "../../../../peer/net/platform/read-variable.js";
-import { decodeText, readFileBytes } from "../../../../peer/net/platform/text-file.js";
+import { mayListVariables } from "../../../../peer/net/platform/read-variable.ts";
+import { decodeText, readFileBytes } from "../../../../peer/net/platform/text-file.ts";
 import {
   closestVariable,
   knownVariables,
   settingVariables,
   unknownVariables,
   variablePrefix,
-} from "../../../../runtime/variable-names.js";
-import { usageFailure } from "../../failure.js";
-import { type Assignment, parseEnvFile } from "./env-file.js";
-import type { Findings } from "./findings.js";
+} from "../../../../runtime/variable-names.ts";
+import { usageFailure } from "../../failure.ts";
+import { type Assignment, parseEnvFile } from "./env-file.ts";
+import type { Findings } from "./findings.ts";
 
 /**
  * Replaces the settings of the shell by those of the file, and reports the lines that may not work as they are meant.

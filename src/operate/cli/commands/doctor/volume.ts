@@ -1,10 +1,10 @@
 /** Checks whether a data directory outlasts its process. Only Linux tells, in its table of mounts. */
 import { realpathSync } from "node:fs";
-import { readSystemFile } from "../../../../peer/net/platform/machine.js";
-import { type Mount, mountsIn } from "../../../../peer/net/platform/mounts.js";
-import { isVisibleFile } from "../../../../peer/net/platform/permissions.js";
-import { isVisibleVariable } from "../../../../peer/net/platform/read-variable.js";
-import type { Findings } from "./findings.js";
+import { readSystemFile } from "../../../../peer/net/platform/machine.ts";
+import { type Mount, mountsIn } from "../../../../peer/net/platform/mounts.ts";
+import { isVisibleFile } from "../../../../peer/net/platform/permissions.ts";
+import { isVisibleVariable } from "../../../../peer/net/platform/read-variable.ts";
+import type { Findings } from "./findings.ts";
 
 /** Docker and Podman leave these files in each container. */
 const containerMarks = ["/.dockerenv", "/run/.containerenv"];

@@ -1,9 +1,9 @@
 /** Finds the queues that would not survive the loss of one zone. */
 
-import type { QueueStatus } from "../../../../durable/queue/index.js";
-import { titleOf } from "../../../../durable/queue/internal.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import type { Findings } from "./findings.js";
+import type { QueueStatus } from "../../../../durable/queue/index.ts";
+import { titleOf } from "../../../../durable/queue/internal.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import type { Findings } from "./findings.ts";
 
 /**
  * Warns once for each zone that has a majority of a replicated queue's voters. A queue spreads its voters as far as it

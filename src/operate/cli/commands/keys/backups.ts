@@ -1,16 +1,16 @@
 /** `hearsay keys export` and `import`, in the format of `export-format.ts`. */
 
-import { checkStoreName, Restoration, readBackup, type StoreClient } from "../../../../durable/keys/internal.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import { Output } from "../../terminal/output.js";
-import { beginExport, type ExportCommandOptions, writeExport } from "../queue/export-output.js";
-import { importInput, newDirectoryNote, unnamedDirectory } from "../queue/import-input.js";
-import { withProgressReports } from "../queue/progress.js";
-import { headerLine, KeysReader, keyLine, trailerLine } from "./export-format.js";
-import { withObserverStore } from "./observer-store.js";
+import { checkStoreName, Restoration, readBackup, type StoreClient } from "../../../../durable/keys/internal.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { Output } from "../../terminal/output.ts";
+import { beginExport, type ExportCommandOptions, writeExport } from "../queue/export-output.ts";
+import { importInput, newDirectoryNote, unnamedDirectory } from "../queue/import-input.ts";
+import { withProgressReports } from "../queue/progress.ts";
+import { headerLine, KeysReader, keyLine, trailerLine } from "./export-format.ts";
+import { withObserverStore } from "./observer-store.ts";
 
 /** The flags of `hearsay keys import`. */
 export interface ImportOptions extends ObserverOptions {

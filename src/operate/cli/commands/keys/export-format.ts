@@ -3,9 +3,9 @@
  * in `docs/internals/protocol/formats.md`. Every later release must read the files `test/operate/cli/keys-export-*.jsonl`.
  */
 
-import { type BackupPoint, checkedStoreKey, type SavedKey } from "../../../../durable/keys/internal.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { peerDefaults } from "../../../../protocol/core/config.js";
+import { type BackupPoint, checkedStoreKey, type SavedKey } from "../../../../durable/keys/internal.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { peerDefaults } from "../../../../protocol/core/config.ts";
 import {
   asciiLine,
   checkedObject,
@@ -15,8 +15,8 @@ import {
   lineOf,
   stringOf,
   timeMax,
-} from "../queue/export-fields.js";
-import { checkCount, LineReader, type LineRules } from "../queue/line-reader.js";
+} from "../queue/export-fields.ts";
+import { checkCount, LineReader, type LineRules } from "../queue/line-reader.ts";
 
 /** A new field of a key needs a new version, because a reader must not drop what it does not know. */
 const formatVersion = 1;

@@ -6,12 +6,12 @@ import {
   openStore,
   type StoreClient,
   visitStore,
-} from "../../../../durable/keys/internal.js";
-import { DirectoryStorage, queueOfStore } from "../../../../durable/queue/internal.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import type { ObserverOptions } from "../../observer.js";
-import type { Output } from "../../terminal/output.js";
-import { type CommandKind, withObserverVisit } from "../queue/observer-queue.js";
+} from "../../../../durable/keys/internal.ts";
+import { DirectoryStorage, queueOfStore } from "../../../../durable/queue/internal.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import type { Output } from "../../terminal/output.ts";
+import { type CommandKind, withObserverVisit } from "../queue/observer-queue.ts";
 
 /** Like `withObserverQueue`, for a store. */
 export function withObserverStore(

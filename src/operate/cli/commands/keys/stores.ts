@@ -1,18 +1,18 @@
 /** The commands of `hearsay keys` for whole stores: their list, `status` and `drop`. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { deleteStore } from "../../../../durable/keys/index.js";
-import { type StoreClient, storeStatusOf } from "../../../../durable/keys/internal.js";
-import type { Queue, QueueStatus } from "../../../../durable/queue/index.js";
-import { checkDeletable, titleOf } from "../../../../durable/queue/internal.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import { StandardInput } from "../../terminal/standard-input.js";
-import { confirmDeletion } from "../queue/confirm.js";
-import { type ListLayout, printList, printReplicas, warnOfVoters } from "../queue/status-print.js";
-import { withObserverStore } from "./observer-store.js";
+import { deleteStore } from "../../../../durable/keys/index.ts";
+import { type StoreClient, storeStatusOf } from "../../../../durable/keys/internal.ts";
+import type { Queue, QueueStatus } from "../../../../durable/queue/index.ts";
+import { checkDeletable, titleOf } from "../../../../durable/queue/internal.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import { StandardInput } from "../../terminal/standard-input.ts";
+import { confirmDeletion } from "../queue/confirm.ts";
+import { type ListLayout, printList, printReplicas, warnOfVoters } from "../queue/status-print.ts";
+import { withObserverStore } from "./observer-store.ts";
 
 /** A leader looks for expired locks at this interval, so the wait for them is this much longer than the timeout. */
 const sweepMs = 10_000;

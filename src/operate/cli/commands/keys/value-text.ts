@@ -1,7 +1,7 @@
 /** Turns what a user gives to `hearsay keys set` into the JSON that is stored. */
-import { decoderFor } from "../../../../peer/net/platform/text-file.js";
-import { Failure, orUsageFailure, usageFailure } from "../../failure.js";
-import { checkJson } from "../queue/export-fields.js";
+import { decoderFor } from "../../../../peer/net/platform/text-file.ts";
+import { Failure, orUsageFailure, usageFailure } from "../../failure.ts";
+import { checkJson } from "../queue/export-fields.ts";
 
 const remedy = "To store it as a string, pass --text";
 

@@ -1,16 +1,16 @@
 /** `hearsay keys get`, `set`, `delete` and `list`. */
-import { checkedStoreKey, type KeyText, type StoreClient } from "../../../../durable/keys/internal.js";
-import { titleOf } from "../../../../durable/queue/internal.js";
-import { printable } from "../../../../peer/observe/format.js";
-import { exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure, orUsageFailure, usageFailure } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { printableJsonText } from "../../terminal/escapes.js";
-import type { Output } from "../../terminal/output.js";
-import { wholeInput } from "../../terminal/whole-input.js";
-import { withObserverStore } from "./observer-store.js";
-import { runStoreList } from "./stores.js";
-import { decodedText, storedJson } from "./value-text.js";
+import { checkedStoreKey, type KeyText, type StoreClient } from "../../../../durable/keys/internal.ts";
+import { titleOf } from "../../../../durable/queue/internal.ts";
+import { printable } from "../../../../peer/observe/format.ts";
+import { exitFailed, exitFine } from "../../exit-codes.ts";
+import { Failure, orUsageFailure, usageFailure } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { printableJsonText } from "../../terminal/escapes.ts";
+import type { Output } from "../../terminal/output.ts";
+import { wholeInput } from "../../terminal/whole-input.ts";
+import { withObserverStore } from "./observer-store.ts";
+import { runStoreList } from "./stores.ts";
+import { decodedText, storedJson } from "./value-text.ts";
 
 /** The flags of the commands that change a key. `ttl` is in milliseconds. */
 export interface WriteOptions extends ObserverOptions {

@@ -1,11 +1,11 @@
 /** The options that `hearsay peer` gives to both dialects. */
 
-import type { Dialect } from "../../../../protocol/core/effects.js";
-import type { ContactOptions } from "../../options/contacts.js";
-import type { HttpOptions } from "../../options/http-options.js";
-import type { NativeOptions } from "../../options/native-start.js";
-import type { RedisFlags } from "../../options/redis-flags.js";
-import type { OutputOptions } from "../../terminal/output.js";
+import type { Dialect } from "../../../../protocol/core/effects.ts";
+import type { ContactOptions } from "../../options/contacts.ts";
+import type { HttpOptions } from "../../options/http-options.ts";
+import type { NativeOptions } from "../../options/native-start.ts";
+import type { RedisFlags } from "../../options/redis-flags.ts";
+import type { OutputOptions } from "../../terminal/output.ts";
 
 /** The options of `hearsay peer`. Times are in milliseconds. Each dialect has its own defaults. */
 export interface PeerCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions, RedisFlags {

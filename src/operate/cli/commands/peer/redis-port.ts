@@ -1,14 +1,14 @@
 /** `hearsay peer --redis`. The server's code is loaded only if the flag is given. */
 
-import type { RedisOptions, RedisServer } from "../../../../integrations/redis/index.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { hasCredentials } from "../../../../peer/net/security/options.js";
-import { usageFailure } from "../../failure.js";
-import { flagOf } from "../../options/flags.js";
-import type { RedisFlags } from "../../options/redis-flags.js";
-import { type SecretOptions, secretOf } from "../../options/security.js";
-import type { Output } from "../../terminal/output.js";
+import type { RedisOptions, RedisServer } from "../../../../integrations/redis/index.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { hasCredentials } from "../../../../peer/net/security/options.ts";
+import { usageFailure } from "../../failure.ts";
+import { flagOf } from "../../options/flags.ts";
+import type { RedisFlags } from "../../options/redis-flags.ts";
+import { type SecretOptions, secretOf } from "../../options/security.ts";
+import type { Output } from "../../terminal/output.ts";
 
 /** Opens the port, and prints its address. Throws a {@link Failure}, or the errors of `serveRedis`. */
 export type OpenRedis = (peer: Peer, output: Output, onWarning: (line: string) => void) => Promise<RedisServer>;
@@ -27,7 +27,7 @@ export async function prepareRedis(flags: RedisFlags & SecretOptions): Promise<O
   }
   const { lastPort, ...options } = optionsOf(flags);
   // Loaded now, because loading would block a peer that is already running.
-  const { serveRedis } = await import("../../../../integrations/redis/index.js");
+  const { serveRedis } = await import("../../../../integrations/redis/index.ts");
   return async (peer, output, onWarning) => {
     if (lastPort !== undefined) output.warning(`--redis takes no range, so only port ${options.port} is used`);
     const server = await serveRedis(peer, { ...options, onWarning }).catch((error: unknown) => {

@@ -1,20 +1,20 @@
 /** `hearsay peer --dialect classic`: runs a peer with the protocol of the original programs until it is stopped. */
 
-import { readSeedsFile } from "../../../../peer/storage/seeds-file.js";
-import { type ClassicPeerEvent, PeerError } from "../../../../protocol/classic/classic-peer-core.js";
-import { classicPeerDefaults } from "../../../../protocol/core/classic.js";
-import { type Address, canonicalIp } from "../../../../protocol/core/model/address.js";
-import { ClassicPeer } from "../../../../runtime/classic-peer.js";
-import { environment, listenPlace } from "../../../../runtime/environment.js";
-import { exitFine } from "../../exit-codes.js";
-import { usageFailure } from "../../failure.js";
-import { printClassicReach } from "../../options/security.js";
-import { printedLog } from "../../terminal/log-print.js";
-import type { Output } from "../../terminal/output.js";
-import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.js";
-import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { chatLines, StandardInput } from "../../terminal/standard-input.js";
-import type { PeerCommandOptions } from "./peer-options.js";
+import { readSeedsFile } from "../../../../peer/storage/seeds-file.ts";
+import { type ClassicPeerEvent, PeerError } from "../../../../protocol/classic/classic-peer-core.ts";
+import { classicPeerDefaults } from "../../../../protocol/core/classic.ts";
+import { type Address, canonicalIp } from "../../../../protocol/core/model/address.ts";
+import { ClassicPeer } from "../../../../runtime/classic-peer.ts";
+import { environment, listenPlace } from "../../../../runtime/environment.ts";
+import { exitFine } from "../../exit-codes.ts";
+import { usageFailure } from "../../failure.ts";
+import { printClassicReach } from "../../options/security.ts";
+import { printedLog } from "../../terminal/log-print.ts";
+import type { Output } from "../../terminal/output.ts";
+import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.ts";
+import { takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { chatLines, StandardInput } from "../../terminal/standard-input.ts";
+import type { PeerCommandOptions } from "./peer-options.ts";
 
 const { messages: messagesDefault, messageIntervalMs, probeIntervalMs } = classicPeerDefaults;
 

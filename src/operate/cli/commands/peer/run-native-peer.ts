@@ -1,24 +1,24 @@
 /** `hearsay peer`: runs a peer with Hearsay's own protocol until it is stopped. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import type { Subscription } from "../../../../peer/api/subscribe/subscription.js";
-import { journalOf } from "../../../../peer/observe/peer-journal.js";
-import { environment, listenPlace } from "../../../../runtime/environment.js";
-import { given } from "../../../../runtime/option-checks.js";
-import { exitFine } from "../../exit-codes.js";
-import { contactsText, readContacts } from "../../options/contacts.js";
-import { endpointSettings, openEndpoint, printEndpoint } from "../../options/http-options.js";
-import { eventFields, startNative } from "../../options/native-start.js";
-import { printSecurity } from "../../options/security.js";
-import { printedLog } from "../../terminal/log-print.js";
-import { messageFields, messageLine } from "../../terminal/message-print.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { chatLines, StandardInput } from "../../terminal/standard-input.js";
-import type { PeerCommandOptions } from "./peer-options.js";
-import { prepareRedis } from "./redis-port.js";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import type { Subscription } from "../../../../peer/api/subscribe/subscription.ts";
+import { journalOf } from "../../../../peer/observe/peer-journal.ts";
+import { environment, listenPlace } from "../../../../runtime/environment.ts";
+import { given } from "../../../../runtime/option-checks.ts";
+import { exitFine } from "../../exit-codes.ts";
+import { contactsText, readContacts } from "../../options/contacts.ts";
+import { endpointSettings, openEndpoint, printEndpoint } from "../../options/http-options.ts";
+import { eventFields, startNative } from "../../options/native-start.ts";
+import { printSecurity } from "../../options/security.ts";
+import { printedLog } from "../../terminal/log-print.ts";
+import { messageFields, messageLine } from "../../terminal/message-print.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import { takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { chatLines, StandardInput } from "../../terminal/standard-input.ts";
+import type { PeerCommandOptions } from "./peer-options.ts";
+import { prepareRedis } from "./redis-port.ts";
 
 const chatTopic = "chat";
 const demoTopic = "demo";
@@ -50,7 +50,7 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
   );
   const joining = withProgress(output, `joining through ${contactsText(contacts)}`, started.join());
   const endpoint = await openEndpoint(place, output, async () => {
-    const { peerSubject } = await import("../../../http/peer-subject.js");
+    const { peerSubject } = await import("../../../http/peer-subject.ts");
     return peerSubject(started);
   });
   printEndpoint(endpoint, output);

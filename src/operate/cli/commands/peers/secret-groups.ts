@@ -1,6 +1,6 @@
 /** Counts which secrets the peers of a member list have. It shows the progress while a network changes its secret. */
-import type { Address } from "../../../../protocol/core/model/address.js";
-import type { DirectoryEntry } from "../../../../protocol/core/model/message.js";
+import type { Address } from "../../../../protocol/core/model/address.ts";
+import type { DirectoryEntry } from "../../../../protocol/core/model/message.ts";
 
 /** Peers that accept the same secrets, in the same order. */
 export interface SecretGroup {

@@ -1,10 +1,10 @@
 /** `hearsay publish --lines`: publishes each line of standard input. */
-import { exitUsage } from "../../exit-codes.js";
-import { Failure, failureOf } from "../../failure.js";
-import { tooLong } from "../../terminal/line-splitter.js";
-import type { Output } from "../../terminal/output.js";
-import type { ShutdownSignal } from "../../terminal/shutdown-signal.js";
-import { StandardInput, tooLongText } from "../../terminal/standard-input.js";
+import { exitUsage } from "../../exit-codes.ts";
+import { Failure, failureOf } from "../../failure.ts";
+import { tooLong } from "../../terminal/line-splitter.ts";
+import type { Output } from "../../terminal/output.ts";
+import type { ShutdownSignal } from "../../terminal/shutdown-signal.ts";
+import { StandardInput, tooLongText } from "../../terminal/standard-input.ts";
 
 /** Maximum number of lines that wait for their acknowledgement. Further lines wait in the pipe. */
 const openMax = 256;

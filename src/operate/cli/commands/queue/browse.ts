@@ -1,13 +1,13 @@
 /** `hearsay queue jobs`, `show` and `schedules`. */
 
-import type { JobListState, ScheduleInfo } from "../../../../durable/queue/index.js";
-import { jobWithOptions, schedulesWithTiming } from "../../../../durable/queue-admin/details.js";
-import { printable } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import { tableLines } from "../../terminal/table.js";
-import { jobFields, jobText, timeText, valueLine } from "./job-print.js";
-import { missingFailure, readObserverQueue } from "./observer-queue.js";
+import type { JobListState, ScheduleInfo } from "../../../../durable/queue/index.ts";
+import { jobWithOptions, schedulesWithTiming } from "../../../../durable/queue-admin/details.ts";
+import { printable } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { tableLines } from "../../terminal/table.ts";
+import { jobFields, jobText, timeText, valueLine } from "./job-print.ts";
+import { missingFailure, readObserverQueue } from "./observer-queue.ts";
 
 /** Prints the jobs in a state as they are fetched, or their number. Resolves with the exit code. */
 export function runJobList(

@@ -1,15 +1,15 @@
 /** The subcommands of `hearsay queue` that change jobs and schedules, and `pause` and `resume`. */
 
-import type { Queue } from "../../../../durable/queue/index.js";
-import { isBullmqQueue } from "../../../../durable/queue-admin/details.js";
-import { addJob } from "../../../../durable/queue-admin/pages.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted, printable } from "../../../../peer/observe/format.js";
-import { exitFailed, exitFine } from "../../exit-codes.js";
-import { usageFailure } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { wholeInput } from "../../terminal/whole-input.js";
-import { missingFailure, withObserverQueue } from "./observer-queue.js";
+import type { Queue } from "../../../../durable/queue/index.ts";
+import { isBullmqQueue } from "../../../../durable/queue-admin/details.ts";
+import { addJob } from "../../../../durable/queue-admin/pages.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted, printable } from "../../../../peer/observe/format.ts";
+import { exitFailed, exitFine } from "../../exit-codes.ts";
+import { usageFailure } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { wholeInput } from "../../terminal/whole-input.ts";
+import { missingFailure, withObserverQueue } from "./observer-queue.ts";
 
 /** The options of `hearsay queue add`. Times are in milliseconds. */
 export interface AddCommandOptions extends ObserverOptions {

@@ -1,8 +1,8 @@
 /** Asks before a command does something that can't be undone. */
-import { printable } from "../../../../peer/observe/format.js";
-import { exitFailed } from "../../exit-codes.js";
-import { Failure, usageFailure } from "../../failure.js";
-import type { StandardInput } from "../../terminal/standard-input.js";
+import { printable } from "../../../../peer/observe/format.ts";
+import { exitFailed } from "../../exit-codes.ts";
+import { Failure, usageFailure } from "../../failure.ts";
+import type { StandardInput } from "../../terminal/standard-input.ts";
 
 /** Prints the question on stderr, and reads one line. Anything but yes means no. */
 export async function isConfirmed(input: StandardInput, question: string): Promise<boolean> {

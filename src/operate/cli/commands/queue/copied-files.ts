@@ -8,9 +8,9 @@ import {
   readOnlyFile,
   type StoragePolicy,
   StoredQueues,
-} from "../../../../durable/queue/internal.js";
-import { type ExtensionHooks, extensionKey } from "../../../../peer/api/extension.js";
-import type { Peer } from "../../../../peer/api/peer.js";
+} from "../../../../durable/queue/internal.ts";
+import { type ExtensionHooks, extensionKey } from "../../../../peer/api/extension.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
 
 const onlyWhenAsked: StoragePolicy = {
   interestIn: () => "none",

@@ -1,7 +1,7 @@
 /** Counts queues and stores apart, for the commands that cover both. */
 
-import { isStore } from "../../../../durable/queue/internal.js";
-import { counted } from "../../../../peer/observe/format.js";
+import { isStore } from "../../../../durable/queue/internal.ts";
+import { counted } from "../../../../peer/observe/format.ts";
 
 /** As in `2 queues and 1 store`. A kind of which there is none is left out. */
 export function countedQueues(names: readonly string[]): string {

@@ -13,7 +13,7 @@ import {
   type EntryRecord,
   splitName,
   timingOf,
-} from "../../../../durable/queue/internal.js";
+} from "../../../../durable/queue/internal.ts";
 import {
   checkedObject,
   checkJson,
@@ -26,8 +26,8 @@ import {
   parsed,
   stringOf,
   timeMax,
-} from "./export-fields.js";
-import { contentOf } from "./export-jobs.js";
+} from "./export-fields.ts";
+import { contentOf } from "./export-jobs.ts";
 
 /**
  * The limit for an entry's name. The name becomes part of an export's cursor, which must fit into a message's header.

@@ -1,8 +1,8 @@
 /** Writes and checks the fields of an export's lines. An error says what is wrong, and quotes no payload. */
 
-import { type JobKey, keyOf } from "../../../../durable/queue/internal.js";
-import { jsonExcess } from "../../../../peer/api/options/json-limits.js";
-import { jsonEscapes } from "../../terminal/escapes.js";
+import { type JobKey, keyOf } from "../../../../durable/queue/internal.ts";
+import { jsonExcess } from "../../../../peer/api/options/json-limits.ts";
+import { jsonEscapes } from "../../terminal/escapes.ts";
 
 /** A parsed line, or an object in it. */
 export type Fields = Readonly<Record<string, unknown>>;

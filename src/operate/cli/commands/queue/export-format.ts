@@ -3,10 +3,10 @@
  * described in `docs/internals/protocol/formats.md`.
  * Every later release must read the files `test/operate/cli/queue-export-*.jsonl`.
  */
-import { type Item, isJob } from "../../../../durable/queue/internal.js";
-import { entryLine } from "./export-entries.js";
-import { checkFormat, type Fields, integerOf, lineOf, stringOf, timeMax } from "./export-fields.js";
-import { jobLines } from "./export-jobs.js";
+import { type Item, isJob } from "../../../../durable/queue/internal.ts";
+import { entryLine } from "./export-entries.ts";
+import { checkFormat, type Fields, integerOf, lineOf, stringOf, timeMax } from "./export-fields.ts";
+import { jobLines } from "./export-jobs.ts";
 
 const format = "hearsay-queue";
 /** A new field of a job or an entry needs a new version, because a reader must not drop what it does not know. */

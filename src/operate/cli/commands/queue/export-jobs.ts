@@ -20,8 +20,8 @@ import {
   type StateRecord,
   settingsOf,
   type WholeJob,
-} from "../../../../durable/queue/internal.js";
-import type { AddOptions } from "../../../../durable/queue/types.js";
+} from "../../../../durable/queue/internal.ts";
+import type { AddOptions } from "../../../../durable/queue/types.ts";
 import {
   checkedObject,
   choiceOf,
@@ -35,7 +35,7 @@ import {
   payloadOf,
   stringOf,
   timeMax,
-} from "./export-fields.js";
+} from "./export-fields.ts";
 
 const states = ["waiting", "running", "failed", "completed", "doubtful"] as const;
 const timeFields = {

@@ -1,16 +1,16 @@
 /** What the exports of queues and stores share: they refuse to be incomplete, and replace a file only when they are whole. */
 import { type FileHandle, open, rename, stat } from "node:fs/promises";
-import { DirectoryStorage, damageOf, type MissingJobs, Transfer, titleOf } from "../../../../durable/queue/internal.js";
-import { lostMajorityText } from "../../../../durable/queue-admin/voters.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { removeDrafts, targetOf, writeWhole } from "../../../../peer/storage/whole-file.js";
-import { exitUnwritable } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import { makeOutputPrivate } from "../../terminal/private-output.js";
-import { gapRemedy, gapText } from "./gap-text.js";
+import { DirectoryStorage, damageOf, type MissingJobs, Transfer, titleOf } from "../../../../durable/queue/internal.ts";
+import { lostMajorityText } from "../../../../durable/queue-admin/voters.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { removeDrafts, targetOf, writeWhole } from "../../../../peer/storage/whole-file.ts";
+import { exitUnwritable } from "../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import { makeOutputPrivate } from "../../terminal/private-output.ts";
+import { gapRemedy, gapText } from "./gap-text.ts";
 
 /** The flags of `hearsay queue export` and `hearsay keys export`. */
 export interface ExportCommandOptions extends ObserverOptions {

@@ -1,6 +1,6 @@
 /** Reads the header of an export ahead of the import, also from a pipe, which can be read only once. */
-import type { Header } from "./export-format.js";
-import { ExportReader } from "./export-reader.js";
+import type { Header } from "./export-format.ts";
+import { ExportReader } from "./export-reader.ts";
 
 /** An input whose first bytes have been read. */
 export interface PeekedExport {

@@ -7,13 +7,13 @@ import {
   idOf,
   scheduleIn,
   type WholeJob,
-} from "../../../../durable/queue/internal.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { entryOf } from "./export-entries.js";
-import type { Fields } from "./export-fields.js";
-import { type Header, headerOf, type LineCounts, trailerOf } from "./export-format.js";
-import { attributeOf, wholeJobOf } from "./export-jobs.js";
-import { checkCount, LineReader, type LineRules } from "./line-reader.js";
+} from "../../../../durable/queue/internal.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { entryOf } from "./export-entries.ts";
+import type { Fields } from "./export-fields.ts";
+import { type Header, headerOf, type LineCounts, trailerOf } from "./export-format.ts";
+import { attributeOf, wholeJobOf } from "./export-jobs.ts";
+import { checkCount, LineReader, type LineRules } from "./line-reader.ts";
 
 const nouns = { jobs: "job", attributes: "attribute", entries: "entry line" } as const;
 

@@ -1,6 +1,6 @@
 /** The words in which `hearsay queue export` and `hearsay doctor` describe a queue that may lack jobs. */
-import type { MissingJobs } from "../../../../durable/queue/internal.js";
-import { contentOf, titleOf } from "../../../../durable/queue/internal.js";
+import type { MissingJobs } from "../../../../durable/queue/internal.ts";
+import { contentOf, titleOf } from "../../../../durable/queue/internal.ts";
 
 /** What to do about any {@link MissingJobs}. */
 export const gapRemedy = "start the other replicas with their files, and use the secret and peers of their network";

@@ -1,12 +1,12 @@
 /** What the imports of queues and stores share: where the export comes from, and the network of a new data directory. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
-import { DiskFolder } from "../../../../durable/queue/internal.js";
-import { readVariable } from "../../../../peer/net/platform/read-variable.js";
-import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.js";
-import { type Failure, usageFailure } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { readContacts } from "../../options/contacts.js";
+import { DiskFolder } from "../../../../durable/queue/internal.ts";
+import { readVariable } from "../../../../peer/net/platform/read-variable.ts";
+import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.ts";
+import { type Failure, usageFailure } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { readContacts } from "../../options/contacts.ts";
 
 /** The export that a user has named. */
 export interface ImportInput {

@@ -1,14 +1,14 @@
 /** `hearsay queue list`, `status` and `failed`. */
 
-import type { QueueSettings, QueueStatus, Retention } from "../../../../durable/queue/index.js";
-import { settingsAtLeader } from "../../../../durable/queue-admin/pages.js";
-import { counted, printable } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import { payloadFields } from "../../terminal/message-print.js";
-import { doubtText, previewOf } from "./job-print.js";
-import { readObserverQueue } from "./observer-queue.js";
-import { printList, printReplicas, warnOfVoters } from "./status-print.js";
+import type { QueueSettings, QueueStatus, Retention } from "../../../../durable/queue/index.ts";
+import { settingsAtLeader } from "../../../../durable/queue-admin/pages.ts";
+import { counted, printable } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { payloadFields } from "../../terminal/message-print.ts";
+import { doubtText, previewOf } from "./job-print.ts";
+import { readObserverQueue } from "./observer-queue.ts";
+import { printList, printReplicas, warnOfVoters } from "./status-print.ts";
 
 const columns: Readonly<Record<string, (status: QueueStatus) => number | string>> = {
   state: stateOf,

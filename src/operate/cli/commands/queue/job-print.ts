@@ -1,11 +1,11 @@
 /** Jobs as the command line prints them. */
 
-import type { JobInfo } from "../../../../durable/queue/index.js";
-import { jobSummaryOf } from "../../../../durable/queue-admin/job-summary.js";
-import type { WithPayload } from "../../../../peer/api/messages/payload.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted, printable, textOf } from "../../../../peer/observe/format.js";
-import { payloadFields } from "../../terminal/message-print.js";
+import type { JobInfo } from "../../../../durable/queue/index.ts";
+import { jobSummaryOf } from "../../../../durable/queue-admin/job-summary.ts";
+import type { WithPayload } from "../../../../peer/api/messages/payload.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted, printable, textOf } from "../../../../peer/observe/format.ts";
+import { payloadFields } from "../../terminal/message-print.ts";
 
 /** Longest part of a value that is printed without `--json`, in characters. */
 const previewMax = 200;

@@ -2,10 +2,10 @@
  * Reads the lines of an export from a byte stream, for queues and stores. It accepts the encodings and line endings that
  * editors and shells produce.
  */
-import { counted } from "../../../../peer/observe/format.js";
-import { orUsageFailure, usageFailure } from "../../failure.js";
-import { type InputLine, LineSplitter, tooLong } from "../../terminal/line-splitter.js";
-import { type Fields, fieldsOf } from "./export-fields.js";
+import { counted } from "../../../../peer/observe/format.ts";
+import { orUsageFailure, usageFailure } from "../../failure.ts";
+import { type InputLine, LineSplitter, tooLong } from "../../terminal/line-splitter.ts";
+import { type Fields, fieldsOf } from "./export-fields.ts";
 
 /** The most that JSON escaping can expand one byte of a payload or header: a control character becomes six bytes. */
 const escapedBytes = 6;

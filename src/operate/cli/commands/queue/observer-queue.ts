@@ -1,6 +1,6 @@
 /** Joins the network for a moment to use one queue or store. */
 
-import type { Queue, QueueListing } from "../../../../durable/queue/index.js";
+import type { Queue, QueueListing } from "../../../../durable/queue/index.ts";
 import {
   checkName,
   checkNotStore,
@@ -10,16 +10,16 @@ import {
   registryOf,
   storeOfQueue,
   titleOf,
-} from "../../../../durable/queue/internal.js";
-import { createMissingQueue } from "../../../../durable/queue-admin/actions.js";
-import { knownQueues, withQueue } from "../../../../durable/queue-admin/survey.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { exitAlone, exitFailed } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import { withQueueObserver } from "./queue-observer.js";
+} from "../../../../durable/queue/internal.ts";
+import { createMissingQueue } from "../../../../durable/queue-admin/actions.ts";
+import { knownQueues, withQueue } from "../../../../durable/queue-admin/survey.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { exitAlone, exitFailed } from "../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import { withQueueObserver } from "./queue-observer.ts";
 
 const explainIntervalMs = 1_000;
 

@@ -1,5 +1,5 @@
 /** Reports the progress of a long export, import or purge. */
-import type { Output } from "../../terminal/output.js";
+import type { Output } from "../../terminal/output.ts";
 
 const pauseMs = 1_000;
 

@@ -1,16 +1,16 @@
 /** Decides how a command reaches queues and stores: through a data directory, through the network, or in copied files. */
 
-import { DiskFolder, isLocked, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { directoryError, isDataDirectory, mustOwn } from "../../../../peer/storage/data-directory/layout.js";
-import { usageFailure } from "../../failure.js";
-import { type ObserverOptions, observe } from "../../observer.js";
-import { hasAddresses, readSomeContacts } from "../../options/contacts.js";
-import { networkFor } from "../../options/visitor-contacts.js";
-import type { Output } from "../../terminal/output.js";
-import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { readFolder } from "./copied-files.js";
+import { DiskFolder, isLocked, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { directoryError, isDataDirectory, mustOwn } from "../../../../peer/storage/data-directory/layout.ts";
+import { usageFailure } from "../../failure.ts";
+import { type ObserverOptions, observe } from "../../observer.ts";
+import { hasAddresses, readSomeContacts } from "../../options/contacts.ts";
+import { networkFor } from "../../options/visitor-contacts.ts";
+import type { Output } from "../../terminal/output.ts";
+import { takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { readFolder } from "./copied-files.ts";
 
 /** What a command does to queues. */
 export interface QueueUse {

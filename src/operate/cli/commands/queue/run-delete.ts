@@ -1,15 +1,15 @@
 /** `hearsay queue delete`: says what a queue holds, asks for confirmation, and deletes it. */
 
-import { deleteQueue, type Queue } from "../../../../durable/queue/index.js";
-import { checkDeletable, storedJobsOf } from "../../../../durable/queue/internal.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import { StandardInput } from "../../terminal/standard-input.js";
-import { confirmDeletion } from "./confirm.js";
-import { withObserverQueue } from "./observer-queue.js";
+import { deleteQueue, type Queue } from "../../../../durable/queue/index.ts";
+import { checkDeletable, storedJobsOf } from "../../../../durable/queue/internal.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import { StandardInput } from "../../terminal/standard-input.ts";
+import { confirmDeletion } from "./confirm.ts";
+import { withObserverQueue } from "./observer-queue.ts";
 
 /** Deletes a queue. Resolves with the exit code. */
 export function runDelete(name: string, options: ObserverOptions & { readonly yes?: boolean }): Promise<number> {

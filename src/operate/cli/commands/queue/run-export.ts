@@ -1,13 +1,13 @@
-import { isJob, storedJobsOf } from "../../../../durable/queue/internal.js";
-import type { Queue } from "../../../../durable/queue/types.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { Output } from "../../terminal/output.js";
-import { headerLine, itemLines, trailerLine } from "./export-format.js";
-import { beginExport, type ExportCommandOptions, writeExport } from "./export-output.js";
-import { withObserverQueue } from "./observer-queue.js";
-import { withProgressReports } from "./progress.js";
+import { isJob, storedJobsOf } from "../../../../durable/queue/internal.ts";
+import type { Queue } from "../../../../durable/queue/types.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { Output } from "../../terminal/output.ts";
+import { headerLine, itemLines, trailerLine } from "./export-format.ts";
+import { beginExport, type ExportCommandOptions, writeExport } from "./export-output.ts";
+import { withObserverQueue } from "./observer-queue.ts";
+import { withProgressReports } from "./progress.ts";
 
 /** Writes all jobs and entries to a file or to stdout. Resolves with the exit code. */
 export function runExport(name: string, given: string | undefined, options: ExportCommandOptions): Promise<number> {

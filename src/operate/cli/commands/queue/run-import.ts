@@ -1,18 +1,18 @@
 /** `hearsay queue import`: adds the jobs and entries of an export. Repeating it adds only what is missing. */
 import { createHash } from "node:crypto";
-import { type ImportCounts, type Item, Transfer, withProducers } from "../../../../durable/queue/internal.js";
-import type { Queue } from "../../../../durable/queue/types.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import type { Header } from "./export-format.js";
-import { peekExport } from "./export-peek.js";
-import { ExportReader } from "./export-reader.js";
-import { bytesOf, importInput, newDirectoryNote, unnamedDirectory } from "./import-input.js";
-import { withObserverQueue } from "./observer-queue.js";
-import { withProgressReports } from "./progress.js";
+import { type ImportCounts, type Item, Transfer, withProducers } from "../../../../durable/queue/internal.ts";
+import type { Queue } from "../../../../durable/queue/types.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import type { Header } from "./export-format.ts";
+import { peekExport } from "./export-peek.ts";
+import { ExportReader } from "./export-reader.ts";
+import { bytesOf, importInput, newDirectoryNote, unnamedDirectory } from "./import-input.ts";
+import { withObserverQueue } from "./observer-queue.ts";
+import { withProgressReports } from "./progress.ts";
 
 /** The flags of `hearsay queue import`. `newIds` lets it restore jobs that the queue has already finished. */
 export interface ImportCommandOptions extends ObserverOptions {

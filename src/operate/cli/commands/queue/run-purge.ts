@@ -1,14 +1,14 @@
 /** `hearsay queue purge`: deletes jobs page by page, so that it can report how far it came before an error. */
 
-import type { JobListState, Queue } from "../../../../durable/queue/index.js";
-import { purgeInPages } from "../../../../durable/queue-admin/pages.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted } from "../../../../peer/observe/format.js";
-import { exitFine } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import type { Output } from "../../terminal/output.js";
-import { withObserverQueue } from "./observer-queue.js";
-import { withProgressReports } from "./progress.js";
+import type { JobListState, Queue } from "../../../../durable/queue/index.ts";
+import { purgeInPages } from "../../../../durable/queue-admin/pages.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted } from "../../../../peer/observe/format.ts";
+import { exitFine } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import type { Output } from "../../terminal/output.ts";
+import { withObserverQueue } from "./observer-queue.ts";
+import { withProgressReports } from "./progress.ts";
 
 /** Deletes the jobs in a state, and prints their number. Resolves with the exit code. */
 export function runPurge(

@@ -1,6 +1,6 @@
 /** `hearsay queue recover` and `hearsay keys recover`: give up the missing voters of queues and stores that wait for them. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../../durable/queue/index.js";
+import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../../durable/queue/index.ts";
 import {
   checkHasReplica,
   DirectoryStorage,
@@ -10,23 +10,23 @@ import {
   storeOfQueue,
   titleOf,
   withVisitor,
-} from "../../../../durable/queue/internal.js";
-import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.js";
-import { addressesOf, lostMajorityText } from "../../../../durable/queue-admin/voters.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import { type ExtensionHooks, extensionKey } from "../../../../peer/api/extension.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { counted, printable } from "../../../../peer/observe/format.js";
-import { exitAlone, exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure, failureOf } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import { StandardInput } from "../../terminal/standard-input.js";
-import { withObserverStore } from "../keys/observer-store.js";
-import { isConfirmed } from "./confirm.js";
-import { countedQueues } from "./counted-queues.js";
-import { withObserverQueue } from "./observer-queue.js";
-import { withQueueObserver } from "./queue-observer.js";
+} from "../../../../durable/queue/internal.ts";
+import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.ts";
+import { addressesOf, lostMajorityText } from "../../../../durable/queue-admin/voters.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import { type ExtensionHooks, extensionKey } from "../../../../peer/api/extension.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { counted, printable } from "../../../../peer/observe/format.ts";
+import { exitAlone, exitFailed, exitFine } from "../../exit-codes.ts";
+import { Failure, failureOf } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import { StandardInput } from "../../terminal/standard-input.ts";
+import { withObserverStore } from "../keys/observer-store.ts";
+import { isConfirmed } from "./confirm.ts";
+import { countedQueues } from "./counted-queues.ts";
+import { withObserverQueue } from "./observer-queue.ts";
+import { withQueueObserver } from "./queue-observer.ts";
 
 /** The flags of `hearsay queue recover`. */
 export interface RecoverOptions extends ObserverOptions {

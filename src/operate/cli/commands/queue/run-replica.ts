@@ -1,20 +1,20 @@
 /** `hearsay queue replica`: keeps some queues and stores until it is stopped, and then hands them over. */
-import { checkStoreName } from "../../../../durable/keys/internal.js";
-import { openQueue } from "../../../../durable/queue/index.js";
-import { checkName, checkNotStore, DiskFolder, openOnDisk, queueOfStore } from "../../../../durable/queue/internal.js";
-import { journalOf } from "../../../../peer/observe/peer-journal.js";
-import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.js";
-import { environment, listenPlace } from "../../../../runtime/environment.js";
-import { given } from "../../../../runtime/option-checks.js";
-import { exitFine } from "../../exit-codes.js";
-import { usageFailure } from "../../failure.js";
-import { type ContactOptions, contactsText, defaultConfig, readContacts } from "../../options/contacts.js";
-import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
-import { eventFields, type NativeOptions, startNative } from "../../options/native-start.js";
-import { printSecurity } from "../../options/security.js";
-import { printedLog } from "../../terminal/log-print.js";
-import { type OutputOptions, withProgress } from "../../terminal/output.js";
-import { takeTerminal } from "../../terminal/shutdown-signal.js";
+import { checkStoreName } from "../../../../durable/keys/internal.ts";
+import { openQueue } from "../../../../durable/queue/index.ts";
+import { checkName, checkNotStore, DiskFolder, openOnDisk, queueOfStore } from "../../../../durable/queue/internal.ts";
+import { journalOf } from "../../../../peer/observe/peer-journal.ts";
+import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.ts";
+import { environment, listenPlace } from "../../../../runtime/environment.ts";
+import { given } from "../../../../runtime/option-checks.ts";
+import { exitFine } from "../../exit-codes.ts";
+import { usageFailure } from "../../failure.ts";
+import { type ContactOptions, contactsText, defaultConfig, readContacts } from "../../options/contacts.ts";
+import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.ts";
+import { eventFields, type NativeOptions, startNative } from "../../options/native-start.ts";
+import { printSecurity } from "../../options/security.ts";
+import { printedLog } from "../../terminal/log-print.ts";
+import { type OutputOptions, withProgress } from "../../terminal/output.ts";
+import { takeTerminal } from "../../terminal/shutdown-signal.ts";
 
 /** The flags of `hearsay queue replica`. The limits apply to each of its queues and stores. */
 export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
@@ -59,7 +59,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
 
   let isOpen = false;
   const endpoint = await openEndpoint(place, output, async () => {
-    const { peerSubject } = await import("../../../http/peer-subject.js");
+    const { peerSubject } = await import("../../../http/peer-subject.ts");
     return peerSubject(started, () => (isOpen ? [] : ["it is opening its queues"]));
   });
   printEndpoint(endpoint, output);

@@ -1,19 +1,19 @@
 /** `hearsay queue retire`: moves the seats of a data directory to other machines, or lets it take seats again. */
 
-import { reinstateDirectory, retireDirectory } from "../../../../durable/queue/index.js";
-import { DirectoryStorage } from "../../../../durable/queue/internal.js";
-import { addressesOf } from "../../../../durable/queue-admin/voters.js";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { printable } from "../../../../peer/observe/format.js";
-import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.js";
-import { exitFine } from "../../exit-codes.js";
-import { usageFailure } from "../../failure.js";
-import type { ObserverOptions } from "../../observer.js";
-import { mustBeDataDirectory, readContacts } from "../../options/contacts.js";
-import type { Output } from "../../terminal/output.js";
-import { withProgressReports } from "./progress.js";
-import { withQueueObserver } from "./queue-observer.js";
+import { reinstateDirectory, retireDirectory } from "../../../../durable/queue/index.ts";
+import { DirectoryStorage } from "../../../../durable/queue/internal.ts";
+import { addressesOf } from "../../../../durable/queue-admin/voters.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { printable } from "../../../../peer/observe/format.ts";
+import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.ts";
+import { exitFine } from "../../exit-codes.ts";
+import { usageFailure } from "../../failure.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { mustBeDataDirectory, readContacts } from "../../options/contacts.ts";
+import type { Output } from "../../terminal/output.ts";
+import { withProgressReports } from "./progress.ts";
+import { withQueueObserver } from "./queue-observer.ts";
 
 /** The flags of `hearsay queue retire`. */
 export interface RetireOptions extends ObserverOptions {

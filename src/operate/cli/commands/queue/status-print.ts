@@ -1,28 +1,28 @@
 /** What `list` and `status` print alike for queues and stores. */
 
-import type { QueueStatus, ReplicaStatus, VoterStatus, VotingStatus } from "../../../../durable/queue/index.js";
+import type { QueueStatus, ReplicaStatus, VoterStatus, VotingStatus } from "../../../../durable/queue/index.ts";
 import {
   damageOf,
   isStore,
   listQueuesAndStoresWithin,
   storeOfQueue,
   titleOf,
-} from "../../../../durable/queue/internal.js";
-import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.js";
+} from "../../../../durable/queue/internal.ts";
+import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.ts";
 import {
   lostMajorityText,
   missingVoterOf,
   servicesText,
   toleranceText,
-} from "../../../../durable/queue-admin/voters.js";
-import type { Peer } from "../../../../peer/api/peer.js";
-import { printable } from "../../../../peer/observe/format.js";
-import { exitFine, exitTimeout } from "../../exit-codes.js";
-import type { ObserverOptions } from "../../observer.js";
-import { type Output, withProgress } from "../../terminal/output.js";
-import { tableLines } from "../../terminal/table.js";
-import { countedQueues } from "./counted-queues.js";
-import { withQueueObserver } from "./queue-observer.js";
+} from "../../../../durable/queue-admin/voters.ts";
+import type { Peer } from "../../../../peer/api/peer.ts";
+import { printable } from "../../../../peer/observe/format.ts";
+import { exitFine, exitTimeout } from "../../exit-codes.ts";
+import type { ObserverOptions } from "../../observer.ts";
+import { type Output, withProgress } from "../../terminal/output.ts";
+import { tableLines } from "../../terminal/table.ts";
+import { countedQueues } from "./counted-queues.ts";
+import { withQueueObserver } from "./queue-observer.ts";
 
 /** How {@link printList} shows queues, or stores. */
 export interface ListLayout {

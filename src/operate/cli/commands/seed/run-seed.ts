@@ -1,25 +1,25 @@
 /** `hearsay seed`: runs a seed until it is stopped. */
 
-import { isConfined } from "../../../../peer/net/security/exposure.js";
-import { readSeedsFile } from "../../../../peer/storage/seeds-file.js";
-import { currentUser, userSecret } from "../../../../peer/storage/user-secret.js";
-import { classicSeedHost } from "../../../../protocol/classic/listen-host.js";
-import { type Address, splitAddress } from "../../../../protocol/core/model/address.js";
-import type { SeedEvent } from "../../../../protocol/seed/seed-core.js";
-import { Seed, sharedLogName } from "../../../../runtime/create-seed.js";
-import { environment, listenPlace } from "../../../../runtime/environment.js";
-import { keepUserSecret } from "../../../../runtime/native-security.js";
-import { given } from "../../../../runtime/option-checks.js";
-import { exitFine } from "../../exit-codes.js";
-import { impliedConfig } from "../../options/contacts.js";
-import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
-import { portArgument } from "../../options/port-argument.js";
-import { printClassicReach, printSecurity, type SecretOptions, secretOf } from "../../options/security.js";
-import { printedLog } from "../../terminal/log-print.js";
-import type { OutputOptions } from "../../terminal/output.js";
-import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.js";
-import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { StandardInput } from "../../terminal/standard-input.js";
+import { isConfined } from "../../../../peer/net/security/exposure.ts";
+import { readSeedsFile } from "../../../../peer/storage/seeds-file.ts";
+import { currentUser, userSecret } from "../../../../peer/storage/user-secret.ts";
+import { classicSeedHost } from "../../../../protocol/classic/listen-host.ts";
+import { type Address, splitAddress } from "../../../../protocol/core/model/address.ts";
+import type { SeedEvent } from "../../../../protocol/seed/seed-core.ts";
+import { Seed, sharedLogName } from "../../../../runtime/create-seed.ts";
+import { environment, listenPlace } from "../../../../runtime/environment.ts";
+import { keepUserSecret } from "../../../../runtime/native-security.ts";
+import { given } from "../../../../runtime/option-checks.ts";
+import { exitFine } from "../../exit-codes.ts";
+import { impliedConfig } from "../../options/contacts.ts";
+import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.ts";
+import { portArgument } from "../../options/port-argument.ts";
+import { printClassicReach, printSecurity, type SecretOptions, secretOf } from "../../options/security.ts";
+import { printedLog } from "../../terminal/log-print.ts";
+import type { OutputOptions } from "../../terminal/output.ts";
+import { logFolder, startOnTypedPort } from "../../terminal/port-prompt.ts";
+import { takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { StandardInput } from "../../terminal/standard-input.ts";
 
 /** The options of `hearsay seed`. */
 export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOptions {
@@ -85,7 +85,7 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
     );
   }
   const endpoint = await openEndpoint(httpPlace, output, async () => {
-    const { SeedSubject } = await import("../../../http/seed-subject.js");
+    const { SeedSubject } = await import("../../../http/seed-subject.ts");
     const subject = new SeedSubject(seed);
     forwardEvent = (event) => subject.event(event);
     return subject;

@@ -1,5 +1,5 @@
 /** Summarizes how fast the messages of a run reached the peers. */
-import type { Coverage } from "../../../../sim/scenario/run.js";
+import type { Coverage } from "../../../../sim/scenario/run.ts";
 
 /** How far and how fast the messages of a run spread. */
 export interface CoverageSummary {

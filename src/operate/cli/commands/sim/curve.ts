@@ -1,5 +1,5 @@
 /** Draws a curve with block characters. */
-import type { Size } from "../../terminal/terminal.js";
+import type { Size } from "../../terminal/terminal.ts";
 
 const blocks = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
 

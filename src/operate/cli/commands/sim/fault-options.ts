@@ -1,7 +1,7 @@
 /** Parses the faults of `hearsay sim`: `50%@10s`, `3@20s`, `2@30s+5s`. */
 import { InvalidArgumentError } from "commander";
-import { clogMaxMs, inputCostMaxMs, peersMax, programsMax } from "../../../../sim/scenario/checks.js";
-import { misdeeds } from "../../../../sim/scenario/model.js";
+import { clogMaxMs, inputCostMaxMs, peersMax, programsMax } from "../../../../sim/scenario/checks.ts";
+import { misdeeds } from "../../../../sim/scenario/model.ts";
 import {
   at,
   clog,
@@ -21,9 +21,9 @@ import {
   slow,
   suspend,
   type Who,
-} from "../../../../sim/scenario/scenario.js";
-import { swarmNames } from "../../../../sim/scenario/swarm.js";
-import { countValue, durationValue } from "../../options/values.js";
+} from "../../../../sim/scenario/scenario.ts";
+import { swarmNames } from "../../../../sim/scenario/swarm.ts";
+import { countValue, durationValue } from "../../options/values.ts";
 
 /** A parsed fault: which peers it hits, when it starts, and how long it lasts. */
 interface Timed {

@@ -1,8 +1,8 @@
 /** Checks before a simulation whether it fits into memory. Otherwise it could fail after an hour. */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
-import type { Scenario } from "../../../../sim/scenario/scenario.js";
-import { usageFailure } from "../../failure.js";
+import type { Scenario } from "../../../../sim/scenario/scenario.ts";
+import { usageFailure } from "../../failure.ts";
 
 /** Memory of a virtual peer without its member list, in bytes. Measured with 1,000 to 100,000 peers, and rounded up. */
 const peerBytes = 60_000;

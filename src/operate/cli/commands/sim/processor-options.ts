@@ -1,6 +1,6 @@
 /** Parses the options of `hearsay sim` that simulate CPU time. */
 import { InvalidArgumentError } from "commander";
-import { checkProcessors, coresMax, type ProcessorModel, type WorkCosts } from "../../../../sim/processors/model.js";
+import { checkProcessors, coresMax, type ProcessorModel, type WorkCosts } from "../../../../sim/processors/model.ts";
 
 /** Parses `--cores`: a number, or `each`. */
 export function coresValue(text: string): ProcessorModel["cores"] {

@@ -8,14 +8,14 @@ import {
   type MessageName,
   type TraceFilter,
   TraceNames,
-} from "../../../../sim/trace/trace-filter.js";
-import { exitFine } from "../../exit-codes.js";
-import { durationValue } from "../../options/values.js";
-import { type OutputOptions, wantsColor } from "../../terminal/output.js";
-import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
-import { cut, Keyboard } from "../../terminal/terminal.js";
-import { Stepper } from "./stepper.js";
-import { readTrace } from "./trace-file.js";
+} from "../../../../sim/trace/trace-filter.ts";
+import { exitFine } from "../../exit-codes.ts";
+import { durationValue } from "../../options/values.ts";
+import { type OutputOptions, wantsColor } from "../../terminal/output.ts";
+import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { cut, Keyboard } from "../../terminal/terminal.ts";
+import { Stepper } from "./stepper.ts";
+import { readTrace } from "./trace-file.ts";
 
 /** The options of `hearsay sim replay`. Times are virtual milliseconds. */
 export interface ReplayOptions extends OutputOptions {

@@ -1,9 +1,9 @@
 /** Prints the result of a simulated run. */
-import { scenarioFragment } from "../../../../sim/scenario/fragment.js";
-import type { ScenarioReport } from "../../../../sim/scenario/run.js";
-import type { Output } from "../../terminal/output.js";
-import { summaryOf } from "./coverage.js";
-import { curve } from "./curve.js";
+import { scenarioFragment } from "../../../../sim/scenario/fragment.ts";
+import type { ScenarioReport } from "../../../../sim/scenario/run.ts";
+import type { Output } from "../../terminal/output.ts";
+import { summaryOf } from "./coverage.ts";
+import { curve } from "./curve.ts";
 
 const curveColumns = 60;
 const curveRows = 6;

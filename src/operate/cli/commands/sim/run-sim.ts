@@ -2,25 +2,25 @@
 
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
-import type { PeerTuning } from "../../../../protocol/core/config.js";
-import type { ProcessorModel } from "../../../../sim/processors/model.js";
-import { randomSeedMax } from "../../../../sim/scenario/checks.js";
-import { type ScenarioReport, ScenarioRun } from "../../../../sim/scenario/run.js";
-import { type Scenario, scenario } from "../../../../sim/scenario/scenario.js";
-import { shrinkScenario } from "../../../../sim/scenario/shrink.js";
-import { swarmScenario } from "../../../../sim/scenario/swarm.js";
-import { SpacetimeRecorder } from "../../../../sim/trace/spacetime.js";
-import { spacetimeSvg } from "../../../../sim/trace/spacetime-svg.js";
-import type { MessageName } from "../../../../sim/trace/trace-filter.js";
-import type { TraceLine } from "../../../../sim/trace/trace-lines.js";
-import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../exit-codes.js";
-import { Failure, usageFailure } from "../../failure.js";
-import { type Output, type OutputOptions, writeWhole } from "../../terminal/output.js";
-import { takeTerminal } from "../../terminal/shutdown-signal.js";
-import { type FaultOptions, faultValues } from "./fault-options.js";
-import { checkMemory } from "./memory.js";
-import { printReport, printViolations, reportFields } from "./report.js";
-import { rangeChecked, readScenario } from "./scenario-file.js";
+import type { PeerTuning } from "../../../../protocol/core/config.ts";
+import type { ProcessorModel } from "../../../../sim/processors/model.ts";
+import { randomSeedMax } from "../../../../sim/scenario/checks.ts";
+import { type ScenarioReport, ScenarioRun } from "../../../../sim/scenario/run.ts";
+import { type Scenario, scenario } from "../../../../sim/scenario/scenario.ts";
+import { shrinkScenario } from "../../../../sim/scenario/shrink.ts";
+import { swarmScenario } from "../../../../sim/scenario/swarm.ts";
+import { SpacetimeRecorder } from "../../../../sim/trace/spacetime.ts";
+import { spacetimeSvg } from "../../../../sim/trace/spacetime-svg.ts";
+import type { MessageName } from "../../../../sim/trace/trace-filter.ts";
+import type { TraceLine } from "../../../../sim/trace/trace-lines.ts";
+import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../exit-codes.ts";
+import { Failure, usageFailure } from "../../failure.ts";
+import { type Output, type OutputOptions, writeWhole } from "../../terminal/output.ts";
+import { takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { type FaultOptions, faultValues } from "./fault-options.ts";
+import { checkMemory } from "./memory.ts";
+import { printReport, printViolations, reportFields } from "./report.ts";
+import { rangeChecked, readScenario } from "./scenario-file.ts";
 
 /** The options of `hearsay sim`. Times are virtual milliseconds. */
 export interface SimCommandOptions extends OutputOptions, FaultOptions {

@@ -1,19 +1,19 @@
 /** Reads a scenario from a JSON file, and explains what is invalid. */
 
 import * as z from "zod";
-import { HearsayError } from "../../../../peer/api/errors.js";
-import { jsonExcess } from "../../../../peer/api/options/json-limits.js";
-import { readTextFileSync } from "../../../../peer/net/platform/text-file.js";
-import { peerConfig } from "../../../../protocol/core/config.js";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import { jsonExcess } from "../../../../peer/api/options/json-limits.ts";
+import { readTextFileSync } from "../../../../peer/net/platform/text-file.ts";
+import { peerConfig } from "../../../../protocol/core/config.ts";
 import {
   messageMaxBytes,
   randomSeedMax,
   scenarioJsonLimits,
   scenarioMaxBytes,
-} from "../../../../sim/scenario/checks.js";
-import { misdeeds } from "../../../../sim/scenario/model.js";
-import { type Scenario, type ScenarioParts, scenario } from "../../../../sim/scenario/scenario.js";
-import { orUsageFailure, usageFailure } from "../../failure.js";
+} from "../../../../sim/scenario/checks.ts";
+import { misdeeds } from "../../../../sim/scenario/model.ts";
+import { type Scenario, type ScenarioParts, scenario } from "../../../../sim/scenario/scenario.ts";
+import { orUsageFailure, usageFailure } from "../../failure.ts";
 
 /** An array whose check ends at the first invalid item. `z.array` describes all of them, which can exhaust the heap. */
 function listOf(item: z.ZodType, lengthMin = 0): z.ZodType<unknown[]> {

@@ -5,9 +5,9 @@
  * needs little memory.
  */
 
-import { isWanted, type TraceFilter, TraceNames } from "../../../../sim/trace/trace-filter.js";
-import type { TraceLine } from "../../../../sim/trace/trace-lines.js";
-import { type PositionedLine, readTrace, type TracePosition, traceStart } from "./trace-file.js";
+import { isWanted, type TraceFilter, TraceNames } from "../../../../sim/trace/trace-filter.ts";
+import type { TraceLine } from "../../../../sim/trace/trace-lines.ts";
+import { type PositionedLine, readTrace, type TracePosition, traceStart } from "./trace-file.ts";
 
 /** Matching lines between two checkpoints. */
 const checkpointEvery = 256;

@@ -1,9 +1,9 @@
 /** Reads the traces of `hearsay sim --trace` in chunks, so that they may have any size. */
 
 import { closeSync, openSync, readSync } from "node:fs";
-import { checkStart, decoderFor } from "../../../../peer/net/platform/text-file.js";
-import { type TraceLine, traceLineExcess } from "../../../../sim/trace/trace-lines.js";
-import { type Failure, orUsageFailure, usageFailure } from "../../failure.js";
+import { checkStart, decoderFor } from "../../../../peer/net/platform/text-file.ts";
+import { type TraceLine, traceLineExcess } from "../../../../sim/trace/trace-lines.ts";
+import { type Failure, orUsageFailure, usageFailure } from "../../failure.ts";
 
 /** A line of a trace, and its place in the file. */
 export interface PositionedLine {

@@ -1,5 +1,5 @@
 /** Formats events of the admin endpoint for `hearsay top`. */
-import type { PeerRef, StreamEvent } from "../../../http/schemas.js";
+import type { PeerRef, StreamEvent } from "../../../http/schemas.ts";
 
 /** The event as a line of text. Undefined for events that are too frequent. */
 export function streamEventLine(event: StreamEvent): string | undefined {

@@ -1,8 +1,8 @@
 /** Client of an admin endpoint, for `hearsay top`. */
 import { EventSourceParserStream } from "eventsource-parser/stream";
-import type { ErrorAnswer, StreamEvent } from "../../../http/schemas.js";
-import { exitFailed, exitToken } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import type { ErrorAnswer, StreamEvent } from "../../../http/schemas.ts";
+import { exitFailed, exitToken } from "../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
 
 /** Longest wait for an answer. */
 const answerMs = 5_000;

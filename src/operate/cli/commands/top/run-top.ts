@@ -2,18 +2,18 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import pc from "picocolors";
-import { splitLink } from "../../../http/link.js";
-import type { StreamEvent } from "../../../http/schemas.js";
-import { exitFine } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import { readToken } from "../../options/http-options.js";
-import type { OutputOptions } from "../../terminal/output.js";
-import { Screen } from "../../terminal/screen.js";
-import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
-import { streamEventLine } from "./event-line.js";
-import { Remote } from "./remote.js";
-import { type Snapshot, takeSnapshot } from "./snapshot.js";
-import { renderTop, type TopState } from "./view.js";
+import { splitLink } from "../../../http/link.ts";
+import type { StreamEvent } from "../../../http/schemas.ts";
+import { exitFine } from "../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
+import { readToken } from "../../options/http-options.ts";
+import type { OutputOptions } from "../../terminal/output.ts";
+import { Screen } from "../../terminal/screen.ts";
+import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { streamEventLine } from "./event-line.ts";
+import { Remote } from "./remote.ts";
+import { type Snapshot, takeSnapshot } from "./snapshot.ts";
+import { renderTop, type TopState } from "./view.ts";
 
 /** The options of `hearsay top`. */
 export interface TopCommandOptions extends OutputOptions {

@@ -6,8 +6,8 @@ import type {
   NetworkAnswer,
   RegistrationsAnswer,
   SelfAnswer,
-} from "../../../http/schemas.js";
-import type { Remote } from "./remote.js";
+} from "../../../http/schemas.ts";
+import type { Remote } from "./remote.ts";
 
 /** The state of an endpoint at one moment. Fields that its kind does not have are undefined. */
 export interface Snapshot {

@@ -3,7 +3,7 @@
  * terminal.
  */
 
-import { printable, tagsText } from "../../../../peer/observe/format.js";
+import { printable, tagsText } from "../../../../peer/observe/format.ts";
 import {
   type Colors,
   column,
@@ -12,8 +12,8 @@ import {
   livenessText,
   type Piece,
   type Size,
-} from "../../terminal/terminal.js";
-import type { Snapshot } from "./snapshot.js";
+} from "../../terminal/terminal.ts";
+import type { Snapshot } from "./snapshot.ts";
 
 /** Everything that {@link renderTop} draws. */
 export interface TopState {

@@ -1,19 +1,19 @@
 /** The live view of `hearsay up` in a terminal, with keys to add, kill and publish. */
 
 import ms from "ms";
-import { now } from "../../../../peer/net/platform/clock.js";
-import { systemRandom } from "../../../../peer/net/platform/random.js";
-import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
-import { type LocalNetwork, type NetworkDialect, peersMax } from "../../../local-network/local-network.js";
-import type { Publisher } from "../../../local-network/publisher.js";
-import type { Output, OutputOptions } from "../../terminal/output.js";
-import { type Render, Screen } from "../../terminal/screen.js";
-import type { ShutdownSignal } from "../../terminal/shutdown-signal.js";
-import { ProtocolFeed } from "./protocol-feed.js";
-import { renderProtocolView } from "./protocol-view.js";
-import { ProtocolWatch } from "./protocol-watch.js";
-import type { Reporter } from "./reporter.js";
-import { renderView, toneOf, type ViewEvent, type ViewState } from "./view.js";
+import { now } from "../../../../peer/net/platform/clock.ts";
+import { systemRandom } from "../../../../peer/net/platform/random.ts";
+import { eventLine, type NetworkEvent } from "../../../local-network/events.ts";
+import { type LocalNetwork, type NetworkDialect, peersMax } from "../../../local-network/local-network.ts";
+import type { Publisher } from "../../../local-network/publisher.ts";
+import type { Output, OutputOptions } from "../../terminal/output.ts";
+import { type Render, Screen } from "../../terminal/screen.ts";
+import type { ShutdownSignal } from "../../terminal/shutdown-signal.ts";
+import { ProtocolFeed } from "./protocol-feed.ts";
+import { renderProtocolView } from "./protocol-view.ts";
+import { ProtocolWatch } from "./protocol-watch.ts";
+import type { Reporter } from "./reporter.ts";
+import { renderView, toneOf, type ViewEvent, type ViewState } from "./view.ts";
 
 /** The flags of `hearsay up` that the live view needs. `randomSeed` decides which peer a key acts on. */
 export interface LiveReporterOptions extends OutputOptions {

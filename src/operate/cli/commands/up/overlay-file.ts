@@ -2,9 +2,9 @@
 
 import { appendFileSync, writeFileSync } from "node:fs";
 import { extname } from "node:path";
-import type { LocalNetwork } from "../../../local-network/local-network.js";
-import { exitUnwritable } from "../../exit-codes.js";
-import { Failure, usageFailure } from "../../failure.js";
+import type { LocalNetwork } from "../../../local-network/local-network.ts";
+import { exitUnwritable } from "../../exit-codes.ts";
+import { Failure, usageFailure } from "../../failure.ts";
 
 /** The content of a JSON file. Peers outside the network are named by their addresses. */
 export interface Overlay {

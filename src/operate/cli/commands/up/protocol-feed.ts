@@ -5,9 +5,9 @@
  * together, and every other text gets a level that says when it is worth a line.
  */
 
-import { lruSet } from "../../../../protocol/core/collections/lru.js";
-import { eventLine, type NetworkEvent, type TextEvent } from "../../../local-network/events.js";
-import { toneOf, type ViewEvent } from "./view.js";
+import { lruSet } from "../../../../protocol/core/collections/lru.ts";
+import { eventLine, type NetworkEvent, type TextEvent } from "../../../local-network/events.ts";
+import { toneOf, type ViewEvent } from "./view.ts";
 
 /** One gossip message, and its copies in order of arrival. */
 export interface Flood {

@@ -4,9 +4,9 @@
  */
 
 import stringWidth from "string-width";
-import type { TextEvent } from "../../../local-network/events.js";
-import { type Colors, column, line, type Piece, type Size } from "../../terminal/terminal.js";
-import type { FeedFilter, FeedLine, Flood } from "./protocol-feed.js";
+import type { TextEvent } from "../../../local-network/events.ts";
+import { type Colors, column, line, type Piece, type Size } from "../../terminal/terminal.ts";
+import type { FeedFilter, FeedLine, Flood } from "./protocol-feed.ts";
 import {
   fittingNames,
   footerLine,
@@ -17,7 +17,7 @@ import {
   tableLines,
   totalsPieces,
   type ViewState,
-} from "./view.js";
+} from "./view.ts";
 
 /** What {@link renderProtocolView} draws in addition to a {@link ViewState}. */
 export interface ProtocolState extends FeedFilter {

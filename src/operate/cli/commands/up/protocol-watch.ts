@@ -1,8 +1,8 @@
 /** What the user has chosen to watch in the live view of a classic network, and the keys that change it. */
 
-import type { Flood, ProtocolFeed } from "./protocol-feed.js";
-import type { ProtocolState } from "./protocol-view.js";
-import type { ViewState } from "./view.js";
+import type { Flood, ProtocolFeed } from "./protocol-feed.ts";
+import type { ProtocolState } from "./protocol-view.ts";
+import type { ViewState } from "./view.ts";
 
 /** A message stays on the screen at least this long, so that it can be read. Those in between are skipped. */
 const floodHoldMs = 2_000;

@@ -1,7 +1,7 @@
 /** The password of the ports of `hearsay up --redis`. */
 import { randomBytes } from "node:crypto";
-import { usageFailure } from "../../failure.js";
-import { isSharedFile } from "../../terminal/shared-file.js";
+import { usageFailure } from "../../failure.ts";
+import { isSharedFile } from "../../terminal/shared-file.ts";
 
 /** The flags of `hearsay up` for Redis clients. */
 export interface UpRedisFlags {
@@ -24,7 +24,7 @@ export async function redisAccessOf({ redis, redisInsecure }: UpRedisFlags): Pro
     if (redisInsecure) throw usageFailure("--redis-insecure has no effect without --redis");
     return undefined;
   }
-  const { passwordOfEnvironment } = await import("../../../../integrations/redis/settings.js");
+  const { passwordOfEnvironment } = await import("../../../../integrations/redis/settings.ts");
   const password = await passwordOfEnvironment();
   if (password !== undefined || redisInsecure) return { password, isGenerated: false };
   if (isSharedFile(process.stdout)) {

@@ -1,13 +1,13 @@
 /** Prints a run of `hearsay up` as plain lines or JSON. The live view is in live-reporter.ts. */
 
 import ms from "ms";
-import { now } from "../../../../peer/net/platform/clock.js";
-import { counted, printable } from "../../../../peer/observe/format.js";
-import { lruSet } from "../../../../protocol/core/collections/lru.js";
-import { eventLine, type NetworkEvent, type TextEvent } from "../../../local-network/events.js";
-import type { LocalNetwork } from "../../../local-network/local-network.js";
-import type { Publisher } from "../../../local-network/publisher.js";
-import type { Output } from "../../terminal/output.js";
+import { now } from "../../../../peer/net/platform/clock.ts";
+import { counted, printable } from "../../../../peer/observe/format.ts";
+import { lruSet } from "../../../../protocol/core/collections/lru.ts";
+import { eventLine, type NetworkEvent, type TextEvent } from "../../../local-network/events.ts";
+import type { LocalNetwork } from "../../../local-network/local-network.ts";
+import type { Publisher } from "../../../local-network/publisher.ts";
+import type { Output } from "../../terminal/output.ts";
 
 const plainProgressMs = 3_000;
 const linkingMs = 1_000;

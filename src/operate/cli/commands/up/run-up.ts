@@ -2,34 +2,34 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { now } from "../../../../peer/net/platform/clock.js";
-import { counted, printable } from "../../../../peer/observe/format.js";
-import { classicPeerDefaults } from "../../../../protocol/core/classic.js";
-import type { Endpoint } from "../../../http/server.js";
-import type { Counts } from "../../../local-network/deliveries.js";
-import type { Demo } from "../../../local-network/demo/demo.js";
-import { isPlannedFailure } from "../../../local-network/demo/shop.js";
-import type { NetworkEvent } from "../../../local-network/events.js";
-import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.js";
-import { isBehind } from "../../../local-network/overload.js";
-import { Publisher } from "../../../local-network/publisher.js";
-import { exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure, usageFailure } from "../../failure.js";
+import { now } from "../../../../peer/net/platform/clock.ts";
+import { counted, printable } from "../../../../peer/observe/format.ts";
+import { classicPeerDefaults } from "../../../../protocol/core/classic.ts";
+import type { Endpoint } from "../../../http/server.ts";
+import type { Counts } from "../../../local-network/deliveries.ts";
+import type { Demo } from "../../../local-network/demo/demo.ts";
+import { isPlannedFailure } from "../../../local-network/demo/shop.ts";
+import type { NetworkEvent } from "../../../local-network/events.ts";
+import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.ts";
+import { isBehind } from "../../../local-network/overload.ts";
+import { Publisher } from "../../../local-network/publisher.ts";
+import { exitFailed, exitFine } from "../../exit-codes.ts";
+import { Failure, usageFailure } from "../../failure.ts";
 import {
   type EndpointSettings,
   endpointSettings,
   type HttpOptions,
   openEndpoint,
   printableUrl,
-} from "../../options/http-options.js";
-import type { Output, OutputOptions } from "../../terminal/output.js";
-import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
-import { LiveReporter } from "./live-reporter.js";
-import { overlayWriter } from "./overlay-file.js";
-import { defaultMessages, messagesThatFit, publishInterval } from "./pace.js";
-import { type RedisAccess, redisAccessOf, type UpRedisFlags } from "./redis-access.js";
-import { JsonReporter, PlainReporter, type Reporter } from "./reporter.js";
-import { type SeedPorts, seedPortsOf } from "./seed-ports.js";
+} from "../../options/http-options.ts";
+import type { Output, OutputOptions } from "../../terminal/output.ts";
+import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { LiveReporter } from "./live-reporter.ts";
+import { overlayWriter } from "./overlay-file.ts";
+import { defaultMessages, messagesThatFit, publishInterval } from "./pace.ts";
+import { type RedisAccess, redisAccessOf, type UpRedisFlags } from "./redis-access.ts";
+import { JsonReporter, PlainReporter, type Reporter } from "./reporter.ts";
+import { type SeedPorts, seedPortsOf } from "./seed-ports.ts";
 
 /** The options of `hearsay up`. Times are in milliseconds. */
 export interface UpCommandOptions extends OutputOptions, HttpOptions, UpRedisFlags {
@@ -142,7 +142,7 @@ async function runNetwork(
     });
     reporter.open(network, publisher);
     endpoint = await openEndpoint(place, output, async () => {
-      const { NetworkSubject } = await import("../../../local-network/subject.js");
+      const { NetworkSubject } = await import("../../../local-network/subject.ts");
       return new NetworkSubject(network, { dialect, onAdded: (name) => publisher.add(name) });
     });
     if (endpoint !== undefined) reporter.endpoint(printableUrl(endpoint, process.stdout, output));
@@ -181,7 +181,7 @@ function logFilesText(folder: string): string {
 
 /** Only the demo needs the code of queues, so it is loaded here. */
 async function startDemo(network: LocalNetwork): Promise<Demo> {
-  const { Demo } = await import("../../../local-network/demo/demo.js");
+  const { Demo } = await import("../../../local-network/demo/demo.ts");
   return new Demo(network);
 }
 

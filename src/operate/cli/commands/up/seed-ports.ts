@@ -2,12 +2,12 @@
 
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { listen } from "../../../../peer/net/addresses/listen.js";
-import { ListenError, SeedsFileError } from "../../../../peer/net/errors.js";
-import { readSeedsFile } from "../../../../peer/storage/seeds-file.js";
-import { splitAddress } from "../../../../protocol/core/model/address.js";
-import { loopback } from "../../../local-network/local-peer.js";
-import { upSeedsMax } from "../../options/flags.js";
+import { listen } from "../../../../peer/net/addresses/listen.ts";
+import { ListenError, SeedsFileError } from "../../../../peer/net/errors.ts";
+import { readSeedsFile } from "../../../../peer/storage/seeds-file.ts";
+import { splitAddress } from "../../../../protocol/core/model/address.ts";
+import { loopback } from "../../../local-network/local-peer.ts";
+import { upSeedsMax } from "../../options/flags.ts";
 
 /** The ports of the listed seeds, or why they can't be used. */
 export interface SeedPorts {

@@ -4,10 +4,10 @@
  */
 
 import stringWidth from "string-width";
-import type { LivenessAnswer, NetworkSeed } from "../../../http/schemas.js";
-import type { Counts } from "../../../local-network/deliveries.js";
-import type { NetworkEvent } from "../../../local-network/events.js";
-import type { PeerState } from "../../../local-network/local-network.js";
+import type { LivenessAnswer, NetworkSeed } from "../../../http/schemas.ts";
+import type { Counts } from "../../../local-network/deliveries.ts";
+import type { NetworkEvent } from "../../../local-network/events.ts";
+import type { PeerState } from "../../../local-network/local-network.ts";
 import {
   type Colors,
   column,
@@ -17,7 +17,7 @@ import {
   livenessText,
   type Piece,
   type Size,
-} from "../../terminal/terminal.js";
+} from "../../terminal/terminal.ts";
 
 /** Everything that {@link renderView} draws. */
 export interface ViewState {

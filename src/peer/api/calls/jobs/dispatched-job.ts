@@ -1,18 +1,18 @@
 /** A job at its dispatcher: it waits in a queue, runs at a worker, or pauses after an error. */
 
-import type { PeerId } from "../../../../protocol/core/model/identity.js";
-import { backoffMs } from "../../../../protocol/core/timing/backoff.js";
-import { HearsayError } from "../../errors.js";
-import { type Note, writeNote } from "../../messages/message-note.js";
-import type { Bytes } from "../../messages/payload.js";
-import { type Backoff, retryDelayMs } from "../../options/retry-backoff.js";
-import type { Answer, NoReplyReason } from "../../outbound/unicast.js";
-import { Call, type CallRequest, type CallSources, errorOf } from "../call.js";
-import { contentOf } from "../control.js";
-import type { Provider } from "../providers.js";
-import { jobAnswerOf } from "./job-answer.js";
-import type { JobQueue } from "./job-queue.js";
-import type { WaitingJob } from "./waiting-jobs.js";
+import type { PeerId } from "../../../../protocol/core/model/identity.ts";
+import { backoffMs } from "../../../../protocol/core/timing/backoff.ts";
+import { HearsayError } from "../../errors.ts";
+import { type Note, writeNote } from "../../messages/message-note.ts";
+import type { Bytes } from "../../messages/payload.ts";
+import { type Backoff, retryDelayMs } from "../../options/retry-backoff.ts";
+import type { Answer, NoReplyReason } from "../../outbound/unicast.ts";
+import { Call, type CallRequest, type CallSources, errorOf } from "../call.ts";
+import { contentOf } from "../control.ts";
+import type { Provider } from "../providers.ts";
+import { jobAnswerOf } from "./job-answer.ts";
+import type { JobQueue } from "./job-queue.ts";
+import type { WaitingJob } from "./waiting-jobs.ts";
 
 /** The pauses before a job is tried again after an error of its handler. */
 export const defaultBackoff: Backoff = { initialMs: 100, maxMs: 5_000 };

@@ -3,8 +3,8 @@
  * this state.
  */
 
-import type { Schedule } from "../../scheduling/schedule.js";
-import type { InboundCall } from "../inbound-call.js";
+import type { Schedule } from "../../scheduling/schedule.ts";
+import type { InboundCall } from "../inbound-call.ts";
 
 /**
  * How long new jobs are held back before an isolated job, and again while it runs. Jobs may run for hours, so without

@@ -1,10 +1,10 @@
 /** What `dispatch` resolves with. */
 
-import type { PeerState } from "../../../../protocol/core/model/record.js";
-import { HearsayError } from "../../errors.js";
-import { type MessageHeaders, type Note, noHeaders } from "../../messages/message-note.js";
-import { type Bytes, WithPayload } from "../../messages/payload.js";
-import { Answer } from "../../outbound/unicast.js";
+import type { PeerState } from "../../../../protocol/core/model/record.ts";
+import { HearsayError } from "../../errors.ts";
+import { type MessageHeaders, type Note, noHeaders } from "../../messages/message-note.ts";
+import { type Bytes, WithPayload } from "../../messages/payload.ts";
+import { Answer } from "../../outbound/unicast.ts";
 
 /** The answer that a worker's reply stands for. */
 export function jobAnswerOf(worker: PeerState, payload: Bytes, note: Note | undefined): Answer {

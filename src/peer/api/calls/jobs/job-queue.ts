@@ -3,10 +3,10 @@
  * `worker-slots.ts`. The queue announces its *demand*, the number of waiting jobs, to as few workers as could cover it,
  * and to more if those turn out to be full.
  */
-import type { CallSources } from "../call.js";
-import { contentOf } from "../control.js";
-import type { Provider } from "../providers.js";
-import { type WaitingJob, WaitingJobs } from "./waiting-jobs.js";
+import type { CallSources } from "../call.ts";
+import { contentOf } from "../control.ts";
+import type { Provider } from "../providers.ts";
+import { type WaitingJob, WaitingJobs } from "./waiting-jobs.ts";
 
 /** Delay before renewing a demand that has ended. Some failures are immediate, and would cause a busy loop. */
 const renewDelayMs = 100;

@@ -1,7 +1,7 @@
 /**
  * Caches job results. A dispatcher that wrongly declared this worker dead has discarded its replies, and asks again.
  */
-import type { Schedule } from "../../scheduling/schedule.js";
+import type { Schedule } from "../../scheduling/schedule.ts";
 
 /** A reply, as it is sent. */
 export interface SentReply {

@@ -5,7 +5,7 @@
  * has a free slot, and would use up the attempts of a whole backlog. So each such retry is the probe of a half-open
  * circuit breaker: the next retry is allowed at once after a success, and with exponential backoff after a failure.
  */
-import { backoffMs } from "../../../../protocol/core/timing/backoff.js";
+import { backoffMs } from "../../../../protocol/core/timing/backoff.ts";
 
 /**
  * How long a retry waits for an untried worker. This covers many round trips, so an untried worker with a free slot

@@ -1,7 +1,7 @@
 /** The jobs that wait in one queue, and which workers may get them. A retry prefers workers that it has not tried. */
-import { Heap } from "../../../../protocol/core/collections/heap.js";
-import type { Provider } from "../providers.js";
-import { RetryBreaker } from "./retry-breaker.js";
+import { Heap } from "../../../../protocol/core/collections/heap.ts";
+import type { Provider } from "../providers.ts";
+import { RetryBreaker } from "./retry-breaker.ts";
 
 /** What the queue needs of a job. Only `place` changes while the job waits. */
 export interface WaitingJob {

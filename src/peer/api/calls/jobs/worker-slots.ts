@@ -3,11 +3,11 @@
  * become free. So a job travels once, and does not wait behind a long one while another worker is free.
  */
 
-import type { Schedule } from "../../scheduling/schedule.js";
-import type { InboundCall, Worker } from "../inbound-call.js";
-import type { Handler } from "../run.js";
-import { HandlerCost } from "../run-queue.js";
-import type { Isolation } from "./isolation.js";
+import type { Schedule } from "../../scheduling/schedule.ts";
+import type { InboundCall, Worker } from "../inbound-call.ts";
+import type { Handler } from "../run.ts";
+import { HandlerCost } from "../run-queue.ts";
+import type { Isolation } from "./isolation.ts";
 
 /**
  * A paused dispatcher must not block slots, so an unused credit releases its slots after this time and becomes
