@@ -7,8 +7,8 @@ import packageJson from "./package.json" with { type: "json" };
 import { asciiOnly } from "./tools/build/ascii-only.ts";
 import { declarations } from "./tools/build/declarations.ts";
 import { embedDashboard } from "./tools/build/embed-dashboard.ts";
+import { importStorage, requireStorage } from "./tools/build/load-storage.ts";
 import { isPackage, licenses, privateZod, withoutUnusedParts } from "./tools/build/packages.ts";
-import { requireStorage } from "./tools/build/require-storage.ts";
 import { skipQueueEntry } from "./tools/build/skip-queue-entry.ts";
 
 /** The paths of a module and of its transitive static imports, except type-only ones. */
@@ -18,7 +18,7 @@ function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> 
   reached.add(path);
   const source = readFileSync(path, "utf8");
   for (const [, clause, from] of source.matchAll(/^(?:import|export)\s+([^;"]*?)(?:from\s+)?"(\.[^"]+)";/gms)) {
-    if (!clause!.startsWith("type ")) reach(resolve(dirname(path), from!.replace(/\.js$/, ".ts")), reached);
+    if (!clause!.startsWith("type ")) reach(resolve(dirname(path), from!), reached);
   }
   return reached;
 }
@@ -100,6 +100,7 @@ export default [
       // Otherwise `require` comes from `import.meta.url`, which an application's bundle in CommonJS lacks.
       esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
       embedDashboard(),
+      importStorage(),
       skipQueueEntry(),
       withoutUnusedParts(),
       privateZod(),

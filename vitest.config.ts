@@ -44,8 +44,8 @@ function uses(path: string, pattern: RegExp): boolean {
   for (const one of paths) {
     const text = readFileSync(one, "utf8");
     if (pattern.test(text)) return true;
-    for (const [, name] of text.matchAll(/ from "(\.[^"]*)\.js"/g)) {
-      const helper = posix.join(posix.dirname(one), `${name}.ts`);
+    for (const [, name] of text.matchAll(/ from "(\.[^"]*\.ts)"/g)) {
+      const helper = posix.join(posix.dirname(one), name!);
       if (helper.startsWith("test/") && existsSync(helper)) paths.add(helper);
     }
   }
@@ -108,7 +108,7 @@ export default defineConfig(({ mode }) => {
   };
   // Node.js loads the build directly. The sources run slower, because Vitest turns each use of an import into a call.
   const built = mode in filesByMode && {
-    alias: [{ find: /^(?:\.\.\/)+src\//, replacement: fileURLToPath(new URL("dist/", import.meta.url)) }],
+    alias: [{ find: /^(?:\.\.\/)+src\/(.*)\.ts$/, replacement: fileURLToPath(new URL("dist/$1.js", import.meta.url)) }],
     server: { deps: { external: [/\/dist\//] } },
   };
 

@@ -4,10 +4,10 @@
  *
  * Copy it into your project as `service.mts`, and start three replicas, each in its own terminal:
  *
- *     npm install tsx @opentelemetry/api
- *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=one PORT=3001 node --import tsx service.mts
- *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=two PORT=3002 node --import tsx service.mts
- *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=three PORT=3003 node --import tsx service.mts
+ *     npm install @opentelemetry/api
+ *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=one PORT=3001 node service.mts
+ *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=two PORT=3002 node service.mts
+ *     HEARSAY_DATA_DIR="$HOME/demo-data" NAME=three PORT=3003 node service.mts
  *
  *     curl -X POST 'http://127.0.0.1:3001/orders?user=ann&item=tea'
  *     curl http://127.0.0.1:3002/orders

@@ -27,7 +27,7 @@ jobs:
       - run: npm ci
       - name: Publish
         run: |
-          npx --no tsx tools/build/for-npm.ts "$NPM_PACKAGE_NAME" "$GITHUB_REPOSITORY"
+          node tools/build/for-npm.ts "$NPM_PACKAGE_NAME" "$GITHUB_REPOSITORY"
           npm publish --provenance
         env:
           NPM_PACKAGE_NAME: ${{ vars.NPM_PACKAGE_NAME }}

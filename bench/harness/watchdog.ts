@@ -2,8 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 
 /**
- * Runs a command when this process ends, even by SIGKILL. `tsx` sends that to a program that is slow to handle a
- * signal.
+ * Runs a command when this process ends, even by SIGKILL.
  *
  * @returns a function that cancels it
  */

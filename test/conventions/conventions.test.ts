@@ -52,7 +52,7 @@ test("src/durable/queue/internal.ts exports only what other folders of src/ impo
     );
   const imported = readdirSync("src", { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".ts"))
-    .flatMap((path) => namesIn(readFileSync(`src/${path}`, "utf8"), '[^"]*/queue/internal\\.js'));
+    .flatMap((path) => namesIn(readFileSync(`src/${path}`, "utf8"), '[^"]*/queue/internal\\.ts'));
   const exported = namesIn(readFileSync("src/durable/queue/internal.ts", "utf8"), '[^"]*');
   expect(exported).toContain("Transfer");
   expect(exported.filter((name) => !imported.includes(name))).toEqual([]);

@@ -12,7 +12,7 @@ const run = promisify(execFile);
 
 async function runExample(name: string, variables: NodeJS.ProcessEnv = {}): Promise<string> {
   const options = { env: { ...process.env, ...variables }, timeout: patienceMs };
-  const { stdout } = await run(process.execPath, ["--import", "tsx", `examples/${name}.ts`], options);
+  const { stdout } = await run(process.execPath, [`examples/${name}.ts`], options);
   return stdout;
 }
 
@@ -44,7 +44,7 @@ describe("the examples", () => {
     ["sharded-cache-server", "PUT"],
   ])("%s closes a keep-alive connection that is in use at SIGTERM, and exits", async (name, method) => {
     const env = { ...process.env, PORT: "0", HEARSAY_LISTEN: "127.0.0.1", HEARSAY_DATA_DIR: tempFolder() };
-    const child = killedAtEnd(spawn(process.execPath, ["--import", "tsx", `examples/${name}.ts`], { env }));
+    const child = killedAtEnd(spawn(process.execPath, [`examples/${name}.ts`], { env }));
     const [line] = await inTime(once(createInterface(child.stdout), "line"), "the start");
     const url: string = line.split(" ")[0];
     const agent = new Agent({ keepAlive: true });

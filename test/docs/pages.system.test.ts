@@ -27,9 +27,9 @@ function programsOf(page: string) {
 const folder = mkdtempSync("dist/pages-");
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Runs a program as a reader would: with the page's command, or else JavaScript in plain Node.js, and TypeScript with tsx. */
+/** Runs a program as a reader would: with the page's command, or else with Node.js. */
 async function outputOf(code: string, language: string, command?: string): Promise<string> {
-  const words = (command ?? (language === "ts" ? "node --import tsx program.mts" : "node program.mjs")).split(" ");
+  const words = (command ?? (language === "ts" ? "node program.mts" : "node program.mjs")).split(" ");
   const args = words.slice(words.indexOf("node") + 1);
   // Programs may create a data directory.
   const cwd = mkdtempSync(resolve(folder, "program-"));
@@ -100,7 +100,7 @@ test("the route of the Next.js recipe keeps its peer when it is loaded again, an
   );
   const [, directory] = /^export HEARSAY_DATA_DIR="\$HOME(\S+)"/m.exec(recipe)!;
   const options = { cwd, env: { ...process.env, HEARSAY_DATA_DIR: join(cwd, directory!) } };
-  const { stdout } = await run(process.execPath, ["--import", "tsx", "server.mts"], {
+  const { stdout } = await run(process.execPath, ["server.mts"], {
     ...options,
     timeout: patienceMs,
   });
@@ -108,7 +108,7 @@ test("the route of the Next.js recipe keeps its peer when it is loaded again, an
   const [first, second] = stdout.match(/^[0-9a-f]{32}/gm)!;
   expect(second).toBe(first);
 
-  const child = spawn(process.execPath, ["--import", "tsx", "worker.mts"], options);
+  const child = spawn(process.execPath, ["worker.mts"], options);
   onTestFinished(() => void child.kill("SIGKILL"));
   let printed = "";
   child.stdout.on("data", (piece) => {

@@ -29,15 +29,13 @@ let cwd: string;
 beforeAll(async () => {
   cwd = tempFolder();
   await installPacked(cwd);
-  for (const name of ["tsx", "@opentelemetry"]) {
-    await symlink(resolve("node_modules", name), join(cwd, "node_modules", name));
-  }
+  await symlink(resolve("node_modules/@opentelemetry"), join(cwd, "node_modules/@opentelemetry"));
   await copyFile(join(cwd, "node_modules/hearsay/examples/service.ts"), join(cwd, "service.mts"));
   await writeFile(join(cwd, "tracing.mjs"), tracing);
 });
 
 async function startReplica(name: string, variables: NodeJS.ProcessEnv) {
-  const child = spawn(process.execPath, ["--import", "tsx", "--import", "./tracing.mjs", "service.mts"], {
+  const child = spawn(process.execPath, ["--import", "./tracing.mjs", "service.mts"], {
     cwd,
     env: { ...process.env, NAME: name, PORT: "0", HEARSAY_HTTP_TOKEN: token, ...variables },
     stdio: ["ignore", "pipe", "inherit"],

@@ -38,11 +38,10 @@ interface Calls {
 class Program {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
+  readonly name: string;
 
-  constructor(
-    library: string,
-    readonly name: string,
-  ) {
+  constructor(library: string, name: string) {
+    this.name = name;
     this.#child = spawn(process.execPath, [script, library], { stdio: ["pipe", "pipe", "inherit"] });
     killedAtEnd(this.#child);
     this.#lines = createInterface(this.#child.stdout!)[Symbol.asyncIterator]();
@@ -155,13 +154,17 @@ class Network {
   readonly #room: Record<string, string> = {};
   #starts = 0;
   #round = 0;
+  readonly folder: string;
+  readonly peerPorts: readonly number[];
+  readonly seedPorts: readonly number[];
+  readonly secret: string;
 
-  constructor(
-    readonly folder: string,
-    readonly peerPorts: readonly number[],
-    readonly seedPorts: readonly number[],
-    readonly secret: string,
-  ) {}
+  constructor(folder: string, peerPorts: readonly number[], seedPorts: readonly number[], secret: string) {
+    this.folder = folder;
+    this.peerPorts = peerPorts;
+    this.seedPorts = seedPorts;
+    this.secret = secret;
+  }
 
   /** Starts a seed in a slot, replacing the one that runs there. */
   async startSeed(place: number, { name, library }: Version): Promise<void> {

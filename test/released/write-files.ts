@@ -1,4 +1,4 @@
-/** `npx tsx test/released/write-files.ts CHECKOUT FOLDER`: lets the built checkout of a release write one file of each kind. */
+/** `node test/released/write-files.ts CHECKOUT FOLDER`: lets the built checkout of a release write one file of each kind. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

@@ -16,7 +16,10 @@ import { seededRuns } from "../support/seeded.ts";
 class Recorder implements Core<string> {
   readonly seen: string[] = [];
   nextWake = Number.POSITIVE_INFINITY;
-  constructor(readonly effects: Effects<string, unknown>) {}
+  readonly effects: Effects<string, unknown>;
+  constructor(effects: Effects<string, unknown>) {
+    this.effects = effects;
+  }
   linkUp(now: number) {
     this.seen.push(`up ${now}`);
   }

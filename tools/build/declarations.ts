@@ -54,7 +54,7 @@ async function read(file: string, folder: string): Promise<[text: string, needed
   const compiled = withLayer(folder, file);
   const needed: string[] = [];
   const text = (await readFile(join(folder, compiled), "utf8")).replace(
-    /(?<=(?:from |import\()")(\.[^"]+)\.js(?=")/g,
+    /(?<=(?:from |import\()")(\.[^"]+)\.ts(?=")/g,
     (_path, name: string) => {
       // These paths are compared with the bundler's, which use forward slashes on every system.
       const imported = withoutLayer(posix.join(posix.dirname(compiled), name));

@@ -25,7 +25,7 @@ export function embedDashboard(): Plugin {
   return {
     name: "embed-dashboard",
     resolveId: {
-      filter: { id: /^\.\/dashboard-files\.js$/ },
+      filter: { id: /^\.\/dashboard-files\.ts$/ },
       // All files that load it are one folder below `lib`.
       handler: () => ({ id: moduleFile.replace("lib/", "../"), external: true }),
     },

@@ -1,5 +1,5 @@
 /**
- * `tsx tools/build/for-npm.ts NAME OWNER/REPOSITORY` prepares a fresh clone for `npm publish`. The repository keeps
+ * `node tools/build/for-npm.ts NAME OWNER/REPOSITORY` prepares a fresh clone for `npm publish`. The repository keeps
  * neither name, because they belong to whoever publishes it.
  */
 import { readFileSync, statSync, writeFileSync } from "node:fs";

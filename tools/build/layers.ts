@@ -21,11 +21,11 @@ export function withLayer(folder: string, path: string): string {
 /**
  * The source file in a checkout of any release that an import of `src/` names. Undefined for any other import.
  *
- * @param id - such as `../../src/peer/api/peer.js`
+ * @param id - such as `../../src/peer/api/peer.ts`
  */
 export function sourceIn(checkout: string, id: string): string | undefined {
-  const path = /^(?:\.\.\/)+src\/(.*)\.js$/.exec(id)?.[1];
+  const path = /^(?:\.\.\/)+src\/(.*\.ts)$/.exec(id)?.[1];
   if (path === undefined) return undefined;
   const sources = join(checkout, "src");
-  return join(sources, withLayer(sources, withoutLayer(`${path}.ts`)));
+  return join(sources, withLayer(sources, withoutLayer(path)));
 }

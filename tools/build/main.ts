@@ -40,7 +40,6 @@ const compiled = compile();
 // These builds run in sequence, because they append to one license file whose order must be deterministic.
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
 writeDashboardModule();
-await import("./lab.ts");
 await writeReference();
 // The bundles take their declarations from the compiler.
 if (!(await compiled)) process.exit(1);

@@ -16,7 +16,7 @@ const options = parseOptions();
 if (options.out !== undefined) prepareFolder(options.out);
 // Real processes run the packed package, and a search of everything runs tests that import it.
 if (options.real || options.workloads.length === 0)
-  execFileSync(process.execPath, ["--import", "tsx", "tools/build/main.ts", "--if-changed"], { stdio: [0, 2, 2] });
+  execFileSync(process.execPath, ["tools/build/main.ts", "--if-changed"], { stdio: [0, 2, 2] });
 process.exitCode = await (options.for === undefined ? checkEachWorkload() : search(options, options.for, signals));
 
 async function checkEachWorkload(): Promise<number> {

@@ -98,7 +98,7 @@ async function measured(
   shutdown: ShutdownSignal,
   found: (row: ExperimentRow) => void,
 ): Promise<boolean> {
-  const worker = new Worker(new URL("./worker.js", import.meta.url), {
+  const worker = new Worker(new URL("./worker.ts", import.meta.url), {
     workerData: task,
     resourceLimits: memoryLimits,
   });

@@ -32,7 +32,7 @@ rmSync(pages, { recursive: true, force: true });
 // This bypasses node_modules/.bin, because Windows can start those files only in a shell.
 const node = (...args) => execFileSync(process.execPath, args, { stdio: "inherit" });
 const reference = await writeTypes(join(pages, "reference/types"));
-node("--import", "tsx", "tools/build/reference/main.ts", join(pages, "reference"));
+node("tools/build/reference/main.ts", join(pages, "reference"));
 
 const files = readdirSync("docs", { recursive: true, withFileTypes: true })
   .filter((entry) => entry.isFile())

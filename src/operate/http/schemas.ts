@@ -1,7 +1,7 @@
 /**
  * Everything that the admin endpoint accepts, answers and streams, as zod schemas. They validate requests, make the
  * OpenAPI description, and check answers in tests. Code that reads the answers uses the types:
- * `import type { NetworkAnswer } from "../src/operate/http/schemas.js"`.
+ * `import type { NetworkAnswer } from "../src/operate/http/schemas.ts"`.
  *
  * Times are milliseconds since 1970, and durations are milliseconds. Unknown values are `null`, never left out.
  *

@@ -58,7 +58,7 @@ async function deployment(program = example, variables = {}) {
       // On a busy machine, a shorter stall must not count as a further death.
       HEARSAY_MAX_PAUSE_MS: "10000",
     };
-    const child = killedAtEnd(spawn(process.execPath, ["--import", "tsx", program], { env }));
+    const child = killedAtEnd(spawn(process.execPath, [program], { env }));
     child.stderr.resume();
     const [line] = await inTime(once(createInterface(child.stdout), "line"), `the start of ${stableName}`);
     /** Resolves with the document's lines if the call is confirmed, and otherwise with undefined. */

@@ -19,7 +19,7 @@ test("the rooms keep every update through a rolling restart, a scale-down and th
   let warnings = "";
 
   const start = async (name: string) => {
-    const child = spawn(process.execPath, ["--import", "tsx", "examples/game-rooms.ts"], {
+    const child = spawn(process.execPath, ["examples/game-rooms.ts"], {
       env: {
         ...process.env,
         PORT: "0",

@@ -25,7 +25,7 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
   let web: Peer;
   let store: Peer;
   let mail: Queue;
-  let createPeer: typeof import("../../src/index.js").createPeer;
+  let createPeer: typeof import("../../../src/index.ts").createPeer;
   let openQueue: typeof import("../../../src/durable/queue/index.ts").openQueue;
   let serveAdmin: typeof import("../../../src/operate/admin/index.ts").serveAdmin;
   const network = `queues-page-${process.pid}`;

@@ -10,7 +10,7 @@ function prepare(...words: string[]) {
   const changed = ["README.md", "package.json"];
   for (const name of readdirSync("."))
     (changed.includes(name) ? copyFileSync : symlinkSync)(resolve(name), join(cwd, name));
-  const program = ["--import", "tsx", resolve("tools/build/for-npm.ts"), ...words];
+  const program = [resolve("tools/build/for-npm.ts"), ...words];
   const { status, stderr } = spawnSync(process.execPath, program, { cwd, encoding: "utf8" });
   const [readme, published] = changed.map((name) => readFileSync(join(cwd, name), "utf8"));
   return { status, stderr, readme, published: JSON.parse(published) };

@@ -3,7 +3,7 @@ import { type Ended, runToEnd, zeroUnlessRead } from "../../support/exit-codes.t
 
 /** @returns the exit code and the output */
 export function runChecker(...words: string[]): Promise<Ended> {
-  return runToEnd(process.execPath, ["--import", "tsx", "tools/checker/main.ts", ...words]);
+  return runToEnd(process.execPath, ["tools/checker/main.ts", ...words]);
 }
 
 /** The same with `--json`, and with the lines parsed. */

@@ -34,7 +34,7 @@ test.each([
 test("a clone without the last release fails, and names its commit", () => {
   const gitDir = tempFolder();
   execFileSync("git", ["init", "--quiet", "--bare", gitDir]);
-  const words = ["--import", "tsx", "tools/checker/main.ts", ...oneStory(1)];
+  const words = ["tools/checker/main.ts", ...oneStory(1)];
   const result = spawnSync(process.execPath, words, { encoding: "utf8", env: { ...process.env, GIT_DIR: gitDir } });
   const stderr = expect.stringContaining(`${lastRelease.commit}, which this clone lacks`);
   expect(result).toMatchObject({ status: 2, stdout: "", stderr });

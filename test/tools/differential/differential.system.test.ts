@@ -8,7 +8,7 @@ import { hasRedisServer } from "../../integrations/redis/redis-server.ts";
 import { tempFolder } from "../../support/cleanup.ts";
 import { runToEnd } from "../../support/exit-codes.ts";
 
-const program = ["--import", "tsx", "tools/differential/main.ts"];
+const program = ["tools/differential/main.ts"];
 
 async function run(...words: string[]) {
   const { code, stdout } = await runToEnd(process.execPath, [...program, "--json", ...words]);

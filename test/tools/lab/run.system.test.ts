@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { until, Workshop } from "../../operate/cli/running.ts";
 
-const workshop = new Workshop(undefined, fileURLToPath(new URL("../../../dist/lab/main.js", import.meta.url)));
+const workshop = new Workshop(undefined, fileURLToPath(new URL("../../../tools/lab/main.ts", import.meta.url)));
 
 const experiment = (...args: string[]) => workshop.run(args);
 

@@ -58,7 +58,7 @@ test("a workload's failure is read from its saved plan, which is kept", async ({
 });
 
 test("a search without time for any job lists its work as not reached", () => {
-  const words = ["--import", "tsx", "tools/checker/main.ts", "--for", "1s", "--json", "--out", tempFolder()];
+  const words = ["tools/checker/main.ts", "--for", "1s", "--json", "--out", tempFolder()];
   const { status, stdout } = spawnSync(process.execPath, words, { encoding: "utf8" });
   const notReached = expect.arrayContaining([
     "swarm with fresh seeds",

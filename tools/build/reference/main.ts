@@ -1,4 +1,4 @@
-/** `tsx tools/build/reference/main.ts FOLDER` writes the site's pages of commands, routes and metrics, from the code. */
+/** `node tools/build/reference/main.ts FOLDER` writes the site's pages of commands, routes and metrics, from the code. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeProgram } from "../../../src/operate/cli/program.ts";

@@ -27,8 +27,11 @@ export function typesOf(root: string): Surface {
 class TypeWalk {
   readonly #surfaces = new Map<string, Surface>();
   readonly #variants = new Map<Type, Surface>();
+  readonly checker: Checker;
 
-  constructor(readonly checker: Checker) {}
+  constructor(checker: Checker) {
+    this.checker = checker;
+  }
 
   of(type: Type): Surface {
     const cases = (type.isUnionType() ? type.getTypes() : [type]).filter((one) => !one.isIntrinsicType());

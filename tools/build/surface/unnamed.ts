@@ -42,11 +42,13 @@ export function unnamedTypesOf(root: string): string[] {
 class NameWalk {
   readonly unnamed = new Map<Declared, string>();
   readonly #seen = new Set<Type>();
+  readonly checker: Checker;
+  readonly exported: ReadonlySet<Declared>;
 
-  constructor(
-    readonly checker: Checker,
-    readonly exported: ReadonlySet<Declared>,
-  ) {}
+  constructor(checker: Checker, exported: ReadonlySet<Declared>) {
+    this.checker = checker;
+    this.exported = exported;
+  }
 
   visit(type: Type | undefined, path: string): void {
     if (type === undefined || this.#seen.has(type)) return;

@@ -9,6 +9,7 @@ const blank = () => ({ vote: { term: 0, leader: "" }, voters: noVoters, term: 0,
 const knownOf = (list: VoterList) => ({ list, hasSeen: () => false });
 
 class Node {
+  readonly name: string;
   copyId: string;
   state = blank();
   /** While the disk is failing: the outdated state that a restart would load. */
@@ -17,7 +18,8 @@ class Node {
   /** Its term as a leader, and the register's value at each position. */
   leading: { consensus: Consensus; values: string[] } | undefined;
 
-  constructor(readonly name: string) {
+  constructor(name: string) {
+    this.name = name;
     this.copyId = name;
   }
 }

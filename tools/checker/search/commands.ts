@@ -76,7 +76,7 @@ export class Commands {
 }
 
 async function runTool(entry: string, words: readonly string[], folder: string, signal: AbortSignal) {
-  const exit = await runChild(["--import", "tsx", entry, ...words], { log: logIn(folder), signal });
+  const exit = await runChild([entry, ...words], { log: logIn(folder), signal });
   // A command that was cut off before its start has no log.
   return { exit, log: existsSync(logIn(folder)) ? readFileSync(logIn(folder), "utf8") : "" };
 }

@@ -36,8 +36,8 @@ function sourceWithHelpers(path: string): string {
   for (const one of paths) {
     const text = readFileSync(one, "utf8");
     source += text;
-    for (const [, name] of text.matchAll(/ from "(\.[^"]*)\.js"/g)) {
-      const helper = join(dirname(one), `${name}.ts`);
+    for (const [, name] of text.matchAll(/ from "(\.[^"]*\.ts)"/g)) {
+      const helper = join(dirname(one), name!);
       if (/^test\/(?!support\/)/.test(helper) && existsSync(helper)) paths.add(helper);
     }
   }

@@ -17,7 +17,7 @@ test("the cache keeps every value through a join, a rolling restart and a kill, 
   let warnings = "";
 
   const start = async (name: string) => {
-    const child = spawn(process.execPath, ["--import", "tsx", "examples/sharded-cache-server.ts"], {
+    const child = spawn(process.execPath, ["examples/sharded-cache-server.ts"], {
       env: {
         ...process.env,
         PORT: "0",
