@@ -1,12 +1,12 @@
 # Three seeds and five peers on one machine. For an application with queues, start from app/compose.yaml.
 # Once before the first start:
 #
-#   docker build -t hearsay:2.0.0 .
-#   (umask 077; docker run --rm hearsay:2.0.0 secret > ~/compose-secret.txt); sudo chown 1000 ~/compose-secret.txt
-#   (umask 077; docker run --rm hearsay:2.0.0 secret > ~/compose-http-token.txt); sudo chown 1000 ~/compose-http-token.txt
+#   docker build -t hearsay:3.0.0 .
+#   (umask 077; docker run --rm hearsay:3.0.0 secret > ~/compose-secret.txt); sudo chown 1000 ~/compose-secret.txt
+#   (umask 077; docker run --rm hearsay:3.0.0 secret > ~/compose-http-token.txt); sudo chown 1000 ~/compose-http-token.txt
 #   docker compose -f deploy/compose.yaml up
 x-hearsay: &hearsay
-  image: hearsay:2.0.0
+  image: hearsay:3.0.0
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

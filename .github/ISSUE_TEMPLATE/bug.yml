@@ -29,5 +29,5 @@ body:
     attributes:
       label: Versions
       description: Of Hearsay, of Node.js, Bun or Deno, and of the system
-      placeholder: hearsay 2.0.0, Node.js 26.15, Debian 12
+      placeholder: hearsay 3.0.0, Node.js 26.15, Debian 12
     validations: { required: true }

@@ -1,13 +1,13 @@
 # An API and a worker that share their queues through a volume. They need no broker, address or secret.
 #
-#   docker build -t hearsay:2.0.0 .
+#   docker build -t hearsay:3.0.0 .
 #   docker compose -f deploy/app/compose.yaml up -d
 #   curl -X POST http://127.0.0.1:3000/mail/ann
 #   docker compose -f deploy/app/compose.yaml exec api hearsay queue status mail
 #
 # Replace the image and the entry points with your own. See docs/operate/one-machine.md.
 x-app: &app
-  image: hearsay:2.0.0
+  image: hearsay:3.0.0
   environment:
     HEARSAY_DATA_DIR: /var/lib/hearsay
     # Each container has its own loopback interface. The directory's generated secret keeps others out.

@@ -72,7 +72,7 @@ spec:
             matchLabels: { app: shop }
       containers:
         - name: app
-          image: hearsay:2.0.0
+          image: hearsay:3.0.0
           command: [node, /hearsay/example/shop.mjs, api, worker]
           env:
             - name: NAMESPACE

@@ -33,7 +33,7 @@ spec:
             matchLabels: { app: hearsay-app }
       containers:
         - name: app
-          image: hearsay:2.0.0
+          image: hearsay:3.0.0
           args:
             - peer
             - --subscribe=news

@@ -59,7 +59,7 @@ spec:
             matchLabels: { app: hearsay-queue }
       containers:
         - name: replica
-          image: hearsay:2.0.0
+          image: hearsay:3.0.0
           args:
             - queue
             - replica

@@ -47,7 +47,7 @@ spec:
             matchLabels: { app: hearsay-seed }
       containers:
         - name: seed
-          image: hearsay:2.0.0
+          image: hearsay:3.0.0
           args:
             - seed
             - --port=5001

@@ -1,15 +1,15 @@
 # Two programs that speak Redis, each with a peer as its sidecar. Once before the first start:
 #
-#   docker build -t hearsay:2.0.0 .
-#   (umask 077; docker run --rm hearsay:2.0.0 secret > ~/compose-secret.txt); sudo chown 1000 ~/compose-secret.txt
-#   (umask 077; docker run --rm hearsay:2.0.0 secret > ~/compose-http-token.txt); sudo chown 1000 ~/compose-http-token.txt
+#   docker build -t hearsay:3.0.0 .
+#   (umask 077; docker run --rm hearsay:3.0.0 secret > ~/compose-secret.txt); sudo chown 1000 ~/compose-secret.txt
+#   (umask 077; docker run --rm hearsay:3.0.0 secret > ~/compose-http-token.txt); sudo chown 1000 ~/compose-http-token.txt
 #   docker compose -f deploy/redis/compose.yaml up
 #
 # Replace `listener` and `teller`. A program and its peer share a network namespace, so the Redis port stays on loopback.
 # A third container holds that namespace, as in a pod. If the peer held it, its restart would cut the program off.
 # A program's `ports` and `networks` belong to that container too.
 x-pod: &pod
-  image: hearsay:2.0.0
+  image: hearsay:3.0.0
   entrypoint: [sleep, infinity]
   init: true
   restart: unless-stopped
@@ -18,7 +18,7 @@ x-pod: &pod
   security_opt: ["no-new-privileges:true"]
 
 x-peer: &peer
-  image: hearsay:2.0.0
+  image: hearsay:3.0.0
   # Only the program shares the peer's loopback interface, so the Redis port needs no password.
   command: [peer, --port=7946, --redis=6379, --redis-insecure, --http=7947]
   environment:

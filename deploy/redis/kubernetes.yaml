@@ -28,7 +28,7 @@ spec:
             matchLabels: { app: redis-app }
       initContainers:
         - name: hearsay
-          image: hearsay:2.0.0
+          image: hearsay:3.0.0
           # This makes it a sidecar: it starts before the program, and ends after it.
           restartPolicy: Always
           args:

@@ -1,2 +1,2 @@
 /** The version of this package. A test compares it with package.json, which a bundled library can't read. */
-export const version = "2.0.0";
+export const version = "3.0.0";
