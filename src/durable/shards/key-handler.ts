@@ -94,7 +94,7 @@ export class HandlerRunner {
   #checkedState(state: unknown): string | undefined {
     if (state === undefined) return undefined;
     const { store } = this.#sources;
-    const text = jsonText(state);
+    const text = jsonText(state, "state");
     // The store would refuse it too, but that would also fail the calls that share its write.
     const bytes = Buffer.byteLength(text);
     if (bytes <= store.stateMaxBytes) return text;

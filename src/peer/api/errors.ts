@@ -1,6 +1,6 @@
 /** Errors of the public API. Each has a code for programs, and a message that says what to do. */
 
-import { emptiedPartOf, plainDataAdvice } from "./messages/emptied-json.ts";
+import { emptiedPartOf, plainDataAdvice } from "./messages/json-changes.ts";
 
 /** Why a call failed. Check this `code` of a {@link HearsayError} rather than its message. */
 export type HearsayErrorCode =
@@ -107,7 +107,7 @@ function checkedDetail(code: string, data: unknown): ErrorDetail {
   } catch (cause) {
     throw new HearsayError("bad-payload", "the data of an AnswerError can't be serialized as JSON", { cause });
   }
-  const emptied = emptiedPartOf(data, text);
+  const emptied = emptiedPartOf(data);
   if (emptied !== undefined) {
     const message = `JSON can't hold the ${emptied} in the data of an AnswerError: ${plainDataAdvice}`;
     throw new HearsayError("bad-payload", message);

@@ -1,6 +1,6 @@
 /** What a handler can do with its job besides finishing it. */
 import { HearsayError } from "../../../peer/api/errors.ts";
-import { emptiedPartOf, plainDataAdvice } from "../../../peer/api/messages/emptied-json.ts";
+import { emptiedPartOf, plainDataAdvice } from "../../../peer/api/messages/json-changes.ts";
 import { readJson } from "../../../peer/api/messages/payload.ts";
 import type { Client } from "../client/client.ts";
 import type { Group } from "../group/group.ts";
@@ -30,7 +30,7 @@ export function jsonOf(what: "result" | "progress", value: unknown, maxBytes: nu
 
 function progressOf(value: unknown, maxBytes: number): string {
   const text = jsonOf("progress", value, maxBytes);
-  const emptied = emptiedPartOf(value, text);
+  const emptied = emptiedPartOf(value);
   if (emptied === undefined) return text;
   throw new HearsayError("bad-payload", `JSON can't hold the ${emptied} in the progress: ${plainDataAdvice}`);
 }

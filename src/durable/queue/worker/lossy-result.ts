@@ -1,5 +1,5 @@
 /** Reports the results of jobs that `JSON.stringify` empties without an error, as it turns a `Map` into `{}`. */
-import { emptiedPartOf } from "../../../peer/api/messages/emptied-json.ts";
+import { emptiedPartOf } from "../../../peer/api/messages/json-changes.ts";
 import type { Group } from "../group/group.ts";
 
 /** Warns, once for each open queue, if a handler's value is not fully contained in its JSON `text`. */
@@ -21,5 +21,5 @@ function lostPartOf(value: unknown, text: string | undefined): string | undefine
   if (text === undefined) return value === undefined ? undefined : typeof value;
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return undefined;
   if (Symbol.asyncIterator in value && !("toJSON" in value)) return "stream";
-  return emptiedPartOf(value, text);
+  return emptiedPartOf(value);
 }

@@ -7,7 +7,7 @@
  * ```
  */
 import { HearsayError } from "../errors.ts";
-import { emptiedPartOf, plainDataAdvice } from "./emptied-json.ts";
+import { JsonCheck, type JsonUse } from "./json-changes.ts";
 
 const encoder = new TextEncoder();
 // `ignoreBOM` keeps a byte order mark in the text, so that subscribers read exactly the published text.
@@ -55,22 +55,40 @@ export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
   return encoder.encode(jsonText(value)) as Json<Value>;
 }
 
-/** Like {@link json}, without the encoding. */
-export function jsonText(value: unknown): string {
+/**
+ * Writes a value as JSON, unless that would change it more than its use allows.
+ *
+ * @throws HearsayError `bad-payload`, with the path of the part that would change
+ */
+export function jsonText(value: unknown, use: JsonUse = "message"): string {
+  const name = use === "state" ? "state" : "value";
   let written: string | undefined;
+  let failure: ErrorOptions | undefined;
   try {
     written = JSON.stringify(value);
   } catch (cause) {
-    throw new HearsayError("bad-payload", `the value can't be written as JSON: ${messageOf(cause)}`, { cause });
+    failure = { cause };
+  }
+  const check = new JsonCheck(use);
+  const change = check.changeIn(value);
+  if (change !== undefined) {
+    const place = change.path === "" ? name : `${name}, at ${name}${change.path}`;
+    throw new HearsayError(
+      "bad-payload",
+      `JSON can't hold the ${change.what} in the ${place}: ${change.advice}`,
+      failure,
+    );
   }
   if (written === undefined) {
-    throw new HearsayError("bad-payload", `the value can't be written as JSON: it is ${nameOf(value)}`);
+    const reason = failure === undefined ? `it is ${nameOf(value)}` : messageOf(failure.cause);
+    throw new HearsayError("bad-payload", `the ${name} can't be written as JSON: ${reason}`, failure);
   }
-  const emptied = emptiedPartOf(value, written);
-  if (emptied !== undefined) {
-    throw new HearsayError("bad-payload", `JSON can't hold the ${emptied} in the value: ${plainDataAdvice}`);
-  }
-  return written;
+  return check.hasNegativeZero && use !== "message" ? JSON.stringify(value, keepNegativeZero) : written;
+}
+
+/** Ordinary arithmetic such as `Math.round(-0.2)` gives -0, so it is stored and not refused. */
+function keepNegativeZero(_key: string, part: unknown): unknown {
+  return Object.is(part, -0) ? (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON("-0") : part;
 }
 
 /** @throws HearsayError `bad-payload` unless the payload is a string, or bytes that have not been transferred */
