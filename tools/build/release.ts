@@ -5,8 +5,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { build } from "rolldown";
-import { withLayer } from "./layers.ts";
+import { build, type Plugin } from "rolldown";
 
 /** A release, and its commit. */
 export interface Release {
@@ -27,6 +26,7 @@ export const releases = {
   "1.0": { version: "1.0", commit: "8061c24f3b01dce720b13be31a2a7755ff8e9ab4" },
   "1.1": { version: "1.1", commit: "8de1ac14cb271f24fc0ce05a32b80a1b4bec29cf" },
   "1.2": { version: "1.2", commit: "891f7276a121692812242cfaca1c699edea3c041" },
+  "2.0": { version: "2.0", commit: "bfee06cd6d99ef2d1773b4431d1b89ea1c3b7a04" },
 } as const satisfies Record<string, Release>;
 
 /** A release, and all later ones. */
@@ -36,7 +36,7 @@ export function releasesSince(version: keyof typeof releases): Release[] {
 }
 
 /** The newest of the {@link releases}. It is the only one that this version is compared with, or shares a network with. */
-export const lastRelease: Release = releases["1.2"];
+export const lastRelease: Release = releases["2.0"];
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -46,9 +46,37 @@ export function hasRelease({ commit }: Release): boolean {
 }
 
 /**
- * Unpacks and bundles a release in a folder. Takes about a second.
+ * The entry points that tests and benchmarks use. The CLI is left out, so a package that only its commands import need
+ * not stay installed.
+ */
+const input = {
+  index: "src/index.ts",
+  queue: "src/durable/queue/index.ts",
+  keys: "src/durable/keys/index.ts",
+  shards: "src/durable/shards/index.ts",
+};
+
+/**
+ * A peer loads the code of queues and stores by a computed path, which fits only the package's layout. If nothing is
+ * there, the peer runs without that code and says nothing. So the path is pointed at the entry `keys.js`.
+ */
+const storageNextToIndex: Plugin = {
+  name: "storage-next-to-index",
+  transform: {
+    filter: { id: /[/\\]src[/\\]peer[/\\]load-storage\.ts$/ },
+    handler(code) {
+      const path = /\["\.\.", "durable", "keys", "hearsay-storage\.[jt]s"\]/;
+      if (!path.test(code)) this.error("load-storage.ts of this release does not import as expected");
+      return code.replace(path, '[".", "keys.js"]');
+    },
+  },
+};
+
+/**
+ * Unpacks and bundles the {@link lastRelease} in a folder. Takes about a second.
  *
- * @returns the path of the module that `import "hearsay"` loads in that release. `queue.js` is next to it
+ * @returns the path of the module that `import "hearsay"` loads in that release. `queue.js`, `keys.js` and `shards.js`
+ * are next to it
  * @throws Error if the history lacks the commit
  */
 export async function buildRelease(release: Release, folder: string): Promise<string> {
@@ -60,9 +88,17 @@ export async function buildRelease(release: Release, folder: string): Promise<st
   const paths = ["src", "package.json", "tsconfig.json"];
   const archive = execFileSync("git", ["archive", commit, ...paths], { cwd, maxBuffer: 2 ** 30 });
   execFileSync("tar", ["-x", "-C", folder], { input: archive });
-  const input = { index: "src/index.ts", queue: `src/${withLayer(join(folder, "src"), "queue/index.ts")}` };
-  // As in the package, the libraries that it uses are bundled. The folder has none of its own.
-  const resolve = { modules: [join(cwd, "node_modules")] };
-  await build({ cwd: folder, input, platform: "node", resolve, output: { dir: "lib" } });
+  await build({
+    cwd: folder,
+    input,
+    platform: "node",
+    // As in the package, the libraries that it uses are bundled. The folder has none of its own.
+    resolve: { modules: [join(cwd, "node_modules")] },
+    checks: { pluginTimings: false },
+    // The bundler would only warn of a package that is no longer installed, and the build would fail when it is loaded.
+    onLog: (level, log, report) => report(log.code === "UNRESOLVED_IMPORT" ? "error" : level, log),
+    plugins: [storageNextToIndex],
+    output: { dir: "lib" },
+  });
   return join(folder, "lib/index.js");
 }

@@ -186,7 +186,7 @@ class Run {
           counters[key] = (counters[key] ?? 0) + 1;
           return String(counters[key]);
         };
-        const close = (): undefined => {
+        const close = (): void => {
           ledger.record({ event: "closed", host: label, shard });
           opening.isClosed = true;
           this.#moves++;
@@ -198,10 +198,7 @@ class Run {
             ledger.began(opening, call);
             return work(() => answer(question.key, call));
           },
-          // The last release awaits `save` instead. Its result is a state that the next host must release.
-          ...(this.#oldPeers.has(peer)
-            ? ({ save: () => work(() => close() ?? "state") } as object)
-            : { onClose: () => work(close) }),
+          onClose: () => work(close),
         }));
       },
       { onError },
@@ -227,13 +224,10 @@ class Run {
     }
   }
 
-  /**
-   * A drain times out if a host that it has answered stalls before it acknowledges that, or if it runs the last
-   * release, and waits for the stalled host to release a state.
-   */
+  /** A drain times out if a host that it has answered stalls before it acknowledges that. */
   #isExcusedTimeout(peer: Peer, error: Error): boolean {
     if (!this.#drainsInStalls.has(peer) || (error as HearsayError).code !== "timeout") return false;
-    return this.#oldPeers.has(peer) || error.message.endsWith("calls unfinished");
+    return error.message.endsWith("calls unfinished");
   }
 
   /** Never stops the last host, unless another one has been started. */
