@@ -43,8 +43,8 @@ export const incidentBugs: Readonly<Record<string, IncidentBug>> = {
     "checkedSince >= linkedAt + returnMs",
     "false",
   ]),
-  // A closing peer leaves without an heir.
-  "no-heir": bug("exodus", "confirmed outlasts exits", 985_002, [
+  // A closing peer leaves without a successor.
+  "no-successor": bug("exodus", "confirmed outlasts exits", 985_002, [
     "fanout/handover",
     "this.#beganAt = now;",
     "this.#isSearching = false;",

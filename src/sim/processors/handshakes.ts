@@ -145,10 +145,10 @@ export class Handshakes<Message> {
     this.#sendFlight(end);
     const waiting = this.#takeWaiting(end);
     const isAbandoned = this.#abandoned.delete(end);
-    const heir = isAbandoned ? waiting.shift() : undefined;
-    if (heir !== undefined) this.#tcp.takeOver(end, heir);
+    const successor = isAbandoned ? waiting.shift() : undefined;
+    if (successor !== undefined) this.#tcp.takeOver(end, successor);
     this.#dialNext(waiting);
-    if (isAbandoned && heir === undefined) this.#loop.close(end.id);
+    if (isAbandoned && successor === undefined) this.#loop.close(end.id);
     else this.#owner.feed(new SimEvent("up", this.#owner, end));
   }
 

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { fragmentOf } from "./address.ts";
 import { Figures } from "./figures.tsx";
-import { useFocusHeir } from "./focus.ts";
+import { useFocusSuccessor } from "./focus.ts";
 import { Network } from "./network.tsx";
 import { momentAt } from "./pace.ts";
 import { Paragraph } from "./paragraph.tsx";
@@ -31,7 +31,7 @@ export function Chapter({ step, choices, isFresh, recorder, onChoose }: ChapterP
   const number = steps.indexOf(step) + 1;
   // Everything that the reader can do next follows the text, so Tab leads there.
   const words = useRef<HTMLDivElement>(null);
-  useFocusHeir(words);
+  useFocusSuccessor(words);
 
   useEffect(() => {
     let isWanted = true;

@@ -2,8 +2,8 @@
  * Gossip needs running peers. A batch on a tree is confirmed by one neighbor, and a departure is told only to the
  * neighbors. If those close at the same time, the message is lost, and the peer that has left is declared dead.
  *
- * So a closing peer first finds an *heir*: a peer that has its recent batches, and is not closing. The heir also gets
- * the news of the departure. If the heir closes soon after, it hands over what it has inherited in the same way.
+ * So a closing peer first finds a *successor*: a peer that has its recent batches, and is not closing. The successor also gets
+ * the news of the departure. If the successor closes soon after, it hands over what it has taken over in the same way.
  */
 
 import type { ComponentContext } from "../component.ts";
@@ -16,10 +16,10 @@ import { queuedBytesOf } from "../session/broadcast-receiver.ts";
 import { TokenBucket } from "../timing/rate-limits.ts";
 import { longAgo, type Timer } from "../timing/timers.ts";
 import { drainingMark } from "../topics/topic-set.ts";
-import { recentBatchesOf, spreadMs } from "./estate.ts";
-import { type Estate, Heir, type HeirSources } from "./heir.ts";
+import { recentBatchesOf, spreadMs } from "./recent-news.ts";
+import { type HandoverContent, Successor, type SuccessorSources } from "./successor.ts";
 
-/** How long a peer looks for an heir, unless {@link searchTrips} round trips take longer. */
+/** How long a peer looks for a successor, unless {@link searchTrips} round trips take longer. */
 const searchMs = 1_000;
 const searchTrips = 12;
 /** Once a peer has answered that it stays, the handover is given up only after this long without progress. */
@@ -35,18 +35,18 @@ const questionsPerSecond = 32;
 const questionsBurst = 15;
 
 /** What the handover needs from the other components. */
-export interface HandoverSources extends HeirSources {
-  readonly fanout: HeirSources["fanout"] & { readonly gossipedAt: number };
+export interface HandoverSources extends SuccessorSources {
+  readonly fanout: SuccessorSources["fanout"] & { readonly gossipedAt: number };
   isDirectoryKnown(): boolean;
 }
 
 /**
- * Finds the heir of a closing peer, and remembers whose heir this peer is.
+ * Finds the successor of a closing peer, and remembers whose successor this peer is.
  *
- * It asks one peer, and twice as many whenever those have refused or are late. It ends with the first {@link Heir} that
+ * It asks one peer, and twice as many whenever those have refused or are late. It ends with the first {@link Successor} that
  * is done, when no peer is left to ask, or at a timeout.
  *
- * Invariant: a peer accepts an inheritance only before its own handover begins. So no two peers wait for each other.
+ * Invariant: a peer agrees to be a successor only before its own handover begins. So no two peers wait for each other.
  *
  * Specification: docs/internals/protocol/broadcast.md#handover
  */
@@ -54,11 +54,11 @@ export class Handover {
   readonly #sources: HandoverSources;
   readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
-  /** The peers that have lately asked this one to be their heir, and when. The latest comes last. */
-  readonly #testators = new Map<PeerId, number>();
-  readonly #asked = new Map<PeerId, Heir>();
+  /** The peers that have lately asked this one to be their successor, and when. The latest comes last. */
+  readonly #predecessors = new Map<PeerId, number>();
+  readonly #asked = new Map<PeerId, Successor>();
   readonly #questions = new TokenBucket(questionsPerSecond, questionsBurst);
-  #estate: Estate | undefined;
+  #content: HandoverContent | undefined;
   #beganAt = longAgo;
   #isSearching = false;
   /** Whether the topic table says that this peer is leaving. */
@@ -78,18 +78,18 @@ export class Handover {
     return !this.#isSearching;
   }
 
-  /** Whether a peer was asked to be the heir. It must be told of the departure, because it may wait for that. */
+  /** Whether a peer was asked to be the successor. It must be told of the departure, because it may wait for that. */
   hasAsked(id: PeerId): boolean {
     return this.#asked.has(id);
   }
 
-  /** This peer has told a closing one that it stays. */
+  /** Records that we agreed to keep a closing peer's recent messages. */
   onAsked(now: number, id: PeerId): void {
-    this.#testators.delete(id);
-    this.#testators.set(id, now);
-    for (const [oldest, at] of this.#testators) {
+    this.#predecessors.delete(id);
+    this.#predecessors.set(id, now);
+    for (const [oldest, at] of this.#predecessors) {
       if (now - at < spreadMs) break;
-      this.#testators.delete(oldest);
+      this.#predecessors.delete(oldest);
     }
   }
 
@@ -97,7 +97,7 @@ export class Handover {
   begin(now: number): void {
     const { members } = this.#sources.sessions.context;
     const hasDistantPeers = members.present > this.#io.neighbors.length + 1;
-    this.#isSearching = hasDistantPeers || this.#hasGossiped(now) || this.#hasInherited(now);
+    this.#isSearching = hasDistantPeers || this.#hasGossiped(now) || this.#hasTakenOver(now);
     this.#beganAt = now;
     this.#step(now);
   }
@@ -110,8 +110,8 @@ export class Handover {
     return now - this.#sources.fanout.gossipedAt < spreadMs;
   }
 
-  #hasInherited(now: number): boolean {
-    return [...this.#testators.values()].some((at) => now - at < spreadMs);
+  #hasTakenOver(now: number): boolean {
+    return [...this.#predecessors.values()].some((at) => now - at < spreadMs);
   }
 
   #step(now: number): void {
@@ -124,9 +124,9 @@ export class Handover {
     const { members, topics } = this.#sources.sessions.context;
     const patienceMs = this.#io.delays.gossipMs(patienceMaxMs);
     const isOver = (since: number): boolean => now >= this.#io.load.deadline(since, patienceMs);
-    // A peer that has just been answered is about to leave, and its departure is a part of the inheritance.
-    if ([...this.#testators].some(([id, at]) => members.isPresent(id) && !isOver(at))) return true;
-    this.#estate ??= this.#gather(now);
+    // A peer that has just been answered is about to leave, and its departure is handed over too.
+    if ([...this.#predecessors].some(([id, at]) => members.isPresent(id) && !isOver(at))) return true;
+    this.#content ??= this.#gather(now);
     const all = [...this.#asked.values()];
     if (all.some(({ state }) => state === "done")) return false;
     // Many peers may be closing. If they all say so, those that stay are found without asking each one.
@@ -136,25 +136,25 @@ export class Handover {
       topics.announce(now);
     }
     const open = all.filter(({ isOpen }) => isOpen);
-    const isLate = ({ progressAt }: Heir): boolean => isOver(progressAt);
-    for (const heir of open) heir.step(now, isLate(heir));
+    const isLate = ({ progressAt }: Successor): boolean => isOver(progressAt);
+    for (const successor of open) successor.step(now, isLate(successor));
     if (now >= this.#deadline(now, open)) return false;
     if (!open.every(isLate)) return true;
-    const candidates = this.#candidates(this.#estate);
+    const candidates = this.#candidates(this.#content);
     for (const record of candidates.slice(0, all.length + 1)) {
       if (!this.#questions.take(now, 1)) break;
       const session = this.#sources.sessions.table.open(record);
       const changed = (then: number): void => this.#timer.setBy(then);
-      this.#asked.set(record.id, new Heir(now, session, this.#estate, this.#sources, this.#io, changed));
+      this.#asked.set(record.id, new Successor(now, session, this.#content, this.#sources, this.#io, changed));
     }
     return open.length + candidates.length > 0 || !this.#sources.isDirectoryKnown();
   }
 
   /**
-   * When to give up. While other peers leave, an heir has a queue of them, so that counts as progress. Many processes
+   * When to give up. While other peers leave, a successor has a queue of them, so that counts as progress. Many processes
    * that exit together can overload their machine, so the time in which this one could not run doesn't count.
    */
-  #deadline(now: number, open: readonly Heir[]): number {
+  #deadline(now: number, open: readonly Successor[]): number {
     const { present } = this.#sources.sessions.context.members;
     const { load, delays } = this.#io;
     if (present < this.#present) this.#shrankAt = now;
@@ -165,7 +165,7 @@ export class Handover {
     return Math.max(load.deadline(this.#beganAt, delays.pathTimeoutMs(searchMs, searchTrips)), ...ends);
   }
 
-  #gather(now: number): Estate {
+  #gather(now: number): HandoverContent {
     const { members, topics } = this.#sources.sessions.context;
     const ownId = this.#sources.sessions.context.self.contact.id;
     // A publisher that stays serves its messages itself.
@@ -174,8 +174,8 @@ export class Handover {
       !members.isPresent(origin) ||
       members.get(origin)?.epoch !== epoch ||
       topics.isDraining(origin, epoch) ||
-      this.#testators.has(origin);
-    return { includes, batches: this.#hasInherited(this.#beganAt) ? undefined : this.#ownBatches(now) };
+      this.#predecessors.has(origin);
+    return { includes, batches: this.#hasTakenOver(this.#beganAt) ? undefined : this.#ownBatches(now) };
   }
 
   /** This peer's recent batches if any of them took a tree. Undefined if they are too large to send unasked. */
@@ -194,7 +194,7 @@ export class Handover {
    * The peers that may stay and were not asked yet, the best first. Observers leave at any moment. A subscriber needs
    * the batches anyway, and a neighbor needs no dial. Among the rest, the oldest is the least likely to be a script.
    */
-  #candidates({ batches = [] }: Estate): PeerRecord[] {
+  #candidates({ batches = [] }: HandoverContent): PeerRecord[] {
     const { members, topics, self } = this.#sources.sessions.context;
     const names = [...new Set(batches.flatMap((batch) => batch.topics))];
     const rankOf = (record: PeerRecord): number => {

@@ -1,4 +1,4 @@
-import { heirQuestion } from "../fanout/heir.ts";
+import { successorQuestion } from "../fanout/successor.ts";
 import { broken } from "../invariant.ts";
 import type { DropReason } from "../membership/overlay-context.ts";
 import type { Neighbor } from "../model/identity.ts";
@@ -301,7 +301,7 @@ export class EventRouter {
 
       // Direct messages
       case "direct":
-        if (event.message.batch.topics[0] !== heirQuestion.topic) components.effects.notify(event);
+        if (event.message.batch.topics[0] !== successorQuestion.topic) components.effects.notify(event);
         else components.handover.onAsked(now, event.message.batch.origin);
         break;
       case "fanout-relayed":

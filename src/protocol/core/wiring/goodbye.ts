@@ -2,7 +2,7 @@
  * A leaving peer tells its neighbors, and they tell everyone else. But after a pause or an outage, its neighbors may
  * have dropped it, so that no peer would learn that it has left. It would be declared dead, and if a new process
  * replaced it, the others would have to report a loss of unknown size. So such a peer says goodbye on all of its
- * connections. Its neighbors may also be closing, so every peer says goodbye to its heir (`fanout/handover.ts`).
+ * connections. Its neighbors may also be closing, so every peer says goodbye to its successor (`fanout/handover.ts`).
  *
  * A peer that has lost contact with a process suspects that it has missed messages. Hearing from that process normally
  * clears the suspicion, because the messages can then be requested from it. A leaving process can no longer serve such
@@ -11,7 +11,7 @@
  * Specification: docs/internals/protocol/directory.md#leaving-without-a-neighbor
  */
 
-import { spreadMs } from "../fanout/estate.ts";
+import { spreadMs } from "../fanout/recent-news.ts";
 import type { PooledConnection } from "../links/connection.ts";
 import type { Goodbye, Hello, Watermark } from "../model/message.ts";
 import type { Components } from "./components.ts";
@@ -25,18 +25,18 @@ type Parts = Pick<
 export function prepareGoodbye(now: number, parts: Parts): (to: Hello) => Goodbye | undefined {
   const { directory, handover, keepalive, sessions, watermarks } = parts;
   const hasSureNeighbor = keepalive.hasSureNeighbor(now);
-  // When many peers close together, each has messages that the heir is yet to get from their own publishers.
+  // When many peers close together, each has messages that the successor is yet to get from their own publishers.
   const isComing = ({ origin, ageMs, last }: Watermark): boolean =>
     last > 0 && ageMs < spreadMs && origin !== parts.self.contact.id && directory.table.statusOf(origin) !== "dead";
   let marks: Watermark[] | undefined;
   return ({ self, epoch }) => {
-    const isHeir = handover.hasAsked(self.id);
-    if (hasSureNeighbor && !isHeir) return undefined;
+    const isSuccessor = handover.hasAsked(self.id);
+    if (hasSureNeighbor && !isSuccessor) return undefined;
     // Watermarks do not cover unretained messages.
     if (sessions.table.find(self.id, epoch)?.broadcastOut.mayHaveUnreportedLoss) return undefined;
     marks ??= watermarks.lastKnown(now);
     const record = directory.issueLastRecord();
-    return { type: "goodbye", record, marks: isHeir ? marks.filter((mark) => !isComing(mark)) : marks };
+    return { type: "goodbye", record, marks: isSuccessor ? marks.filter((mark) => !isComing(mark)) : marks };
   };
 }
 

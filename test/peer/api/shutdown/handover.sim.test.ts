@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { isExpired, readNote } from "../../../../src/peer/api/messages/message-note.ts";
 import type { Peer } from "../../../../src/peer/api/peer.ts";
-import { heirQuestion } from "../../../../src/protocol/core/fanout/heir.ts";
+import { successorQuestion } from "../../../../src/protocol/core/fanout/successor.ts";
 import { createTestNetwork, type TestNetwork } from "../../../../src/sim/test-network.ts";
 import { seededRuns } from "../../../support/seeded.ts";
 
@@ -83,7 +83,7 @@ seededRuns("messages that are too large to send unasked are handed over too", 2,
   await expectOnly(exits, 48);
 });
 
-seededRuns("an heir that closes a moment later hands over what it has inherited", 8, async (randomSeed) => {
+seededRuns("a successor that closes a moment later hands over what it has taken over", 8, async (randomSeed) => {
   const { network, scripts, expectOnly } = await startFleet(randomSeed, { scripts: 24, isDisguised: true });
   const exits: Promise<void>[] = [];
   for (const [index, script] of scripts.entries()) {
@@ -137,8 +137,8 @@ test("a peer whose only others are its neighbors closes without a handover", asy
   await expectOnly([], 0);
 });
 
-test("the question to an heir has expired, so a peer that doesn't know it shows it to no listener", () => {
-  expect(isExpired(readNote(heirQuestion.note), () => 1)).toBe(true);
+test("the question to a successor has expired, so a peer that doesn't know it shows it to no listener", () => {
+  expect(isExpired(readNote(successorQuestion.note), () => 1)).toBe(true);
 });
 
 seededRuns("a stall of the whole machine does not use up the time for the handover", 2, async (randomSeed) => {

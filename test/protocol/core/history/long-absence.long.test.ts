@@ -60,12 +60,12 @@ describe.each(["retained", "none"] as const)("with the history %s", (history) =>
     await say(job);
     await network.until(job.close());
     await network.advance(700_000);
-    const heirGaps = gapsOf(network.addPeer());
+    const successorGaps = gapsOf(network.addPeer());
     await pause();
     network.crash(witness);
     network.thaw(away);
     await pause();
-    expect([gaps[0], heirGaps]).toEqual([["1+1"], []]);
+    expect([gaps[0], successorGaps]).toEqual([["1+1"], []]);
   });
 
   test.each(["cut off", "frozen"])(

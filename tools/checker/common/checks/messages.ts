@@ -102,10 +102,10 @@ export function* acknowledgedMeansDelivered({ calls, byName, processes }: Histor
     const named = byName.get(send.called.to);
     if (named === undefined || !isSubscribed(named.slot, send.plan)) continue;
     // A message is addressed to an id, which the successors of a process may share.
-    const heirs = processes.filter(
+    const successors = processes.filter(
       (one) => named.slot.keepsIdentity && one.slot === named.slot && one.number > named.number,
     );
-    const receivers = [named, ...heirs.filter(({ spawned }) => isBefore(spawned, send.settled))];
+    const receivers = [named, ...successors.filter(({ spawned }) => isBefore(spawned, send.settled))];
     if (receivers.some(({ killed, started }) => killed || !isBefore(started, send.called))) continue;
     const reader = readers.find((one) => !receivers.some((receiver) => runAt(send, receiver, one)));
     if (reader === undefined) continue;

@@ -10,13 +10,14 @@ import type { Session } from "../session/session.ts";
 import type { Sessions } from "../session/sessions.ts";
 import { longAgo } from "../timing/timers.ts";
 import type { DirectFanout } from "./direct-fanout.ts";
-import { type EstateHistory, recentDepartures, recentMessages } from "./estate.ts";
+import { type RecentHistory, recentDepartures, recentMessages } from "./recent-news.ts";
 
 /**
  * The direct message that asks "do you stay?". A closing peer refuses all direct messages, so the acknowledgement is
- * the answer. The message expired in 1970, so a peer that doesn't know its topic shows it to no listener.
+ * the answer. The message expired in 1970, so a peer that doesn't know its topic shows it to no listener. Peers of 2.0
+ * know the topic by this name.
  */
-export const heirQuestion: Content = {
+export const successorQuestion: Content = {
   topic: "\u0001hearsay/heir",
   payload: new Uint8Array(0),
   note: '{"expiresAt":1}',
@@ -25,10 +26,10 @@ export const heirQuestion: Content = {
 /** The pause before a peer that has turned this one down as a neighbor is asked again. */
 const relinkMs = 25;
 
-/** What the transfer to an heir needs from the other components. */
-export interface HeirSources {
+/** What the transfer to a successor needs from the other components. */
+export interface SuccessorSources {
   readonly sessions: Sessions;
-  readonly history: EstateHistory;
+  readonly history: RecentHistory;
   readonly directory: Pick<Directory, "table" | "gossip">;
   readonly fanout: Pick<DirectFanout, "sender">;
   readonly gaps: Pick<Gaps, "ask">;
@@ -37,7 +38,7 @@ export interface HeirSources {
 }
 
 /** What a closing peer has to hand over. */
-export interface Estate {
+export interface HandoverContent {
   /** Its own recent batches, if they are all that it has, and few enough to send unasked. */
   readonly batches: readonly Batch[] | undefined;
   /** Whether a neighbor gets the recent messages of this publisher. */
@@ -45,11 +46,11 @@ export interface Estate {
 }
 
 /**
- * One peer that a closing peer has asked to be its heir, and the transfer to it.
+ * One peer that a closing peer has asked to be its successor, and the transfer to it.
  *
  * A neighbor lists what it has, and gets the rest as repairs. Any other peer takes batches only from their publisher.
  * So it is sent this peer's own ones by direct fan-out if that is enough, and is made a neighbor otherwise. Direct
- * fan-out is preferred because a peer has room for only a few neighbors, and may be the heir of hundreds.
+ * fan-out is preferred because a peer has room for only a few neighbors, and may be the successor of hundreds.
  *
  * States:
  * - `asked`: the question is on its way.
@@ -57,13 +58,13 @@ export interface Estate {
  * - `refused`: it closes too, or is gone.
  * - `done`: it had everything while it was not closing.
  */
-export class Heir {
+export class Successor {
   readonly session: Session;
   state: "asked" | "receiving" | "refused" | "done" = "asked";
   /** Whether the peer has ever answered that it stays. */
   hasAccepted = false;
-  readonly #estate: Estate;
-  readonly #sources: HeirSources;
+  readonly #content: HandoverContent;
+  readonly #sources: SuccessorSources;
   readonly #io: ComponentContext<never>;
   readonly #changed: (now: number) => void;
   #progressAt: number;
@@ -79,13 +80,13 @@ export class Heir {
   constructor(
     now: number,
     session: Session,
-    estate: Estate,
-    sources: HeirSources,
+    content: HandoverContent,
+    sources: SuccessorSources,
     io: ComponentContext<never>,
     changed: (now: number) => void,
   ) {
     this.session = session;
-    this.#estate = estate;
+    this.#content = content;
     this.#sources = sources;
     this.#io = io;
     this.#changed = changed;
@@ -101,7 +102,7 @@ export class Heir {
     return Math.max(this.#progressAt, this.hasAccepted ? this.session.progressAt : longAgo);
   }
 
-  /** Whether the peer may still become the heir. */
+  /** Whether the peer may still become the successor. */
   get isOpen(): boolean {
     return this.state !== "refused" && this.session.isListed;
   }
@@ -110,7 +111,7 @@ export class Heir {
   step(now: number, isLate: boolean): void {
     if (this.state !== "receiving") return;
     const neighbor = this.#asNeighbor;
-    const { batches } = this.#estate;
+    const { batches } = this.#content;
     const { session } = this;
     if (this.#hasAll) this.#ask(now);
     else if (neighbor !== undefined) this.#offer(now, neighbor);
@@ -153,7 +154,7 @@ export class Heir {
     // The news of this peer's departure needs a connection. The question doesn't, because neighbors can relay it.
     if (link === undefined && this.#asNeighbor === undefined) return false;
     if (this.#neighbor !== undefined && this.#lacking.size === 0) return true;
-    const { batches } = this.#estate;
+    const { batches } = this.#content;
     if (batches?.length === 0) return this.#asNeighbor === undefined;
     // The queue of a peer that has stopped answering is emptied too.
     return this.#sentAt !== undefined && reach === "healthy" && broadcastOut.queue.size === 0;
@@ -162,7 +163,7 @@ export class Heir {
   #ask(now: number): void {
     this.state = "asked";
     this.#progressAt = now;
-    const contents = [heirQuestion];
+    const contents = [successorQuestion];
     const question = { kind: "message", about: 0, orderingKey: "none", isControl: true, contents } as const;
     this.session.reliableOut.send(now, { ...question, publishedAt: now }, (then, isAcked) => {
       this.state = !isAcked ? "refused" : this.#hasAll ? "done" : "receiving";
@@ -179,7 +180,7 @@ export class Heir {
       this.#neighbor = neighbor;
       this.#progressAt = now;
       this.#lacking.clear();
-      for (const want of recentMessages(now, history, this.#estate.includes)) this.#lacking.set(epochKey(want), want);
+      for (const want of recentMessages(now, history, this.#content.includes)) this.#lacking.set(epochKey(want), want);
       // A batch is accepted only after its publisher's record.
       directory.gossip.sendEntries(
         now,

@@ -10,7 +10,7 @@ import type { Want } from "../model/message.ts";
 export const spreadMs = 10_000;
 
 /** What is read of the history. */
-export type EstateHistory = Pick<History, "allEpochs" | "epoch" | "next">;
+export type RecentHistory = Pick<History, "allEpochs" | "epoch" | "next">;
 
 /** The members, as far as their departures go. */
 export interface Departures {
@@ -20,7 +20,7 @@ export interface Departures {
 }
 
 /** The retained messages that may not have spread yet, of the publishers that pass a test. */
-export function recentMessages(now: number, history: EstateHistory, isWanted: (id: EpochId) => boolean): Want[] {
+export function recentMessages(now: number, history: RecentHistory, isWanted: (id: EpochId) => boolean): Want[] {
   const wants: Want[] = [];
   for (const log of history.allEpochs()) {
     // Messages of classic peers have epoch 0, and no publisher that could confirm them.
@@ -34,7 +34,7 @@ export function recentMessages(now: number, history: EstateHistory, isWanted: (i
 }
 
 /** The retained batches of one publisher that may not have spread yet, oldest first. */
-export function* recentBatchesOf(now: number, history: EstateHistory, log: EpochView): Generator<Batch> {
+export function* recentBatchesOf(now: number, history: RecentHistory, log: EpochView): Generator<Batch> {
   const { origin, epoch } = log;
   for (let one = history.next(origin, epoch, 1); one; one = history.next(origin, epoch, lastOfBatch(one.batch) + 1))
     if (now - one.arrivedAt < spreadMs) yield one.batch;
