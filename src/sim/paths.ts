@@ -83,9 +83,7 @@ export class Paths {
 
   /** Closes the path from one address to another. The reverse path stays open. */
   cut(from: Address, to: Address): void {
-    const targets = this.#cuts.get(from);
-    if (targets === undefined) this.#cuts.set(from, new Set([to]));
-    else targets.add(to);
+    this.#cuts.getOrInsertComputed(from, () => new Set()).add(to);
     this.#whole = false;
   }
 
@@ -111,9 +109,8 @@ export class Paths {
 
   /** Holds packets from one address to another until this time. */
   clogOneWay(from: Address, to: Address, until: number): void {
-    const ways = this.#oneWayClogs.get(from) ?? new Map<Address, number>();
+    const ways = this.#oneWayClogs.getOrInsertComputed(from, () => new Map<Address, number>());
     ways.set(to, Math.max(until, ways.get(to) ?? 0));
-    this.#oneWayClogs.set(from, ways);
     this.#isAnyClogged = true;
   }
 

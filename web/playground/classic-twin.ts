@@ -10,7 +10,6 @@ import { parsePeerId } from "../../src/protocol/core/model/identity.ts";
 import { SeedCore, seedDefaults } from "../../src/protocol/seed/seed-core.ts";
 import { VirtualNetwork } from "../../src/sim/network.ts";
 import type { VirtualProcess } from "../../src/sim/process.ts";
-import { entryOf } from "../../src/sim/scenario/entry-of.ts";
 import { latencyDraw } from "../../src/sim/scenario/latency.ts";
 import { Overrides } from "../../src/sim/scenario/overrides.ts";
 import type { Scenario } from "../../src/sim/scenario/scenario.ts";
@@ -241,8 +240,7 @@ export class ClassicTwin {
         break;
       case "slow":
         for (const twin of twins) {
-          const costs = entryOf(
-            this.#costs,
+          const costs = this.#costs.getOrInsertComputed(
             twin,
             () => new Overrides(0 as number, (cost) => twin.process.setCost(cost)),
           );

@@ -123,8 +123,13 @@ export class Exchanges {
 
   /** Sends a message that needs no answer, at once if possible. */
   tell(now: number, to: Address, message: ClassicMessage): void {
-    const queue = this.#queues.get(to) ?? { to, waiting: [], underWay: 0, failures: 0, retryAt: now };
-    this.#queues.set(to, queue);
+    const queue = this.#queues.getOrInsertComputed(to, () => ({
+      to,
+      waiting: [],
+      underWay: 0,
+      failures: 0,
+      retryAt: now,
+    }));
     if (queue.waiting.length >= waitingMax) {
       queue.waiting.shift();
       this.#onFailure(now, to, 1);

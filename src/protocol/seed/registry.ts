@@ -284,7 +284,7 @@ export class Registry {
     };
     this.#all.set(address, registered);
     const { ip } = splitAddress(address);
-    this.#byIp.set(ip, (this.#byIp.get(ip) ?? new Set()).add(registered));
+    this.#byIp.getOrInsertComputed(ip, () => new Set()).add(registered);
     this.#classics.push(registered);
     this.#chain(registered);
     this.#listBytes += address.length + 1;

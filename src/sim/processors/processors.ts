@@ -24,8 +24,7 @@ export class Processors<Message> {
   /** Makes the event loop of a new process. */
   loopOf(owner: LoopOwner<Message>): EventLoop<Message> {
     const key = this.#cores === "each" ? owner.address : "shared";
-    const machine = this.#byAddress.get(key) ?? this.#addMachine(owner);
-    this.#byAddress.set(key, machine);
+    const machine = this.#byAddress.getOrInsertComputed(key, () => this.#addMachine(owner));
     return new EventLoop(owner, machine, this.#rules);
   }
 

@@ -5,7 +5,6 @@ import type { Address } from "../../protocol/core/model/address.ts";
 import type { VirtualNetwork } from "../network.ts";
 import type { Machine } from "../processors/machine.ts";
 import type { AnyMessage } from "../virtual-peer.ts";
-import { entryOf } from "./entry-of.ts";
 import { latencyDraw } from "./latency.ts";
 import { Overrides } from "./overrides.ts";
 import type { Population, State } from "./population.ts";
@@ -181,8 +180,7 @@ export class Faults {
         for (const peer of chosen) {
           // A peer that answers late seems unresponsive.
           peer.wasUnresponsive = true;
-          const costs = entryOf(
-            this.#costs,
+          const costs = this.#costs.getOrInsertComputed(
             peer,
             () => new Overrides<number>(0, (cost) => peer.process.setCost(cost)),
           );
@@ -283,7 +281,10 @@ export class Faults {
   #overload(processes: readonly SimulatedPeer[], programs: number, forMs: number): void {
     for (const machine of new Set(processes.map(({ process }) => process.work!.machine))) {
       const apply = (count: number) => this.#world.network.setPrograms(machine, count);
-      this.#later(forMs, entryOf(this.#programs, machine, () => new Overrides<number>(0, apply)).begin(programs));
+      this.#later(
+        forMs,
+        this.#programs.getOrInsertComputed(machine, () => new Overrides<number>(0, apply)).begin(programs),
+      );
     }
   }
 
@@ -332,7 +333,7 @@ export class Faults {
     }
     const ends = addressesOf(victims).map((address) => {
       const apply = (value: number) => network.setIncomingLoss(address, value);
-      return entryOf(this.#incomingLosses, address, () => new Overrides<number>(0, apply)).begin(rate);
+      return this.#incomingLosses.getOrInsertComputed(address, () => new Overrides<number>(0, apply)).begin(rate);
     });
     this.#disturbAll(forMs, () => {
       for (const end of ends) end();
@@ -350,7 +351,10 @@ export class Faults {
       const otherwise = of === undefined ? scenario.network.bandwidth : undefined;
       const apply = (limits: Bandwidth | undefined) =>
         network.setBandwidth(limits, of === undefined ? undefined : [of]);
-      const overrides = entryOf(this.#bandwidths, of, () => new Overrides<Bandwidth | undefined>(otherwise, apply));
+      const overrides = this.#bandwidths.getOrInsertComputed(
+        of,
+        () => new Overrides<Bandwidth | undefined>(otherwise, apply),
+      );
       return overrides.begin({ linkBytesPerS, peerBytesPerS });
     });
     this.#disturbAll(forMs, () => {

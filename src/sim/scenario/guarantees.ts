@@ -11,7 +11,6 @@ import type { Envelope } from "../../protocol/core/model/batch.ts";
 import type { PeerId } from "../../protocol/core/model/identity.ts";
 import type { PeerEvent } from "../../protocol/core/peer-events.ts";
 import { fieldsOf, type TraceLine } from "../trace/trace-lines.ts";
-import { entryOf } from "./entry-of.ts";
 import { forgeryMarker } from "./forgeries.ts";
 import { type OverloadMonitor, recoveryGraceMs } from "./overload-monitor.ts";
 import { type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.ts";
@@ -174,7 +173,7 @@ export class GuaranteeMonitor {
         envelope,
       );
     }
-    const received = entryOf(peer.received, processKeyOf(envelope), () => new Set<number>());
+    const received = peer.received.getOrInsertComputed(processKeyOf(envelope), () => new Set<number>());
     if (received.has(envelope.seq))
       this.#reportBadDelivery("once", `peer ${peer.number} was given ${nameOf(envelope)} twice`, peer, envelope);
     received.add(envelope.seq);
@@ -210,7 +209,7 @@ export class GuaranteeMonitor {
     if (event.type === "caught-up") peer.hasReportedCaughtUp = true;
     else if (event.type === "gap") {
       const key = processKeyOf(event);
-      entryOf(peer.gaps, key, (): [number, number][] => []).push([event.first, event.last]);
+      peer.gaps.getOrInsertComputed(key, (): [number, number][] => []).push([event.first, event.last]);
       const origin = this.#world.processes.find(({ id, epoch }) => id === event.origin && epoch === event.epoch);
       // A hostile neighbor can advertise messages that don't exist. A peer that is catching up reports them as a gap,
       // which is harmless, because it still accepts those sequence numbers later.
@@ -390,8 +389,8 @@ export class GuaranteeMonitor {
     const kept = new Map<ProcessKey, Map<number, SimulatedPeer[]>>();
     for (const peer of honest) {
       for (const batch of peer.core.retained("any")) {
-        const seqs = entryOf(kept, processKeyOf(batch), () => new Map<number, SimulatedPeer[]>());
-        for (const { seq } of batch.messages) entryOf(seqs, seq, () => []).push(peer);
+        const seqs = kept.getOrInsertComputed(processKeyOf(batch), () => new Map<number, SimulatedPeer[]>());
+        for (const { seq } of batch.messages) seqs.getOrInsertComputed(seq, () => []).push(peer);
       }
     }
     const corrupt = new Set(

@@ -1,7 +1,6 @@
 import { isPresent } from "../../protocol/core/maps/entry.ts";
 import { type Random, seededRandom } from "../../protocol/core/random.ts";
 import type { TraceLine } from "../trace/trace-lines.ts";
-import { entryOf } from "./entry-of.ts";
 import type { Violation } from "./guarantees.ts";
 import { RequestWorkload, type RequestWorld } from "./request-workload.ts";
 import type { SimulatedPeer } from "./simulated-peer.ts";
@@ -34,7 +33,7 @@ export class MapWorkload {
     const key = this.#oneOf(keys);
     const value = this.#random.below(3) > 0 ? String(++this.#last) : undefined;
     if (kind === "presence") {
-      const present = entryOf(this.#present, peer, () => new Set<string>());
+      const present = this.#present.getOrInsertComputed(peer, () => new Set<string>());
       if (value === undefined) present.delete(key);
       else present.add(key);
     }
@@ -78,7 +77,7 @@ export class MapWorkload {
     for (const entry of peer.core.maps.all()) {
       if (entry.kind !== "presence" || entry.value === undefined) continue;
       if (!isPresent(entry, peer.core.peer(entry.origin))) continue;
-      entryOf(seen, entry.origin, () => new Set<string>()).add(entry.key);
+      seen.getOrInsertComputed(entry.origin, () => new Set<string>()).add(entry.key);
     }
     for (const other of honest) {
       if (!considersLive(peer, other)) continue;

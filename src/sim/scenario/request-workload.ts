@@ -7,7 +7,6 @@ import type { Direct } from "../../protocol/core/model/message.ts";
 import type { PeerEvent } from "../../protocol/core/peer-events.ts";
 import type { DirectRequest } from "../../protocol/core/session/sessions.ts";
 import type { TraceLine } from "../trace/trace-lines.ts";
-import { entryOf } from "./entry-of.ts";
 import { calmNeededMs, type GuaranteeWorld, type Violation } from "./guarantees.ts";
 import type { SimulatedPeer } from "./simulated-peer.ts";
 
@@ -63,11 +62,13 @@ export class RequestWorkload {
   ask(at: number, peer: SimulatedPeer, other: SimulatedPeer): TraceLine {
     const token = ++this.#lastToken;
     const line = { at, peer: peer.number, event: "asked", subject: other.id, token };
-    entryOf(this.#open, peer, () => new Map<number, PendingRequest>()).set(token, {
-      other,
-      line,
-      aheadMs: peer.process.core.aheadMs,
-    });
+    this.#open
+      .getOrInsertComputed(peer, () => new Map<number, PendingRequest>())
+      .set(token, {
+        other,
+        line,
+        aheadMs: peer.process.core.aheadMs,
+      });
     send(peer, { token, to: other.id, kind: "question", about: 0, answerWithinMs }, questionOf(token));
     return line;
   }

@@ -7,7 +7,6 @@
 import { type Batch, unretainedSeqMin } from "../../protocol/core/model/batch.ts";
 import type { Gap, PeerEvent } from "../../protocol/core/peer-events.ts";
 import { type Random, seededRandom } from "../../protocol/core/random.ts";
-import { entryOf } from "./entry-of.ts";
 import { forgeryMarker } from "./forgeries.ts";
 import type { GuaranteeWorld, PromiseName, Violation } from "./guarantees.ts";
 import { type ProcessKey, processKeyOf, type SimulatedPeer, workloadTopic } from "./simulated-peer.ts";
@@ -136,7 +135,7 @@ export class UnretainedWorkload {
   }
 
   #toggle(peer: SimulatedPeer, pattern: string): void {
-    const subscriptions = entryOf(this.#subscriptions, peer, () => new Map<string, Subscription>());
+    const subscriptions = this.#subscriptions.getOrInsertComputed(peer, () => new Map<string, Subscription>());
     if (subscriptions.delete(pattern)) {
       peer.core.fanout.unsubscribed(pattern);
       return;
@@ -158,8 +157,8 @@ export class UnretainedWorkload {
   }
 
   #streamOf(peer: SimulatedPeer, key: ProcessKey): Stream {
-    const streams = entryOf(this.#streams, peer, () => new Map<ProcessKey, Stream>());
-    return entryOf(streams, key, (): Stream => ({ last: 0, tokens: new Set(), numbered: 0, gaps: [] }));
+    const streams = this.#streams.getOrInsertComputed(peer, () => new Map<ProcessKey, Stream>());
+    return streams.getOrInsertComputed(key, (): Stream => ({ last: 0, tokens: new Set(), numbered: 0, gaps: [] }));
   }
 
   #break(peer: SimulatedPeer, promise: PromiseName, what: string): void {

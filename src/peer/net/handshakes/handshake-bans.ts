@@ -36,9 +36,8 @@ export class HandshakeBans {
   /** Counts a failure. @returns whether a ban begins with it */
   failed(ip: string, failure: HandshakeFailure, now: number): boolean {
     const wasBanned = this.isBanned(ip, now);
-    const counts = this.#failures.get(ip) ?? { rejected: 0, abandoned: 0 };
+    const counts = this.#failures.getOrInsert(ip, { rejected: 0, abandoned: 0 });
     counts[failure]++;
-    this.#failures.set(ip, counts);
     return !wasBanned && this.isBanned(ip, now);
   }
 

@@ -168,9 +168,7 @@ function itemsFor<Item>(neighbor: Neighbor, rumors: readonly Rumor<Item>[]): Ite
 function newsOf(records: readonly PeerRecord[], ended: readonly Ended[], accusations: readonly Accusation[]): News[] {
   const bySubject = new Map<PeerId, Accusation[]>();
   for (const accusation of accusations) {
-    const group = bySubject.get(accusation.subject);
-    if (group === undefined) bySubject.set(accusation.subject, [accusation]);
-    else group.push(accusation);
+    bySubject.getOrInsertComputed(accusation.subject, () => []).push(accusation);
   }
   const all: News[] = [];
   let part = { records: [] as PeerRecord[], ended: [] as Ended[], accusations: [] as Accusation[] };

@@ -49,8 +49,10 @@ export class JoinRateLimiter {
       this.#guide ??= neighbor;
       if (isJoining || this.#guide === neighbor) return true;
     }
-    const budget = this.#budgets.get(neighbor) ?? this.#freeBudgets.pop() ?? new TokenBucket(perSecond, burst);
-    this.#budgets.set(neighbor, budget);
+    const budget = this.#budgets.getOrInsertComputed(
+      neighbor,
+      () => this.#freeBudgets.pop() ?? new TokenBucket(perSecond, burst),
+    );
     return budget.take(now, 1);
   }
 

@@ -165,8 +165,7 @@ export class TreeBackpressure {
   }
 
   #count(now: number, session: Session, added: Step): void {
-    const backlog = this.#backlogs.get(session) ?? new Backlog();
-    this.#backlogs.set(session, backlog);
+    const backlog = this.#backlogs.getOrInsertComputed(session, () => new Backlog());
     const { steps } = backlog;
     const last = steps.size === 0 ? undefined : steps.at(steps.size - 1);
     backlog.volume += added.volume;

@@ -55,8 +55,11 @@ export class EvictionBuffer<Retained extends WithBatch> {
   add(now: number, epoch: object, retained: Retained): void {
     const { batch } = retained;
     batch.hold?.();
-    const its = this.#epochs.get(epoch) ?? { seqs: new SequenceRanges(), batches: new Map(), droppedAt: now };
-    this.#epochs.set(epoch, its);
+    const its = this.#epochs.getOrInsertComputed(epoch, () => ({
+      seqs: new SequenceRanges(),
+      batches: new Map(),
+      droppedAt: now,
+    }));
     its.seqs.add(batch.seq, lastOfBatch(batch));
     its.batches.set(batch.seq, retained);
     its.droppedAt = now;

@@ -82,9 +82,7 @@ export class Inventory implements ReplicatedSet {
     const byOrigin = new Map<PeerId, EpochInventory[]>();
     for (const item of epochs) {
       if (!isRanges(item.seen) || !isRanges(item.kept) || subtract(item.kept, item.seen).length > 0) return false;
-      const its = byOrigin.get(item.origin);
-      if (its === undefined) byOrigin.set(item.origin, [item]);
-      else its.push(item);
+      byOrigin.getOrInsertComputed(item.origin, () => []).push(item);
     }
     for (const [origin, its] of byOrigin) {
       for (const item of its) this.#learn(now, neighbor, item);

@@ -274,9 +274,7 @@ export function inReleaseOrder(arrived: readonly Batch[]): Batch[] {
   const byEpoch = new Map<string, Batch[]>();
   for (const batch of arrived) {
     const key = epochKey(batch);
-    const batches = byEpoch.get(key);
-    if (batches === undefined) byEpoch.set(key, [batch]);
-    else batches.push(batch);
+    byEpoch.getOrInsertComputed(key, () => []).push(batch);
   }
   for (const batches of byEpoch.values()) batches.sort((a, b) => b.seq - a.seq);
   return arrived.map((batch) => byEpoch.get(epochKey(batch))!.pop()!);

@@ -150,8 +150,13 @@ export class Polls {
 
   /** Calls back when all live peers have acknowledged a poll that begins after this call. See {@link PollKind}. */
   begin(now: number, kind: PollKind, end: PollEnd): void {
-    const series = this.#series.get(kind) ?? { kind, waiters: [], rounds: new Set(), polledAt: longAgo, repeats: 0 };
-    this.#series.set(kind, series);
+    const series = this.#series.getOrInsertComputed(kind, () => ({
+      kind,
+      waiters: [],
+      rounds: new Set(),
+      polledAt: longAgo,
+      repeats: 0,
+    }));
     // The rate limit may prevent a poll. By this deadline, gossip has delivered earlier changes anyway.
     const deadline = kind === "read" ? now + this.#sources.pauseMs() + this.#sources.spreadMs() : never;
     series.waiters.push({ deadline, end });

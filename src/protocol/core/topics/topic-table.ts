@@ -115,8 +115,14 @@ export class TopicTable {
   append(page: TopicPage): boolean {
     const { id, epoch } = page;
     if (this.#logs.get(id)?.epoch !== epoch) this.#remove(id);
-    const log = this.#logs.get(id) ?? { epoch, pages: [], bytes: 0, topics: undefined, version: 0, isInDigest: false };
-    this.#logs.set(id, log);
+    const log = this.#logs.getOrInsertComputed(id, () => ({
+      epoch,
+      pages: [],
+      bytes: 0,
+      topics: undefined,
+      version: 0,
+      isInDigest: false,
+    }));
     this.#setInDigest(id, log, false);
     this.#bytes -= log.bytes;
     if (page.isSnapshot) log.pages = [page];

@@ -75,9 +75,7 @@ export class BatchVerifier {
       this.#earlyBytes = 0;
       return;
     }
-    const others = this.#early.get(origin);
-    if (others === undefined) this.#early.set(origin, [{ neighbor, message }]);
-    else others.push({ neighbor, message });
+    this.#early.getOrInsertComputed(origin, () => []).push({ neighbor, message });
   }
 }
 

@@ -51,8 +51,7 @@ export function recycle(bytes: Uint8Array): void {
     spare.clear();
     spareBytes = 0;
   }
-  const buffers = spare.get(size) ?? [];
-  spare.set(size, buffers);
+  const buffers = spare.getOrInsertComputed(size, () => []);
   buffers.push(bytes.buffer);
   spareBytes += size;
 }
