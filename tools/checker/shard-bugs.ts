@@ -38,7 +38,7 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     "!this.#callOnClose(run)",
   ),
   // A shard writes its checkpoint while its last calls still run.
-  "shard-closed-early": bug("result or stated error", 1, "copy", "if (run.calls > 0) {", "if (run.calls < 0) {"),
+  "shard-closed-early": bug("result or stated error", 1, "copy", "if (run.calls.size > 0) {", "if (run.calls < 0) {"),
   // The others do not wait for the lease of a host that is cut off.
   "shard-lease-ignored": {
     ...bug("one host at a time", 22, "permit", "{ atLeast, leaseMs, ", "{ atLeast, leaseMs: 4 * leaseMs, "),

@@ -116,8 +116,7 @@ export class Contacts {
   grantLease(to: PeerState): string {
     const process = processOf(to);
     this.#leases.set(process, this.#runtime.peer.now() + this.#grantMs);
-    if (!this.#tokens.has(process)) this.#tokens.set(process, ++this.#lastToken);
-    return String(this.#tokens.get(process));
+    return String(this.#tokens.getOrInsertComputed(process, () => ++this.#lastToken));
   }
 
   /** Asks for a lease. @returns the contact's token, or undefined without an answer */

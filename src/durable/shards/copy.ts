@@ -5,7 +5,7 @@ import { withoutPasswords } from "../../peer/api/messages/redaction.ts";
 import { errorCharactersMax, textOf } from "../../peer/api/messages/thrown.ts";
 import { backoffMs } from "../../protocol/core/timing/backoff.ts";
 import type { HostPermit } from "./permit.ts";
-import { givenUp } from "./protocol.ts";
+import { givenUp, inbound } from "./protocol.ts";
 import type { Reporter } from "./reporter.ts";
 import type { Runtime, ShardCounts } from "./runtime.ts";
 import type { OpenShard, Shard, ShardQuestion } from "./types.ts";
@@ -52,7 +52,8 @@ interface Run {
   /** Resolves when `open` has returned or thrown. */
   opened: Promise<void>;
   shard: Shard | undefined;
-  calls: number;
+  /** The async calls that have not finished. */
+  readonly calls: Set<ShardQuestion>;
   onIdle: (() => void) | undefined;
   /** Set once the signal has fired. `onClose` may miss the update of a call that finishes later, so it is not confirmed. */
   isOver: boolean;
@@ -95,7 +96,7 @@ export class Copy {
       closing: new AbortController(),
       opened: Promise.resolve(),
       shard: undefined,
-      calls: 0,
+      calls: new Set(),
       onIdle: undefined,
       isOver: false,
       cancelWatch: undefined,
@@ -137,13 +138,13 @@ export class Copy {
     const { runtime, timeoutMs, reporter } = this.#sources;
     const run = this.#run!;
     this.#enter("closing");
-    if (run.calls > 0) {
+    if (run.calls.size > 0) {
       const idle = new Promise<void>((resolve) => {
         run.onIdle = resolve;
       });
       void runtime.inTurn(() => run.closing.abort(new HearsayError("aborted", "the shard is closing")));
       if (!(await runtime.within(timeoutMs, idle))) {
-        reporter.report(this.#error("timeout", `closes with ${run.calls} calls unfinished after ${timeoutMs} ms`));
+        reporter.report(this.#error("timeout", `closes with ${run.calls.size} calls unfinished after ${timeoutMs} ms`));
       }
     }
     await runtime.inTurn(() => this.#stop(run, "the shard is closing"));
@@ -206,11 +207,11 @@ export class Copy {
   }
 
   async #finish(run: Run, question: ShardQuestion, result: Result): Promise<Awaited<Result>> {
-    run.calls++;
+    run.calls.add(question);
     try {
       const value = await result;
       // The peer would answer such a call with `failed`, which hides that its update may be stored.
-      if (this.#sources.isStored && (question as { isCutShort?: boolean }).isCutShort) throw givenUp();
+      if (this.#sources.isStored && inbound(question).isCutShort) throw givenUp();
       if (this.#sources.isStored) return value;
       // A call that began before a stall must not be confirmed if another host has taken the shard meanwhile.
       const decision = run.isOver ? undefined : this.#sources.permit.awaitDecision();
@@ -218,7 +219,8 @@ export class Copy {
       if (run.isOver) throw this.#error("failed", "was closed before the call had finished");
       return this.#checked(value);
     } finally {
-      if (--run.calls === 0) run.onIdle?.();
+      run.calls.delete(question);
+      if (run.calls.size === 0) run.onIdle?.();
     }
   }
 
@@ -243,6 +245,8 @@ export class Copy {
     const error = new HearsayError("aborted", reason);
     run.closing.abort(error);
     run.controller.abort(error);
+    // These calls will not be confirmed, unless a store decides that. So they must start nothing more.
+    if (!this.#sources.isStored) for (const call of run.calls) inbound(call).abort(error);
   }
 
   #enter(phase: Copy["phase"]): void {

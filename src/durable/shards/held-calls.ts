@@ -1,7 +1,7 @@
 /** The calls that wait at a host until their shard opens there. */
 import type { Reply } from "../../peer/api/calls/inbound-call.ts";
 import type { Result } from "./copy.ts";
-import { refusedHeader } from "./protocol.ts";
+import { inbound, refusedHeader } from "./protocol.ts";
 import type { ShardQuestion } from "./types.ts";
 
 /** Limits for the held calls of one host. Further ones are refused, and wait at their callers. */
@@ -16,6 +16,18 @@ export function isBacklogFull({ calls, bytes }: { readonly calls: number; readon
 /** The reply to a call that has not started, so that its caller sends it again. */
 export function refusal(reason: string): Reply {
   return { payload: "", headers: { [refusedHeader]: reason } };
+}
+
+/** The reply to a call that {@link isGivenUp}. A caller that still waits, as after a stall of its own, sends it again. */
+export const givenUpRefusal: Reply = refusal("it has waited too long at its host");
+
+/**
+ * Whether a waiting call must no longer start. Its caller cancels it at the timeout, but that request may be late or
+ * lost, so the host also measures the timeout itself.
+ */
+export function isGivenUp(question: ShardQuestion, now: number): boolean {
+  const call = inbound(question);
+  return call.isAborted || call.isOverdue(now);
 }
 
 /** Holds calls by shard, in their order of arrival. */
@@ -36,8 +48,7 @@ export class HeldCalls {
   hold(shard: number, question: ShardQuestion, resume: () => Result): Result {
     const { signal, drainSignal, payload } = question;
     if (isBacklogFull(this.#backlog)) return refusal("too many calls wait at its host");
-    const held = this.#byShard.get(shard) ?? new Set();
-    this.#byShard.set(shard, held);
+    const held = this.#byShard.getOrInsertComputed(shard, () => new Set());
     this.#backlog.calls++;
     this.#backlog.bytes += payload.length;
     return new Promise((resolve) => {

@@ -4,7 +4,9 @@ import type { Reply } from "../../peer/api/calls/inbound-call.ts";
 import { HearsayError } from "../../peer/api/errors.ts";
 import { noteOf } from "../../peer/api/messages/message-note.ts";
 import { jsonText, PayloadCopies } from "../../peer/api/messages/payload.ts";
-import { type Result, reasonOf } from "./copy.ts";
+import type { Result } from "./copy.ts";
+import type { Effects } from "./effects.ts";
+import { inbound } from "./protocol.ts";
 import type { Reporter } from "./reporter.ts";
 import type { Runtime } from "./runtime.ts";
 import type { StateStore } from "./state-store.ts";
@@ -16,6 +18,7 @@ export interface HandlerSources {
   readonly runtime: Runtime;
   readonly reporter: Reporter;
   readonly store: StateStore;
+  readonly effects: Effects;
   readonly name: string;
   readonly handler: KeyHandler;
   readonly timeoutMs: number;
@@ -50,7 +53,7 @@ export class HandlerRunner {
       isOver = true;
       const [reply, text] = [this.#checkedReply(result), this.#checkedState(call.state)];
       const reveal = (): Awaited<Result> => {
-        for (const effect of effects) Promise.try(effect).catch((cause) => this.#reportEffect(cause));
+        for (const effect of effects) this.#sources.effects.start(question, effect);
         return reply;
       };
       return { text, reveal };
@@ -71,8 +74,11 @@ export class HandlerRunner {
         .then(async (isInTime) => {
           if (isInTime) return succeed(await running);
           const error = this.#error("timeout", `has not finished within ${timeoutMs} ms, so the state is unchanged`);
+          const outcome = { ...fail(error), isLate: true };
           this.#sources.reporter.report(error);
-          throw error;
+          // The peer does not report the signal's own reason as a handler's error, so this is another object.
+          inbound(question).abort(new HearsayError("timeout", error.message));
+          return outcome;
         })
         .catch(fail);
     } catch (error) {
@@ -102,11 +108,7 @@ export class HandlerRunner {
     throw store.failure("too-large", this.#error("too-large", what).message);
   }
 
-  #reportEffect(cause: unknown): void {
-    this.#sources.reporter.report(this.#error("failed", `has failed in whenStored: ${reasonOf(cause)}`, { cause }));
-  }
-
-  #error(code: HearsayError["code"], what: string, options?: ErrorOptions): HearsayError {
-    return new HearsayError(code, `the handler of the shards ${JSON.stringify(this.#sources.name)} ${what}`, options);
+  #error(code: HearsayError["code"], what: string): HearsayError {
+    return new HearsayError(code, `the handler of the shards ${JSON.stringify(this.#sources.name)} ${what}`);
   }
 }

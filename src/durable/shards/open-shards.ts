@@ -8,6 +8,7 @@ import { checkTopic } from "../../peer/api/topics/topic.ts";
 import { checkCanStore } from "../keys/internal.ts";
 import { shardOfKey } from "./assignment.ts";
 import { Caller } from "./caller.ts";
+import { Effects } from "./effects.ts";
 import { refusal } from "./held-calls.ts";
 import { Host, type HostSettings } from "./host.ts";
 import { readPlacement } from "./placement.ts";
@@ -56,9 +57,9 @@ export function openShards(peer: Peer<any>, name: string, options: ShardsOptions
   const atLeast = options.atLeast === undefined ? undefined : checkedCount("atLeast", options.atLeast);
   if (count > countMax) throw new HearsayError("bad-option", `count is ${count}, and the limit is ${countMax}`);
   if (runtime.isEnded) throw closedError();
-  const byName = opened.get(peer) ?? new Map();
-  const known = byName.get(name) ?? { shards: shardsOf(runtime, name, count, atLeast), atLeast };
-  opened.set(peer, byName.set(name, known));
+  const known = opened
+    .getOrInsertComputed(peer, () => new Map())
+    .getOrInsertComputed(name, () => ({ shards: shardsOf(runtime, name, count, atLeast), atLeast }));
   if (known.shards.count === count && known.atLeast === atLeast) return known.shards;
   throw new HearsayError("bad-option", `this peer has opened the shards ${JSON.stringify(name)} with other options`);
 }
@@ -102,10 +103,15 @@ function shardsOf(runtime: Runtime, name: string, count: number, atLeast: number
       checkCanStore(peer);
       const reporter = new Reporter(runtime, name, settings.onError);
       const store = new StateStore(runtime, reporter, name);
-      const open = storedShards({ ...settings, runtime, reporter, store, handler: handler as KeyHandler });
+      const effects = new Effects(runtime, reporter, name);
+      const open = storedShards({ ...settings, runtime, reporter, store, effects, handler: handler as KeyHandler });
       const leave = start({ ...settings, open, isStored: true });
-      // The last host keeps answering its own calls while its peer drains, and the store then ends with the peer.
-      return () => leave().then(() => (peer.isDraining ? undefined : store.close()));
+      return async () => {
+        await leave();
+        await effects.finish(settings.timeoutMs);
+        // The last host keeps answering its own calls while its peer drains, and the store then ends with the peer.
+        if (!peer.isDraining) await store.close();
+      };
     },
     request: (key, payload = "", options = {}) => caller.request(key, payload, options),
     shardOf(key) {

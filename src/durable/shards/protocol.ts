@@ -1,6 +1,6 @@
 /** The names and messages that processes exchange about shards. Specification: docs/internals/protocol/shards.md. */
 import { Buffer } from "node:buffer";
-import type { Question } from "../../peer/api/calls/inbound-call.ts";
+import type { InboundCall, Question } from "../../peer/api/calls/inbound-call.ts";
 import { AnswerError, HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
 import type { PeerState } from "../../protocol/core/model/record.ts";
 import type { ShardQuestion } from "./types.ts";
@@ -123,4 +123,9 @@ export function readCall(question: Question): ShardQuestion {
   call.key = payload.toString("utf8", 0, end);
   call.payload = payload.subarray(end + 1);
   return question as ShardQuestion;
+}
+
+/** The peer's own side of a call, which applications don't see. */
+export function inbound(question: Question): InboundCall {
+  return question as InboundCall;
 }

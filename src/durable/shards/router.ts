@@ -2,9 +2,9 @@
 import type { Question } from "../../peer/api/calls/inbound-call.ts";
 import { shardOfKey } from "./assignment.ts";
 import type { Copy, Result } from "./copy.ts";
-import { HeldCalls, refusal } from "./held-calls.ts";
+import { givenUpRefusal, HeldCalls, isGivenUp, refusal } from "./held-calls.ts";
 import type { HostPermit, LeaseState } from "./permit.ts";
-import { givenUp, readCall } from "./protocol.ts";
+import { inbound, readCall } from "./protocol.ts";
 import type { Runtime } from "./runtime.ts";
 import type { ShardQuestion } from "./types.ts";
 
@@ -44,8 +44,9 @@ export class Router {
 
   /** A new call goes behind the held calls of its shard, so that the wait does not change their order. */
   answer(question: Question): Result {
-    const { count, copies, catchUp } = this.#sources;
+    const { runtime, count, copies, catchUp } = this.#sources;
     const call = readCall(question);
+    inbound(call).startClock(runtime.peer.now());
     const shard = shardOfKey(call.key, count);
     if (this.#held.has(shard) && this.#isReady(copies.get(shard), catchUp())) this.#held.release(shard);
     const line = this.#lines.get(shard);
@@ -87,14 +88,12 @@ export class Router {
   }
 
   #lineUp(shard: number, call: ShardQuestion): Result {
-    const line = this.#lines.get(shard) ?? { length: 0, followers: 0 };
-    this.#lines.set(shard, line);
+    const { runtime } = this.#sources;
+    const line = this.#lines.getOrInsert(shard, { length: 0, followers: 0 });
     line.length++;
-    return this.#sources.runtime.inTurn(() => {
+    return runtime.inTurn(() => {
       if (--line.length === 0) this.#lines.delete(shard);
-      // A call whose caller has given up must not start.
-      if (call.signal.aborted) throw givenUp();
-      return this.#route(shard, call);
+      return isGivenUp(call, runtime.peer.now()) ? givenUpRefusal : this.#route(shard, call);
     });
   }
 }

@@ -75,13 +75,16 @@ export class Runtime {
 
   /** The counts of the shards with this name. They outlast a host, because a counter must not decrease. */
   countsOf(name: string): ShardCounts {
-    const { shardCounts } = this.#hooks;
-    if (!shardCounts.has(name)) shardCounts.set(name, { open: 0, moves: 0, failedOpens: 0, failedWrites: 0 });
-    return shardCounts.get(name)!;
+    return this.#hooks.shardCounts.getOrInsert(name, { open: 0, moves: 0, failedOpens: 0, failedWrites: 0 });
   }
 
   warn(message: string): void {
     this.#hooks.warn(message);
+  }
+
+  /** Names work in the messages of a drain that waits. @returns a function that removes it */
+  explainDrain(describe: () => string): () => void {
+    return this.#hooks.explainDrain(describe);
   }
 
   /** Calls the listener, in a microtask, once the peer has closed or crashed. @returns a function that removes it */

@@ -7,7 +7,7 @@
 import { AnswerError } from "../../peer/api/errors.ts";
 import { Queue } from "../../protocol/core/collections/queue.ts";
 import type { Result } from "./copy.ts";
-import { refusal } from "./held-calls.ts";
+import { givenUpRefusal, isGivenUp, refusal } from "./held-calls.ts";
 import type { Runtime } from "./runtime.ts";
 import type { StateStore } from "./state-store.ts";
 import type { ShardQuestion } from "./types.ts";
@@ -18,10 +18,19 @@ import type { ShardQuestion } from "./types.ts";
  */
 export const freshMs = 2_000;
 
+/**
+ * How long a key's waiting calls pause after its handler has timed out. Suppose that the handlers of keys A and B wait
+ * for each other's key. They time out at almost the same moment, and each signal cancels a call. Without the pause, A
+ * would start B's call just before that cancellation arrives, and the call of a failed handler would take effect.
+ */
+const afterTimeoutMs = 250;
+
 /** What a handler has done. Nothing of it may show before the store has confirmed the state. */
 export interface Outcome {
   /** The state as JSON. */
   readonly text: string | undefined;
+  /** Whether the handler has timed out. It may still be running. */
+  readonly isLate?: boolean;
   /** Runs the functions of `whenStored`, and returns the reply, or throws the handler's error. */
   reveal(): Awaited<Result>;
 }
@@ -62,7 +71,7 @@ export class StoredKey {
   readonly #waiting = new Queue<Call>();
   #calls = 0;
   #loaded: Loaded | undefined;
-  /** Whether a load or a handler is under way, or the next call waits for its time slice. */
+  /** Whether a load or a handler is under way, or the next call waits for its time slice or a pause. */
   #isBusy = false;
   #isWriting = false;
 
@@ -93,9 +102,9 @@ export class StoredKey {
   }
 
   #next(): void {
-    // A call whose caller has given up must not start. Unlike `signal`, this getter allocates nothing.
-    while ((this.#waiting.first?.question as { isAborted?: boolean } | undefined)?.isAborted)
-      this.#waiting.shift()!.reply.resolve(refusal("it was canceled"));
+    const { peer } = this.#sources.runtime;
+    while (this.#waiting.size > 0 && isGivenUp(this.#waiting.first!.question, peer.now()))
+      this.#waiting.shift()!.reply.resolve(givenUpRefusal);
     const call = this.#waiting.first;
     const loaded = this.#loaded;
     this.#isBusy = false;
@@ -131,7 +140,8 @@ export class StoredKey {
       if (loaded.failure === undefined) loaded.finished.push([call, outcome]);
       else call.reply.reject(loaded.failure);
       if (loaded.failure === undefined && !this.#isWriting) void this.#write(loaded);
-      this.#continue();
+      if (outcome.isLate && this.#waiting.size > 0) this.#sources.runtime.after(afterTimeoutMs, () => this.#continue());
+      else this.#continue();
     };
     this.#isBusy = true;
     const outcome = this.#sources.run(call.question, loaded.text);

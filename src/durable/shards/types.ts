@@ -48,6 +48,12 @@ export interface ShardContext {
 export interface ShardQuestion extends Question {
   /** The key of the call. A shard gets the calls for many keys. */
   readonly key: string;
+  /**
+   * Fires when the answer is no longer needed, as for any request. With `serve`, it also fires when the handler times
+   * out. With `host`, it also fires when the shard stops before the call has finished. Pass it to the calls that you
+   * make, so that those that still wait never start.
+   */
+  readonly signal: AbortSignal;
 }
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` gives void, not undefined.
@@ -88,11 +94,15 @@ export interface StatefulCall<State = unknown> extends ShardQuestion {
   /**
    * The state of this key: a JSON value, or undefined if it has none. Change it or replace it, and it is stored before
    * the caller is answered. Set it to undefined to delete it. The type `State` is not checked.
+   *
+   * A state that JSON would change fails its call, with the path of that part: `NaN`, `Infinity`, undefined in an array,
+   * a `Date`, bytes, or any other instance of a class. A property that is undefined is left out.
    */
   state: State | undefined;
   /**
    * Runs a function once the state is stored, and never if the call fails. Use it to tell others of the change. A key's
-   * functions start in the order of its calls. They are not awaited, and a crash after the write skips them.
+   * functions start in the order of its calls. Neither the reply nor a move waits for their promises. `Peer.drain`,
+   * `Peer.close` and the function that stops serving wait as for a running handler. A crash after the write skips them.
    *
    * @throws HearsayError `closed` once the handler has ended
    */
@@ -112,8 +122,8 @@ export interface HostOptions {
   /**
    * Longest wait for the application in each step, in milliseconds: for a shard to open while calls wait, for its last
    * calls to finish, for it to stop, and for `onClose`. A call that finishes later rejects with `failed`, because a
-   * checkpoint may lack its update. With `serve`, it limits each run of the handler. Stalls within the peer's
-   * `maxPauseMs` don't count. Default: 10,000.
+   * checkpoint may lack its update. With `serve`, it limits each run of the handler, whose signal then fires, and
+   * the wait for `whenStored` when serving stops. Stalls within the peer's `maxPauseMs` don't count. Default: 10,000.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -166,7 +176,7 @@ export interface Shards {
    * The states are the keys of the store `shards/<name>`, and don't depend on `count`. A process without a data directory
    * uses those of other machines, and its calls wait until it finds them.
    *
-   * @returns a function that stops serving, as for `host`
+   * @returns a function that stops serving, as for `host`, and also waits for the functions of `whenStored`
    * @throws HearsayError `bad-option` as for `host`, and if this peer has neither a data directory nor seeds or peers;
    *   `bad-topic` if the name has more than 173 bytes; `closed`
    */

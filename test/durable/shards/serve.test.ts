@@ -41,6 +41,8 @@ test.each<[string, string, (call: StatefulCall<unknown[]>) => ReturnType<KeyHand
   ["returns too much", "failed", () => new Uint8Array(2_000_000)],
   ["returns bad headers", "failed", () => ({ payload: "", headers: { moves: 1 as never } })],
   ["leaves a Map in the state", "failed", (call) => void call.state!.push(new Map())],
+  ["leaves a Date in the state", "failed", (call) => void call.state!.push(new Date(0))],
+  ["leaves Infinity in the state", "failed", (call) => void call.state!.push(Infinity)],
   ["leaves too large a state", "too-large", (call) => void call.state!.push("é".repeat(600_000))],
 ])("a handler that %s changes nothing, and harms no other call", async (_what, code, misbehave) => {
   const announced: string[] = [];
@@ -53,6 +55,15 @@ test.each<[string, string, (call: StatefulCall<unknown[]>) => ReturnType<KeyHand
   expect(await call("a", "b", "bad", "c")).toEqual([["a"], ["a", "b"], code, ["a", "b", "c"]]);
   expect(await stored()).toEqual(["a", "b", "c"]);
   expect(announced).toEqual(["a", "b", "c"]);
+});
+
+test("a change that JSON would hide is refused, and the caller is told its path", async () => {
+  const { network, rooms, call } = await start<{ lowest: number | null }>((call) => {
+    call.state = { lowest: call.text() === "bad" ? Number.NaN : null };
+    return "0";
+  });
+  await call("");
+  await expect(network.until(rooms.request("room", "bad"))).rejects.toThrow("number NaN in the state, at state.lowest");
 });
 
 test("a handler that ends after its timeout changes nothing, and is reported", async () => {

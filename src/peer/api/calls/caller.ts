@@ -36,7 +36,7 @@ import { type Credit, contentOf } from "./control.ts";
 import type { InboundCall } from "./inbound-call.ts";
 import { DispatchedJob, defaultBackoff, type JobQueues } from "./jobs/dispatched-job.ts";
 import { JobQueue } from "./jobs/job-queue.ts";
-import { type AdvertisedHandlers, Providers } from "./providers.ts";
+import { type OwnHandlers, Providers } from "./providers.ts";
 import { Request } from "./requester.ts";
 
 const attemptsDefault = 5;
@@ -63,7 +63,7 @@ export class Caller {
   #jobsBytes = 0;
   #lastCall = 0;
 
-  constructor(sources: CallContext, ownHandlers: AdvertisedHandlers) {
+  constructor(sources: CallContext, ownHandlers: OwnHandlers) {
     this.providers = new Providers({
       ...sources,
       ownHandlers,

@@ -6,13 +6,13 @@ import { type Note, type NoteOptions, readNote } from "../messages/message-note.
 import { type Bytes, viewOf } from "../messages/payload.ts";
 import { ReceivedMessage } from "../messages/received-message.ts";
 import { sharing } from "../messages/shared-memory.ts";
+import { defaultTimeoutMs } from "./call.ts";
 
 /** A call of `ask` or `request`, as a responder receives it. */
 export interface Question<Value = unknown> extends ReceivedMessage<Value> {
   /**
-   * Fires when the answer is no longer needed: the caller has died or left, or this peer was closed. For `request` and
-   * `dispatch`, it also fires when the caller times out or aborts. A dispatcher that is only silent gets a grace period
-   * of a minute.
+   * Fires when the answer is no longer needed: the caller has timed out, aborted, died or left, or this peer was closed.
+   * An aborted `ask` fires it only at its timeout. A dispatcher that is only silent gets a grace period of a minute.
    */
   readonly signal: AbortSignal;
   /**
@@ -74,6 +74,8 @@ export class InboundCall extends ReceivedMessage implements Job {
   #reason: HearsayError | undefined;
   #drainController: AbortController | undefined;
   #isDraining = false;
+  #followUps: Set<unknown> | undefined;
+  #deadline = Number.POSITIVE_INFINITY;
 
   constructor(batch: Batch, seq: number, topic: string, payload: Bytes, note: Note | undefined) {
     super(batch, seq, topic, payload, true, note);
@@ -140,6 +142,28 @@ export class InboundCall extends ReceivedMessage implements Job {
   isAbort(error: unknown): boolean {
     if (!this.isAborted && this.#drainController?.signal.aborted !== true) return false;
     return error === this.#reason || (error as Partial<Error> | undefined)?.name === "AbortError";
+  }
+
+  /** Called when the call gets a handler. @param followUps - where {@link followUp} lists its work */
+  accept(followUps: Set<unknown>): void {
+    this.#followUps = followUps;
+  }
+
+  /** Starts measuring the caller's timeout, for a handler that keeps calls waiting in a queue of its own. */
+  startClock(now: number): void {
+    this.#deadline = now + (this.timeoutMs ?? defaultTimeoutMs);
+  }
+
+  /** Whether the caller's timeout has passed since {@link startClock}. */
+  isOverdue(now: number): boolean {
+    return now >= this.#deadline;
+  }
+
+  /** Makes a drain or close wait for work that outlasts the reply, as for a running handler. It must not reject. */
+  followUp(work: Promise<unknown>): void {
+    const followUps = this.#followUps!;
+    followUps.add(work);
+    void work.then(() => followUps.delete(work));
   }
 
   drain(): void {

@@ -23,6 +23,12 @@ const topicsMax = 1_000;
 /** The responders and workers that a process advertises. */
 export type AdvertisedHandlers = Pick<TopicSet, "match">;
 
+/** This peer's own responders and workers. */
+export interface OwnHandlers extends AdvertisedHandlers {
+  /** Cancels a call that this peer has made to itself. */
+  cancelOwn(call: number, epoch: number): void;
+}
+
 /** One process that is alive or suspect. */
 export class Provider {
   peer: NativePeerState;
@@ -65,7 +71,7 @@ export class Provider {
 
 /** What the providers need from their peer. */
 interface ProviderSources extends CallContext {
-  readonly ownHandlers: AdvertisedHandlers;
+  readonly ownHandlers: OwnHandlers;
   /** Whether calls wait for a provider. */
   isWaiting(): boolean;
   /** The providers have changed, so waiting calls should try again. */
@@ -169,6 +175,8 @@ export class Providers {
     if (schedule.isEnded) return;
     const asked = { answered() {}, missing: (reason: NoReplyReason) => this.unanswered(peer, reason) };
     unicast.question(peer.id, "none", contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
+    // That request takes a turn of the event loop, in which a call that waits here could still start.
+    if (peer.isSelf && calls.call !== undefined) this.#sources.ownHandlers.cancelOwn(calls.call, peer.epoch);
   }
 
   /**

@@ -1,13 +1,12 @@
 /** Turns what a handler returns or throws into replies. */
 
 import { smallMaxBytes } from "../../../protocol/core/session/reliable-sender.ts";
-import { detailOf, HearsayError } from "../errors.ts";
+import { detailOf, type HearsayError } from "../errors.ts";
 import { type Note, noteOf, writeNote } from "../messages/message-note.ts";
 import { joined, PayloadCopies, text, WithPayload } from "../messages/payload.ts";
 import { redactPayload, withoutPasswords } from "../messages/redaction.ts";
 import { errorCharactersMax, textOf } from "../messages/thrown.ts";
 import { AnswerWait, internalReplyWait } from "../outbound/unicast.ts";
-import { defaultTimeoutMs } from "./call.ts";
 import { ChunkWindows } from "./chunk-windows.ts";
 import type { CallContext } from "./context.ts";
 import { streamEnded } from "./control.ts";
@@ -21,7 +20,6 @@ import { HandlerCost, RunQueue } from "./run-queue.ts";
 export interface RunLifecycle {
   /** Frees a run's slot and closes its stream, unless it has ended already. */
   end(run: Run, hasFailed: boolean): void;
-  abort(run: Run, reason: HearsayError): void;
 }
 
 interface ValidatedReply {
@@ -188,26 +186,17 @@ export class ReplySender {
     this.#sources.unicast.reply(to, "answer", payload, itsNote, { wait: { resolve: settle, reject: settle }, isBulk });
   }
 
-  /**
-   * `ask` can't read streams, so it gets all chunks as one answer. It never cancels, so its timeout is enforced here.
-   */
+  /** `ask` can't read streams, so it gets all chunks as one answer. */
   async #sendWhole(run: Run): Promise<void> {
-    const { maxPayloadBytes, schedule } = this.#sources;
-    const { timeoutMs = defaultTimeoutMs } = run.request;
-    const timeOut = (): void => this.#runs.abort(run, new HearsayError("timeout", "the caller's timeout has expired"));
-    const stopTimer = schedule.after(timeoutMs, timeOut);
+    const { maxPayloadBytes } = this.#sources;
     const chunks: ValidatedReply[] = [];
     let bytes = 0;
-    try {
-      for (let chunk = await this.#nextChunk(run); chunk !== undefined; chunk = await this.#nextChunk(run)) {
-        chunks.push(chunk);
-        bytes += chunk.payload.length;
-        if (bytes <= maxPayloadBytes) continue;
-        run.hasBadResult = true;
-        throw new Error(`its stream has more than ${maxPayloadBytes} bytes: use request`);
-      }
-    } finally {
-      stopTimer();
+    for (let chunk = await this.#nextChunk(run); chunk !== undefined; chunk = await this.#nextChunk(run)) {
+      chunks.push(chunk);
+      bytes += chunk.payload.length;
+      if (bytes <= maxPayloadBytes) continue;
+      run.hasBadResult = true;
+      throw new Error(`its stream has more than ${maxPayloadBytes} bytes: use request`);
     }
     this.#runs.end(run, false);
     const whole = joined(chunks.map(({ payload }) => payload));

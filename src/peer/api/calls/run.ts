@@ -35,6 +35,8 @@ export class Run {
   queued: QueuedTask | undefined;
   hasBegun = false;
   isOver = false;
+  /** Cancels the timer for the timeout of an `ask`. */
+  stopTimer: (() => void) | undefined;
 
   // Changed only by `ReplySender`
 
@@ -56,6 +58,6 @@ export class Run {
 }
 
 /** Identifies a call by its number and its caller's process. */
-export function keyOf({ origin, epoch }: InboundCall, number: number): string {
+export function keyOf({ origin, epoch }: Pick<InboundCall, "origin" | "epoch">, number: number): string {
   return `${number} ${epoch} ${origin}`;
 }

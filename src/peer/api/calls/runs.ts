@@ -36,6 +36,8 @@ export class Runs implements RunLifecycle {
   readonly #runs = new Set<Run>();
   /** The newest run of each request and job, by {@link keyOf}. */
   readonly #byCall = new Map<string, Run>();
+  /** See {@link InboundCall.followUp}. */
+  readonly #followUps = new Set<unknown>();
   #isDraining = false;
 
   constructor(sources: CallContext, routing: Routing) {
@@ -49,14 +51,14 @@ export class Runs implements RunLifecycle {
     });
   }
 
-  /** Number of unanswered requests and jobs that a drain waits for. */
+  /** Number of unanswered requests and jobs that a drain waits for, and of their follow-ups. */
   get calls(): number {
-    return this.#calls;
+    return this.#calls + this.#followUps.size;
   }
 
-  /** Number of unfinished runs. */
+  /** Number of unfinished runs and follow-ups. */
   get size(): number {
-    return this.#runs.size;
+    return this.#runs.size + this.#followUps.size;
   }
 
   /** Number of runs that a drain does not wait for. */
@@ -91,6 +93,7 @@ export class Runs implements RunLifecycle {
     const run = new Run(request, handler);
     const { key } = run;
     this.#runs.add(run);
+    request.accept(this.#followUps);
     if (key !== undefined) {
       this.#byCall.set(key, run);
       if (handler.awaitOnDrain !== false) this.#calls++;
@@ -116,7 +119,7 @@ export class Runs implements RunLifecycle {
   }
 
   /** Cancels one request or job of a caller. Without a call number, cancels all but those in `except`. */
-  cancel(caller: InboundCall, call?: number, except: ReadonlySet<unknown> = new Set()): void {
+  cancel(caller: Pick<InboundCall, "origin" | "epoch">, call?: number, except: ReadonlySet<unknown> = new Set()): void {
     const runs = call === undefined ? [...this.#byCall.values()] : [this.#byCall.get(keyOf(caller, call))];
     for (const run of runs) {
       if (run?.request.origin === caller.origin && !except.has(run.request.call))
@@ -178,10 +181,20 @@ export class Runs implements RunLifecycle {
     } else {
       run.hasBegun = true;
       schedule.runner.isolated(() => this.#call(run));
-      if (!run.isOver) this.#absentCallers.watch();
-      return run.isOver ? "done" : "async";
+      if (run.isOver) return "done";
+      this.#absentCallers.watch();
+      if (request.call === undefined && handler.kind === "answer") this.#watchTimeout(run);
+      return "async";
     }
     return "skipped";
+  }
+
+  /** An `ask` has no call number with which its caller could cancel it, so its timeout is enforced here. */
+  #watchTimeout(run: Run): void {
+    const { schedule } = this.#sources;
+    if (schedule.isEnded) return;
+    const timeOut = (): void => this.abort(run, new HearsayError("timeout", "the caller's timeout has expired"));
+    run.stopTimer = schedule.after(run.request.timeoutMs ?? defaultTimeoutMs, timeOut);
   }
 
   #call(run: Run): void {
@@ -221,6 +234,7 @@ export class Runs implements RunLifecycle {
     if (key !== undefined && handler.awaitOnDrain !== false) this.#calls--;
     if (key !== undefined && this.#byCall.get(key) === run) this.#byCall.delete(key);
     if (queued !== undefined) this.#queue.remove(queued);
+    run.stopTimer?.();
     run.stream?.close();
     if (handler.kind !== "internal" && run.hasBegun) {
       const counts = this.#sources.counts.of(handler.topic);

@@ -98,6 +98,12 @@ export class Server {
     return this.#responderOf(topic)?.kind === "answer" ? exact : 0;
   }
 
+  /** See `OwnHandlers.cancelOwn`. */
+  cancelOwn(call: number, epoch: number): void {
+    const { id, schedule } = this.#sources;
+    schedule.runner.isolated(() => this.runs.cancel({ origin: id, epoch }, call));
+  }
+
   /** Number of received requests and jobs that have no reply yet. */
   get running(): number {
     return this.#arrived.length + this.#own.length + this.runs.size;
