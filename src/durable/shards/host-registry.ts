@@ -35,7 +35,8 @@ export class HostRegistry {
       name,
       // An entry that has lasted through a pause proves that nobody has opened this host's shards.
       async taken(store, isResumed) {
-        version = await store.set(name, "", { waitMs, ifVersion: isResumed ? version : undefined });
+        const condition = isResumed && version !== undefined ? { ifVersion: version } : {};
+        version = await store.set(name, "", { waitMs, ...condition });
         return version !== undefined;
       },
       releasing: async (store) =>
