@@ -89,6 +89,7 @@ export class Custody {
     if (control.type === "survey") return json(this.#holdings());
     if (control.type !== "discard") throw new Error(refusals.unknownRequest);
     this.#closeDuplicates(control.shards);
+    // A host of release 2.0 reads this reply as a list of shards to close.
     return json([]);
   }
 
@@ -128,20 +129,14 @@ export class Custody {
     isIncomplete: boolean,
     isCurrent: () => boolean,
   ): Promise<string | undefined> {
-    const { runtime, contacts, name, isWanted } = this.#sources;
+    const { runtime, name, isWanted } = this.#sources;
     const busy = new Map<number, PeerState>();
     for (const { peer, shards } of isIncomplete ? readPlacement(runtime.peer, name) : []) {
       const isSilent = !peer.isSelf && !reports.some((report) => report.peer.id === peer.id);
       if (isSilent) for (const shard of shards) busy.set(shard, peer);
     }
-    for (const { peer, claimed, running, parked } of reports) {
+    for (const { peer, claimed, running } of reports)
       for (const shard of [...claimed, ...running]) busy.set(shard, peer);
-      // A host of release 1.2 can't finish its drain until the owners have released the states that it has saved.
-      for (const [shard, version] of parked) {
-        busy.set(shard, peer);
-        if (isWanted(shard)) void contacts.ask(peer, { type: "release", shard, version });
-      }
-    }
     for (const [index, shard] of shards.entries()) {
       if (index % takesPerTurn === takesPerTurn - 1) await runtime.sleep(1);
       if (busy.has(shard) || !isCurrent() || !isWanted(shard)) continue;
@@ -154,12 +149,8 @@ export class Custody {
 
   async #notify(peer: PeerState, shards: readonly number[]): Promise<void> {
     const { runtime, contacts } = this.#sources;
-    for (; ; await runtime.sleep(noticePauseMs)) {
-      const answer = await contacts.ask(peer, { type: "discard", shards }, Infinity);
-      // A host of release 1.2 sends no notice of its own once it has got this one, and names its duplicates in the reply.
-      if (typeof answer === "object") this.#closeDuplicates(answer.json());
-      if (answer !== "refused") return;
-    }
+    while ((await contacts.ask(peer, { type: "discard", shards }, Infinity)) === "refused")
+      await runtime.sleep(noticePauseMs);
   }
 
   /** The next round opens those again that this host owns. */
@@ -171,7 +162,7 @@ export class Custody {
 
   #holdings(): Holdings {
     const { count, contacts } = this.#sources;
-    const copies = { claimed: this.#claimed, running: this.#held, parked: [] };
+    const copies = { claimed: this.#claimed, running: this.#held, parked: [] as const };
     return { count, contacts: contacts.required, ...contacts.memory, ...copies };
   }
 }

@@ -48,9 +48,7 @@ export function processOf({ id, epoch }: Pick<PeerState, "id" | "epoch">): strin
 
 /** A request between hosts. */
 export type Control =
-  | { readonly type: "survey" | "ping" }
-  | { readonly type: "release"; readonly shard: number; readonly version: number }
-  | { readonly type: "discard"; readonly shards: readonly number[] };
+  { readonly type: "survey" | "ping" } | { readonly type: "discard"; readonly shards: readonly number[] };
 
 /** The messages with which a host refuses a request. Unlike other failures, they prove that it has had no effect. */
 export const refusals = {
@@ -74,8 +72,8 @@ export interface Holdings extends Memory {
   readonly contacts: readonly string[];
   readonly claimed: readonly number[];
   readonly running: readonly number[];
-  /** The states that a host of release 1.2 has saved. It expects this list from others too. */
-  readonly parked: readonly (readonly [shard: number, version: number])[];
+  /** Nothing reads this any more, but a survey of release 2.0 fails without it. */
+  readonly parked: readonly [];
 }
 
 /** A key that UTF-8 would change could hash to one shard at the caller, and to another at the host. */
