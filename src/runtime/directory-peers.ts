@@ -10,7 +10,7 @@ import { machineId, networkNamespace } from "../peer/net/platform/machine.ts";
 import type { Security } from "../peer/net/security/security.ts";
 import { DiskDirectory } from "../peer/storage/data-directory/directory.ts";
 import type { ProcessEntry } from "../peer/storage/data-directory/entries.ts";
-import { directoryError } from "../peer/storage/data-directory/layout.ts";
+import { directoryError, layoutOf } from "../peer/storage/data-directory/layout.ts";
 import { type Address, isLoopback, splitAddress } from "../protocol/core/model/address.ts";
 import type { Contact } from "../protocol/core/model/identity.ts";
 import type { PeerCore } from "../protocol/core/peer-core.ts";
@@ -47,6 +47,9 @@ export class DirectoryPeers {
   #strangers = new Map<string, number>();
   /** The running processes that started before this one, called its *elders*. Empty once this peer has joined them. */
   #unmet: readonly ProcessEntry[] = [];
+  /** The elders that this peer has found at its start, and those whose handshake has shown other credentials. */
+  #elders: readonly ProcessEntry[] = [];
+  readonly #distrusting = new Set<string>();
   /** The placeholders that this peer has found at its start. */
   #placeholders: readonly ProcessEntry[] = [];
   /** The processes that the last check has found missing, and has dialed. */
@@ -87,9 +90,9 @@ export class DirectoryPeers {
     for (const other of others) {
       const obstacle = this.#obstacleTo(other);
       if (obstacle === undefined) continue;
-      // A rolling restart that adds a secret or peers runs old and new processes side by side for a while. So a
-      // different secret is only reported, unless this peer depends on those processes.
-      if (obstacle.code === "bad-option" || mustReachThem) throw obstacle;
+      // Two processes that can't connect would each run the elected tasks, and miss the other's messages. A tool runs
+      // no such task, so it is only reported, unless this peer has nobody else to join.
+      if (obstacle.code === "bad-option" || !other.isObserver || mustReachThem) throw obstacle;
       this.#peer.report("process-unreachable", obstacle.message);
       this.#strangers.set(other.name, reportAtCheck);
       this.directory.unreachable.push(other.name);
@@ -98,6 +101,7 @@ export class DirectoryPeers {
     // A tool that was suspended in a terminal must not hold up the application. And a process with this peer's own
     // identity can never be joined.
     this.#unmet = reachable.filter(({ id, isObserver }) => !isObserver && id !== idOf(this.directory.self));
+    this.#elders = this.#unmet;
     return reachable.map(({ id, address }) => ({ id, address }));
   }
 
@@ -113,6 +117,18 @@ export class DirectoryPeers {
     });
   }
 
+  /**
+   * The entries don't show every mismatch, such as certificates of different authorities, or a secret that only one
+   * side accepts. The handshakes of the join do.
+   *
+   * @throws HearsayError `wrong-secret` as a rejection, if a running elder and this peer don't trust each other
+   */
+  async refuseDistrustingElders(): Promise<void> {
+    const unknown = [...this.#distrusting].filter((name) => !this.#knows(name));
+    const [elder] = await this.#open.processes.running(unknown);
+    if (elder !== undefined) throw this.#secretError(elder);
+  }
+
   /** Whether the join has failed although earlier processes still run. */
   async hasBusyElders(): Promise<boolean> {
     if (this.#hasUnmetElders()) this.#unmet = await this.#open.processes.running(this.#unmet.map(({ name }) => name));
@@ -123,7 +139,7 @@ export class DirectoryPeers {
    * Waits until one of the older processes answers, or each has ended or exceeded its `maxPauseMs`. Otherwise a short
    * script would mistake busy processes for absent ones, publish its messages to no peer, and exit.
    *
-   * @throws HearsayError `aborted` as a rejection
+   * @throws HearsayError as a rejection: `wrong-secret`, `aborted`
    */
   async awaitBusyElders(): Promise<void> {
     const { processes, options } = this.#open;
@@ -132,6 +148,7 @@ export class DirectoryPeers {
       if (options.signal?.aborted) throw abortError(options.signal);
       if (performance.now() < dialAt) continue;
       dialAt = performance.now() + redialMs;
+      await this.refuseDistrustingElders();
       if (await this.hasBusyElders()) for (const elder of this.#unmet) this.#connect(elder);
     }
   }
@@ -154,8 +171,14 @@ export class DirectoryPeers {
     }
   }
 
-  /** Reports a process that is too old. It would otherwise count as silent, with advice that does not help. */
+  /** Gets each refused connection. A process that refuses or is refused would otherwise count as silent. */
   onRefusal(refused: Refusal): void {
+    const { why, nativeRefusal, remote } = refused;
+    // `handshake-failed` does not count, because a process that is just exiting can cause it too.
+    if (why === "wrong-secret" || why === "bad-certificate" || nativeRefusal?.reason === "untrusted") {
+      const elder = this.#elders.find(({ address }) => routeTo(address, this.#open) === remote);
+      if (elder !== undefined && !this.#sharesSecretFile(elder)) this.#distrusting.add(elder.name);
+    }
     if (refused.why !== "outdated" || !refused.isDialed) return;
     const other = this.#dialed.find(({ address }) => routeTo(address, this.#open) === refused.remote);
     if (other === undefined || this.#strangers.get(other.name)! >= reportAtCheck) return;
@@ -250,20 +273,31 @@ export class DirectoryPeers {
     const agree = isPlain
       ? this.#open.options.insecure || own.credentials.length === other.credentials.length
       : own.credentials.some((credential) => other.credentials.includes(credential));
-    // After a deletion the directory may have a new secret, which the older processes read within seconds.
-    if (agree || (own.hasGeneratedSecret && other.hasGeneratedSecret)) return undefined;
-    const remedy = "give all its processes the same HEARSAY_SECRET and peers";
-    return new HearsayError(
-      "wrong-secret",
-      other.credentials.length === 0
-        ? `${this.#subjectOf(other)} has no secret, so they can't share its queues: stop the processes that have none, or ${remedy}`
-        : `${this.#subjectOf(other)} has another secret or certificate than this one, so they can't share its queues: ${remedy}`,
-    );
+    return agree || this.#sharesSecretFile(other) ? undefined : this.#secretError(other);
+  }
+
+  /** After a deletion the directory may have a new secret, which the older processes read within seconds. */
+  #sharesSecretFile(other: ProcessEntry): boolean {
+    return this.#open.secret !== undefined && other.hasGeneratedSecret;
+  }
+
+  #secretError(other: ProcessEntry): HearsayError {
+    return new HearsayError("wrong-secret", `${this.#subjectOf(other)} ${mismatchOf(other, this.#open.path)}`);
   }
 
   #subjectOf({ pid }: ProcessEntry): string {
     return `process ${pid}, which also uses the data directory ${this.#open.path},`;
   }
+}
+
+/** Says how the credentials of another process differ from this one's, and what to do. */
+function mismatchOf({ credentials, hasGeneratedSecret }: ProcessEntry, directory: string): string {
+  const remedy = "give all its processes the same HEARSAY_SECRET and peers";
+  if (credentials.length === 0)
+    return `has no secret, so they can't share its queues: stop the processes that have none, or ${remedy}`;
+  if (hasGeneratedSecret)
+    return `has the directory's generated secret, which a process with seeds, peers or credentials of its own does not use: stop the running processes first. To restart one at a time, give all seeds and peers a copy of ${layoutOf(directory).secret} as HEARSAY_SECRET_FILE`;
+  return `has another secret or certificate than this one, so they can't share its queues: stop the running processes first, or ${remedy}`;
 }
 
 function idOf(process: string): Contact["id"] {

@@ -142,17 +142,16 @@ describe("a data directory", () => {
     expect(readFileSync(older)).toEqual(content);
   });
 
-  test("stays with its old processes while a rolling restart adds a secret", async () => {
+  test("stays with a tool that holds it, and then passes to a process with another secret", async () => {
     const dataDir = await stored();
-    const first = await start(dataDir);
-    await listQueues(first.peer);
-    const second = await start(dataDir);
+    const tool = await start(dataDir, { observer: true });
+    const oldMail = await openQueue(tool.peer, "mail");
+    await oldMail.add("first");
     const restarted = await start(dataDir, { secret: createSecret(), listen: { host: "127.0.0.1" } });
-    const [newMail, oldMail] = [await openQueue(restarted.peer, "mail"), await openQueue(second.peer, "mail")];
-    // A process that drains would otherwise let any other take the lock first.
-    second.peer.onDrain(() => first.peer.drain().then(() => oldMail.add("before")));
-    await second.peer.drain({ timeoutMs: 60_000 });
-    expect(await listed(newMail, "waiting")).toEqual(["kept", "before"]);
+    const newMail = await openQueue(restarted.peer, "mail");
+    await oldMail.add("second");
+    await tool.peer.drain();
+    expect(await listed(newMail, "waiting")).toEqual(["kept", "first", "second"]);
   });
 
   test("opens a file that is copied into it while it is in use", async () => {

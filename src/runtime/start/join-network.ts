@@ -43,6 +43,7 @@ export async function joinNetwork(parts: JoiningPeer): Promise<void> {
     );
     discovery?.start();
     await (directoryPeers === undefined ? outcome : Promise.all([outcome, directoryPeers.refuseOtherMachines()]));
+    if (directoryPeers !== undefined) await directoryPeers.refuseDistrustingElders();
     const hasBusyElders =
       directoryPeers !== undefined && !hasContacts(options) && (await directoryPeers.hasBusyElders());
     if (hasBusyElders && options.joinTimeoutMs === undefined) {
