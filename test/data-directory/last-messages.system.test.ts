@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.ts";
-import { hiddenNameOf, writeEntry } from "../../src/peer/storage/data-directory/entries.ts";
+import { writeEntry } from "../../src/peer/storage/data-directory/entries.ts";
 import { ProcessList } from "../../src/peer/storage/data-directory/processes.ts";
 import { closedAtEnd, killedAtEnd, tempFolder } from "../support/cleanup.ts";
 import { until } from "../support/patience.ts";
@@ -84,7 +84,7 @@ describe.runIf(process.platform === "linux")("busy workers", () => {
     const { dataDir, api } = await startWithBusyWorkers(2);
     const list = new ProcessList(dataDir);
     const { readsToEnd: _, ...entry } = list.entries().find(({ id }) => id !== api.id)!;
-    writeEntry(list.folder, { ...entry, name: hiddenNameOf(entry.name) });
+    writeEntry(list.folder, entry);
     api.publish("news", "last").catch(() => {});
     await expect(api.drain({ timeoutMs: 1_000 })).rejects.toThrow("they may be lost");
   });

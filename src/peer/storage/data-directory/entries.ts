@@ -2,7 +2,7 @@
  * The files in which the processes of a data directory describe themselves.
  *
  * nodemon restarts an application whenever a JSON file appears, unless it is hidden. So an entry's name begins with a
- * dot. A directory of release 0.7 can still have entries without one.
+ * dot.
  */
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,8 +22,8 @@ export interface ProcessEntry extends Contact {
   readonly hasGeneratedSecret: boolean;
   /** Identifies its network namespace. Empty where the system has none, or hides it. */
   readonly namespace: string;
-  /** See `machineId`. An entry of release 0.7 has none. */
-  readonly machine?: string;
+  /** See `machineId`. */
+  readonly machine: string;
   /**
    * All IPs at which the process listens, if its address is a guess among them. If that address is on none of a
    * dialer's subnets, the dialer uses one of these that is.
@@ -37,29 +37,23 @@ export interface ProcessEntry extends Contact {
   readonly readsToEnd?: boolean;
 }
 
-/** The name of a process as its hidden entry spells it. */
-export const hiddenNameOf = (name: string): string => `.${name}`;
-
-/** The file name of an entry, for a plain or a hidden name. */
-export const entryFileOf = (name: string): string => `${name}.json`;
+/** The file name of a process's entry. */
+export const entryFileOf = (name: string): string => `.${name}.json`;
 
 /** The names of the listed processes. @throws the errors of Node.js */
 export function listProcesses(folder: string): string[] {
-  return [...new Set(readdirSync(folder).flatMap((file) => /^\.?(.+)\.json$/.exec(file)?.[1] ?? []))];
+  return readdirSync(folder).flatMap((file) => /^\.(.+)\.json$/.exec(file)?.[1] ?? []);
 }
 
 /** @returns undefined if the process is not listed, or if a power loss has damaged its entry */
 export function readEntry(folder: string, name: string): ProcessEntry | undefined {
-  for (const file of [hiddenNameOf(name), name].map(entryFileOf)) {
-    try {
-      const entry: ProcessEntry = JSON.parse(readFileSync(join(folder, file), "utf8"));
-      const hasLists = Array.isArray(entry.credentials) && Array.isArray(entry.ips ?? []);
-      if (parsePeerId(entry.id) && parseWireAddress(entry.address) && hasLists) return { ...entry, name };
-    } catch {
-      // The entry may exist under its other name.
-    }
+  try {
+    const entry: ProcessEntry = JSON.parse(readFileSync(join(folder, entryFileOf(name)), "utf8"));
+    const hasLists = Array.isArray(entry.credentials) && Array.isArray(entry.ips ?? []);
+    return parsePeerId(entry.id) && parseWireAddress(entry.address) && hasLists ? { ...entry, name } : undefined;
+  } catch {
+    return undefined;
   }
-  return undefined;
 }
 
 /**
@@ -68,7 +62,7 @@ export function readEntry(folder: string, name: string): ProcessEntry | undefine
  * @throws the errors of Node.js
  */
 export function writeEntry(folder: string, { name, ...entry }: ProcessEntry): void {
-  const draft = join(folder, `${name}.draft`);
+  const draft = join(folder, `.${name}.draft`);
   try {
     writeFileSync(draft, JSON.stringify(entry), { mode: 0o600 });
     renameSync(draft, join(folder, entryFileOf(name)));

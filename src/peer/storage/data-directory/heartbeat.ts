@@ -27,8 +27,7 @@ export async function renewHeartbeat(folder: string, name: string): Promise<void
 
 /**
  * The modification time of the heartbeat file, which only a heartbeat changes. The change time would not do: it also
- * moves when Kubernetes sets the owner of a volume's files. Undefined if the process has no heartbeat, as in release
- * 0.7.
+ * moves when Kubernetes sets the owner of a volume's files. Undefined if the file is missing.
  */
 export function lastHeartbeatOf(folder: string, name: string): number | undefined {
   return statsOf(folder, name)?.mtimeMs;

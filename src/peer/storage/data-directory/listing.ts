@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { StorageReport } from "../../api/events/storage-event.ts";
-import { entryFileOf, hiddenNameOf, type ProcessEntry, writeEntry } from "./entries.ts";
+import { entryFileOf, type ProcessEntry, writeEntry } from "./entries.ts";
 import { heartbeatIntervalMs, renewHeartbeat, startHeartbeat } from "./heartbeat.ts";
 import type { ProcessList } from "./processes.ts";
 import { ProcessSocket, type SocketOwner, socketNameOf } from "./sockets.ts";
@@ -36,16 +36,13 @@ export class Listing {
   /** False if the entry or the socket has been deleted. */
   get isIntact(): boolean {
     const has = (file: string): boolean => existsSync(join(this.#list.folder, file));
-    return (
-      (process.platform === "win32" || has(socketNameOf(this.#name))) && has(entryFileOf(hiddenNameOf(this.#name)))
-    );
+    return (process.platform === "win32" || has(socketNameOf(this.#name))) && has(entryFileOf(this.#name));
   }
 
   /** Writes the entry if it has changed. @throws the errors of Node.js */
   update(entry: ProcessEntry): void {
     const { folder } = this.#list;
-    if (JSON.stringify(entry) !== JSON.stringify(this.#entry))
-      writeEntry(folder, { ...entry, name: hiddenNameOf(this.#name) });
+    if (JSON.stringify(entry) !== JSON.stringify(this.#entry)) writeEntry(folder, { ...entry, name: this.#name });
     this.#entry = entry;
   }
 

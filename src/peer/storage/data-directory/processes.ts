@@ -7,7 +7,7 @@ import type { PipeTaker, ProcessListener } from "../../api/data-directory.ts";
 import { isolated } from "../../net/platform/async-context.ts";
 import { machineId } from "../../net/platform/machine.ts";
 import { realPathOf } from "../real-path.ts";
-import { entryFileOf, hiddenNameOf, listProcesses, type ProcessEntry, readEntry } from "./entries.ts";
+import { entryFileOf, listProcesses, type ProcessEntry, readEntry } from "./entries.ts";
 import { heartbeatFileOf, heartbeatIntervalMs, lastHeartbeatOf, silenceMsOf } from "./heartbeat.ts";
 import { layoutOf, removeIfPossible } from "./layout.ts";
 import { pipeOver } from "./socket-pipe.ts";
@@ -26,8 +26,7 @@ const watchStepMs = 100;
 type Verdict = "running" | "stalled" | "elsewhere" | "ended";
 
 function filesOf(name: string): string[] {
-  const names = [hiddenNameOf(name), name];
-  return [...names.map(entryFileOf), ...names.map(socketNameOf), heartbeatFileOf(name)];
+  return [entryFileOf(name), socketNameOf(name), heartbeatFileOf(name)];
 }
 
 /** The processes of one directory. */

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { processName } from "../../../../src/peer/api/data-directory.ts";
 import type { StorageEvent } from "../../../../src/peer/api/events/storage-event.ts";
-import { entryFileOf, hiddenNameOf } from "../../../../src/peer/storage/data-directory/entries.ts";
+import { entryFileOf } from "../../../../src/peer/storage/data-directory/entries.ts";
 import { layoutOf } from "../../../../src/peer/storage/data-directory/layout.ts";
 import { Listing } from "../../../../src/peer/storage/data-directory/listing.ts";
 import { ProcessList } from "../../../../src/peer/storage/data-directory/processes.ts";
@@ -78,7 +78,7 @@ test("an outdated process that enters a data directory is reported with the step
 
 test("an entry that another process takes for stale is written again, and only a lost file of data is reported", async () => {
   const { list, entry, events } = await directoryPeer();
-  const file = join(list.folder, entryFileOf(hiddenNameOf(entry.name)));
+  const file = join(list.folder, entryFileOf(entry.name));
   rmSync(file);
   await until(() => existsSync(file));
   expect(events).toEqual([]);
