@@ -1,11 +1,11 @@
 /** The live view of a classic network, from the texts on the wire to the lines on the screen. */
 import * as fc from "fast-check";
-import pc from "picocolors";
 import stringWidth from "string-width";
 import { expect, test } from "vitest";
 import { ProtocolFeed } from "../../../src/operate/cli/commands/up/protocol-feed.ts";
 import { renderProtocolView } from "../../../src/operate/cli/commands/up/protocol-view.ts";
 import { ProtocolWatch } from "../../../src/operate/cli/commands/up/protocol-watch.ts";
+import { createColors } from "../../../src/operate/cli/terminal/colors.ts";
 import { ClassicTexts } from "../../../src/operate/local-network/classic-texts.ts";
 import type { NetworkEvent } from "../../../src/operate/local-network/events.ts";
 import type { PeerState } from "../../../src/operate/local-network/local-network.ts";
@@ -42,7 +42,7 @@ function watching(peerCount = 5) {
   const event = (one: NetworkEvent) => feed.event(clock.upMs, one);
   const send = (from: string, to: string, message: ClassicMessage) =>
     event(texts.received(from[0] === "p" ? addressOf(from) : from.replace(/^s/, "seed "), to, message));
-  const render = (size = { columns: 80, rows: 24 }) => renderProtocolView(watch.state(), size, pc.createColors(false));
+  const render = (size = { columns: 80, rows: 24 }) => renderProtocolView(watch.state(), size, createColors(false));
   const section = (title: string) => {
     const lines = render().slice(0, -1);
     const below = lines.slice(lines.findIndex((line) => line.startsWith(`── ${title}`)) + 1);

@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
-import pc from "picocolors";
 import stringWidth from "string-width";
 import { describe, expect, test } from "vitest";
 import { messagesThatFit, publishInterval } from "../../../src/operate/cli/commands/up/pace.ts";
 import { renderView, type ViewState } from "../../../src/operate/cli/commands/up/view.ts";
+import { createColors } from "../../../src/operate/cli/terminal/colors.ts";
 import { column, cut, line } from "../../../src/operate/cli/terminal/terminal.ts";
 import { Deliveries } from "../../../src/operate/local-network/deliveries.ts";
 import type { PeerState } from "../../../src/operate/local-network/local-network.ts";
 import { joinAddress } from "../../../src/protocol/core/model/address.ts";
 
-const plain = pc.createColors(false);
+const plain = createColors(false);
 
 describe("the live view", () => {
   test("at 80×24 shows each peer with neighbors, counts and liveness, the latest events, totals and keys", () => {
@@ -56,7 +56,7 @@ describe("the live view", () => {
   test("has the same text with and without colors", () => {
     const size = { columns: 61, rows: 20 };
     const start = "\u001b";
-    const colored = renderView(stateOf(12), size, pc.createColors(true)).join("\n");
+    const colored = renderView(stateOf(12), size, createColors(true)).join("\n");
     expect(colored).toContain(start);
     const stripped = colored.replaceAll(new RegExp(`${start}\\[[0-9;]*m`, "g"), "");
     expect(stripped).toBe(renderView(stateOf(12), size, plain).join("\n"));

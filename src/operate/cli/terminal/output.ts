@@ -9,12 +9,12 @@
  */
 import { once } from "node:events";
 import { writeSync } from "node:fs";
-import pc from "picocolors";
 import { printable } from "../../../peer/observe/format.ts";
 import type { LogLevel } from "../../../peer/observe/journal-options.ts";
 import { exitFailed } from "../exit-codes.ts";
 import { Failure } from "../failure.ts";
 import { BoundedLog } from "./bounded-log.ts";
+import { type Colors, createColors } from "./colors.ts";
 import { printableJson, printableLines } from "./escapes.ts";
 
 /**
@@ -43,7 +43,7 @@ export const logLevels: readonly LogLevel[] = ["error", "warning", "info", "debu
 export class Output {
   /** Whether stdout has NDJSON. */
   readonly json: boolean;
-  readonly #stderrColors: ReturnType<typeof pc.createColors>;
+  readonly #stderrColors: Colors;
   /** Receives warnings while a live view uses the terminal. */
   divertWarnings: ((line: string) => void) | undefined;
   readonly #logLevel: LogLevel;
@@ -60,7 +60,7 @@ export class Output {
   constructor(options: OutputOptions, onReaderGone: () => void = () => {}, role: OutputRole = "command") {
     this.json = options.json ?? false;
     this.#logLevel = options.logLevel ?? (this.json ? "debug" : "info");
-    this.#stderrColors = pc.createColors(wantsColor(process.stderr, options));
+    this.#stderrColors = createColors(wantsColor(process.stderr, options));
     process.stdout.on("error", (error: NodeJS.ErrnoException) => {
       if (this.#readerGone) return;
       if (role === "server" && error.code !== "EPIPE") {
@@ -193,7 +193,7 @@ export async function written(stream: NodeJS.WriteStream): Promise<void> {
 
 /** Prints the error line of a failed command. */
 export function printFailure(message: string, options: OutputOptions): void {
-  const { red } = pc.createColors(wantsColor(process.stderr, options));
+  const { red } = createColors(wantsColor(process.stderr, options));
   process.stderr.write(`${red("error:")} ${printable(message)}\n`);
 }
 

@@ -1,10 +1,10 @@
 /** A live view that has the terminal to itself. */
 
 import { createLogUpdate } from "log-update";
-import pc from "picocolors";
+import { type Colors, createColors } from "./colors.ts";
 import { type OutputOptions, wantsColor } from "./output.ts";
 import type { ShutdownSignal } from "./shutdown-signal.ts";
-import type { Colors, Size } from "./terminal.ts";
+import type { Size } from "./terminal.ts";
 import { Keyboard } from "./terminal.ts";
 
 /** Makes the lines of a view, for a terminal of this size. */
@@ -37,7 +37,7 @@ export class Screen {
     render: Render,
     onKey: (key: string) => void = () => {},
   ) {
-    this.#colors = pc.createColors(wantsColor(process.stdout, options));
+    this.#colors = createColors(wantsColor(process.stdout, options));
     this.#render = render;
     this.#keyboard = new Keyboard((key) => (key === "q" || key === "ctrl-c" ? shutdown.request() : onKey(key)));
     process.on("exit", this.#restore);

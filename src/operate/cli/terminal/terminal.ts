@@ -1,7 +1,6 @@
 /** Formats text for the columns of a terminal, and reads single keys. */
 
 import { emitKeypressEvents, type Key } from "node:readline";
-import type { createColors } from "picocolors";
 import stringWidth from "string-width";
 import type { LivenessAnswer } from "../../http/schemas.ts";
 
@@ -17,9 +16,6 @@ export interface Size {
   readonly columns: number;
   readonly rows: number;
 }
-
-/** Functions that color a string. Without colors, they return it unchanged. */
-export type Colors = ReturnType<typeof createColors>;
 
 /**
  * Cuts a string to at most `columns`, with an ellipsis. Replaces control characters. `cli-truncate` measures some
@@ -67,10 +63,14 @@ export function line(pieces: readonly Piece[], columns: number): string {
 
 /** A duration such as `5s`, `1m05s` or `2h07m`. `secondsUnit` is the suffix for durations below a minute. */
 export function durationText(ms: number, secondsUnit = "s"): string {
-  const seconds = Math.max(0, Math.floor(ms / 1_000));
-  if (seconds < 60) return `${seconds}${secondsUnit}`;
-  if (seconds < 3_600) return `${Math.floor(seconds / 60)}m${String(seconds % 60).padStart(2, "0")}s`;
-  return `${Math.floor(seconds / 3_600)}h${String(Math.floor(seconds / 60) % 60).padStart(2, "0")}m`;
+  // The time may come from another process, and a duration throws for one that it can't hold.
+  const whole = Temporal.Duration.from({
+    milliseconds: ms > 0 ? Math.min(Math.floor(ms), Number.MAX_SAFE_INTEGER) : 0,
+  });
+  const { hours, minutes, seconds } = whole.round({ largestUnit: "hours" });
+  const padded = (count: number): string => String(count).padStart(2, "0");
+  if (hours > 0) return `${hours}h${padded(minutes)}m`;
+  return minutes > 0 ? `${minutes}m${padded(seconds)}s` : `${seconds}${secondsUnit}`;
 }
 
 /** The column LIVENESS of a peer in a local network. */

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createLogUpdate } from "log-update";
 import ms from "ms";
-import pc from "picocolors";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import { type DirectoryAnswer, queryDirectory } from "../../../../peer/net/diagnostics/directory-query.ts";
 import type { Security } from "../../../../peer/net/security/security.ts";
@@ -19,6 +18,7 @@ import { Failure } from "../../failure.ts";
 import { type ContactOptions, contactsText, readSomeContacts } from "../../options/contacts.ts";
 import { directoryContacts } from "../../options/directory-contacts.ts";
 import { clientSecurityOf, type SecretOptions } from "../../options/security.ts";
+import { createColors } from "../../terminal/colors.ts";
 import { type Output, type OutputOptions, wantsColor, withProgress } from "../../terminal/output.ts";
 import { takeTerminal } from "../../terminal/shutdown-signal.ts";
 import { column } from "../../terminal/terminal.ts";
@@ -191,7 +191,7 @@ const order: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
 const changeColumns = 9;
 
 function tableOf({ entries, asked }: DirectoryAnswer, hasColors: boolean): string[] {
-  const colors = pc.createColors(hasColors);
+  const colors = createColors(hasColors);
   const paint: Readonly<Record<PeerStatus, (text: string) => string>> = {
     alive: colors.green,
     suspect: colors.yellow,

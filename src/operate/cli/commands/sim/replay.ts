@@ -1,7 +1,6 @@
 /** `hearsay sim replay`: prints a trace, or shows it step by step. */
 
 import { createLogUpdate } from "log-update";
-import pc from "picocolors";
 import {
   isWanted,
   lineText,
@@ -11,6 +10,7 @@ import {
 } from "../../../../sim/trace/trace-filter.ts";
 import { exitFine } from "../../exit-codes.ts";
 import { durationValue } from "../../options/values.ts";
+import { type Colors, createColors } from "../../terminal/colors.ts";
 import { type OutputOptions, wantsColor } from "../../terminal/output.ts";
 import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.ts";
 import { cut, Keyboard } from "../../terminal/terminal.ts";
@@ -63,7 +63,7 @@ class TraceViewer {
   readonly #shutdown: ShutdownSignal;
   readonly #screen = createLogUpdate(process.stdout);
   readonly #keyboard = new Keyboard((key) => this.#key(key));
-  readonly #colors: ReturnType<typeof pc.createColors>;
+  readonly #colors: Colors;
   /** What the user has typed so far after `g`. Undefined while the viewer does not ask for a time. */
   #typed: string | undefined;
   #notice = "";
@@ -72,7 +72,7 @@ class TraceViewer {
   constructor(path: string, wanted: TraceFilter, options: ReplayOptions, shutdown: ShutdownSignal) {
     this.#stepper = new Stepper(path, wanted);
     this.#shutdown = shutdown;
-    this.#colors = pc.createColors(wantsColor(process.stdout, options));
+    this.#colors = createColors(wantsColor(process.stdout, options));
     shutdown.onForcedExit = () => this.#keyboard.close();
   }
 

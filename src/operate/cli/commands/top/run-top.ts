@@ -1,12 +1,12 @@
 /** `hearsay top`: shows in the terminal what a running peer, seed or network does. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import pc from "picocolors";
 import { splitLink } from "../../../http/link.ts";
 import type { StreamEvent } from "../../../http/schemas.ts";
 import { exitFine } from "../../exit-codes.ts";
 import { Failure } from "../../failure.ts";
 import { readToken } from "../../options/http-options.ts";
+import { createColors } from "../../terminal/colors.ts";
 import type { OutputOptions } from "../../terminal/output.ts";
 import { Screen } from "../../terminal/screen.ts";
 import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.ts";
@@ -84,6 +84,6 @@ async function refresh(
 }
 
 function plainLines(state: TopState): string[] {
-  const lines = renderTop(state, { columns: 120, rows: 60 }, pc.createColors(false));
+  const lines = renderTop(state, { columns: 120, rows: 60 }, createColors(false));
   return lines.slice(0, lines.indexOf("") + 1);
 }

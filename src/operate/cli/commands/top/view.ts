@@ -4,15 +4,8 @@
  */
 
 import { printable, tagsText } from "../../../../peer/observe/format.ts";
-import {
-  type Colors,
-  column,
-  durationText,
-  line,
-  livenessText,
-  type Piece,
-  type Size,
-} from "../../terminal/terminal.ts";
+import type { Colors } from "../../terminal/colors.ts";
+import { column, durationText, line, livenessText, type Piece, type Size } from "../../terminal/terminal.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /** Everything that {@link renderTop} draws. */

@@ -5,7 +5,8 @@
 
 import stringWidth from "string-width";
 import type { TextEvent } from "../../../local-network/events.ts";
-import { type Colors, column, line, type Piece, type Size } from "../../terminal/terminal.ts";
+import type { Colors } from "../../terminal/colors.ts";
+import { column, line, type Piece, type Size } from "../../terminal/terminal.ts";
 import type { FeedFilter, FeedLine, Flood } from "./protocol-feed.ts";
 import {
   fittingNames,

@@ -8,16 +8,8 @@ import type { LivenessAnswer, NetworkSeed } from "../../../http/schemas.ts";
 import type { Counts } from "../../../local-network/deliveries.ts";
 import type { NetworkEvent } from "../../../local-network/events.ts";
 import type { PeerState } from "../../../local-network/local-network.ts";
-import {
-  type Colors,
-  column,
-  cut,
-  durationText,
-  line,
-  livenessText,
-  type Piece,
-  type Size,
-} from "../../terminal/terminal.ts";
+import type { Colors } from "../../terminal/colors.ts";
+import { column, cut, durationText, line, livenessText, type Piece, type Size } from "../../terminal/terminal.ts";
 
 /** Everything that {@link renderView} draws. */
 export interface ViewState {
