@@ -7,7 +7,7 @@ import { mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
-import { until, Workshop } from "../test/operate/cli/running.ts";
+import { dashboardLink, until, Workshop } from "../test/operate/cli/running.ts";
 import { launchBrowser } from "../test/web/browser.ts";
 import { Terminal } from "./terminal.ts";
 
@@ -67,7 +67,7 @@ async function dashboard(): Promise<void> {
   const network = workshop.run(["up", "--demo", ...args]);
   const output = () => network.stdout() + network.stderr();
   await until(() => /all \d+ peers are linked/.test(output()), "the network is there", network);
-  const url = /dashboard: (\S+)/.exec(output())![1]!;
+  const url = dashboardLink(network);
 
   const page = await opened(url, 1280, 800, "dark");
   await say(page, "cache: drop user 4711");
@@ -100,7 +100,7 @@ async function queuePage(): Promise<void> {
   const queues = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme: "dark" });
   const shop = workshop.run(["up", "--demo", "--every", "1h", "--random-seed", "7", "--http", "0"]);
   await until(() => shop.stdout().includes("leads the queue"), "the demo runs", shop);
-  await queues.goto(`${/dashboard: (\S+)/.exec(shop.stdout())![1]}#/queues?queue=mail&list=failed`);
+  await queues.goto(`${dashboardLink(shop)}#/queues?queue=mail&list=failed`);
   // The charts cover five minutes, and should be half full.
   await queues.waitForTimeout(100_000);
   await queues.getByRole("button", { name: "Kill the leader" }).click();

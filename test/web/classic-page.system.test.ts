@@ -3,7 +3,7 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { NetworkAnswer } from "../../src/operate/http/schemas.ts";
 import { palettes } from "../../web/graph/palette.ts";
-import { until, Workshop } from "../operate/cli/running.ts";
+import { dashboardLink, until, Workshop } from "../operate/cli/running.ts";
 import { expectAccessible } from "./accessibility.ts";
 import { complaintsOf, hasBrowser, launchBrowser, type WatchedPage, watchedPage } from "./browser.ts";
 import { countColors, savedPicture } from "./pixels.ts";
@@ -22,7 +22,7 @@ describe.skipIf(!hasBrowser())("the dashboard", () => {
     const up = workshop.run(["up", ...flags.split(" ")]);
     const output = () => up.stdout() + up.stderr();
     await until(() => /all \d+ peers are linked/.test(output()), "links", up);
-    const url = /dashboard: (\S+)/.exec(output())![1]!;
+    const url = dashboardLink(up);
     const watched = await watchedPage(browser, { colorScheme: "dark" });
     await watched.page.goto(url);
     await watched.page.waitForSelector(".connection.live");

@@ -9,7 +9,7 @@ import { splitAddress } from "../../src/protocol/core/model/address.ts";
 import type { PeerStatus } from "../../src/protocol/core/model/record.ts";
 import type { PeerOptions } from "../../src/runtime/peer-options.ts";
 import { type StartedPeer, startPeer } from "../../src/runtime/start/start-peer.ts";
-import { type Running, until, Workshop } from "../operate/cli/running.ts";
+import { dashboardLink, type Running, until, Workshop } from "../operate/cli/running.ts";
 import { freePort } from "../support/ports.ts";
 import { browserPath, isBrowserRequired, launchBrowser, type WatchedPage, watchedPage } from "./browser.ts";
 
@@ -51,7 +51,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
     workshop.close();
   });
   const output = () => network.stdout() + network.stderr();
-  const url = () => /dashboard: (\S+)/.exec(output())![1]!;
+  const url = () => dashboardLink(network);
   const pieces = (count: number) => page.waitForSelector(`.caption[data-pieces="${count}"]`);
 
   test("draws all peers, and states their number", async () => {

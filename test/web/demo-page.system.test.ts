@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Running, until, Workshop } from "../operate/cli/running.ts";
+import { dashboardLink, type Running, until, Workshop } from "../operate/cli/running.ts";
 import { expectAccessible } from "./accessibility.ts";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
@@ -22,7 +22,7 @@ describe.skipIf(!hasBrowser())("the demo", () => {
     await until(() => up.stdout().includes("leads the queue"), "the demo runs", up);
     browser = await launchBrowser();
     ({ page } = await watchedPage(browser));
-    await page.goto(/dashboard: (\S+)/.exec(up.stdout())![1]!);
+    await page.goto(dashboardLink(up));
     await page.waitForSelector(".connection.live");
   });
   afterAll(() => browser?.close());

@@ -1,7 +1,7 @@
 /** The link that `npm start` and `npm run classic` print. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { until, Workshop } from "../operate/cli/running.ts";
+import { dashboardLink, until, Workshop } from "../operate/cli/running.ts";
 import { closedAtEnd } from "../support/cleanup.ts";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 
@@ -16,7 +16,7 @@ test.runIf(hasBrowser()).each([
     const words = scripts[script].replace(" --config config.txt", "").split(" ").slice(2);
     const up = new Workshop().run(words);
     await until(() => up.stdout().includes("are linked"), "the network runs", up);
-    const link = /dashboard: (\S+)/.exec(up.stdout())![1]!;
+    const link = dashboardLink(up);
     const { origin, pathname } = new URL(link);
     const browser = closedAtEnd(await launchBrowser());
     const { page, complaints } = await watchedPage(browser);

@@ -1,12 +1,12 @@
 import { spawn } from "node:child_process";
-import { closeSync, fchmodSync, openSync, readdirSync, writeFileSync } from "node:fs";
+import { closeSync, fchmodSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join, resolve } from "node:path";
-import pc from "picocolors";
 import stringWidth from "string-width";
 import { describe, expect, test } from "vitest";
 import { ratesOf } from "../../../src/operate/cli/commands/top/snapshot.ts";
 import { renderTop, type TopState } from "../../../src/operate/cli/commands/top/view.ts";
+import { createColors } from "../../../src/operate/cli/terminal/colors.ts";
 import { environment } from "../../../src/runtime/environment.ts";
 import { killedAtEnd } from "../../support/cleanup.ts";
 import { serve } from "../../support/ports.ts";
@@ -20,6 +20,13 @@ async function urlOf(running: Running): Promise<string> {
   const url = () => /https?:\/\/[^\s"]+/.exec(running.stdout() + running.stderr())?.[0];
   await until(() => url() !== undefined, "an endpoint", running);
   return url()!;
+}
+
+/** The link with the generated token, which is not printed to a pipe. */
+async function savedLinkOf(running: Running): Promise<string> {
+  const file = () => /the link with the token in (.+)\n/.exec(running.stdout() + running.stderr())?.[1];
+  await until(() => file() !== undefined, "a link", running);
+  return readFileSync(file()!, "utf8").trim();
 }
 
 describe("--http", () => {
@@ -74,7 +81,7 @@ describe("--http", () => {
   ])("of %s lets in only those who have its link, which no log file has", async (command) => {
     const place = new Workshop();
     const running = place.run([...command.split(" "), "--http", "0"]);
-    const url = await urlOf(running);
+    const url = await savedLinkOf(running);
     const { origin, port, pathname } = new URL(url);
     const generated = pathname.split("/")[2]!;
     const urls = [`${url}api/v1/self`, `${origin}/api/v1/self`, `${origin}/metrics`, `${origin}/healthz`];
@@ -102,14 +109,14 @@ describe("--http", () => {
     const words = [resolve("lib/cli/main.js"), ...command.split(" "), "--http", "0"];
     killedAtEnd(spawn(process.execPath, words, { cwd: place.folder, stdio: ["pipe", file, file] }));
     closeSync(file);
-    await until(() => place.read("output.log").includes("http://"), "it prints its address");
+    await until(() => /\/token\/|admin-link/.test(place.read("output.log")), "it prints its link, or names a file");
     expect(place.read("output.log").includes("/token/")).toBe(hasLink);
-    expect(place.read("output.log").includes("set HEARSAY_HTTP_TOKEN")).toBe(!hasLink);
+    expect(place.read("output.log").includes("admin-link")).toBe(!hasLink);
   });
 
   test("serves a seed's registrations, and is refused for a taken port, a bad value or a classic peer", async () => {
     const seed = await workshop.listening(["seed", "--port", "0", "--http", "0"]);
-    const url = await urlOf(seed);
+    const url = await savedLinkOf(seed);
     expect(await (await fetch(`${url}api/v1/registrations`)).json()).toMatchObject({ total: 0, registrations: [] });
     const { port } = new URL(url);
     const second = workshop.run(["seed", "--port", "0", "--http", port], "");
@@ -231,14 +238,14 @@ describe("hearsay top", () => {
     };
     for (const columns of [1, 20, 80, 200]) {
       for (const rows of [1, 5, 24, 100]) {
-        const lines = renderTop(state, { columns, rows }, pc.createColors(false));
+        const lines = renderTop(state, { columns, rows }, createColors(false));
         expect(lines.length).toBeLessThanOrEqual(Math.max(1, rows - 1));
         for (const one of lines) expect(stringWidth(one)).toBeLessThanOrEqual(columns);
         // No escape code, and no character that changes the reading direction.
         for (const character of ["\u001b", "\u202e"]) expect(lines.join("")).not.toContain(character);
       }
     }
-    const text = renderTop(state, { columns: 100, rows: 24 }, pc.createColors(false)).join("\n");
+    const text = renderTop(state, { columns: 100, rows: 24 }, createColors(false)).join("\n");
     expect(text).toContain("30 delivered (20.0/s)");
     expect(text).toMatch(/3 ms +straight/);
     expect(text).toContain("… and ");

@@ -125,3 +125,8 @@ export class Workshop {
 export function until(condition: () => boolean, what: string, running?: Running): Promise<void> {
   return untilTrue(condition, () => `${what}\n${running?.stdout() ?? ""}\n${running?.stderr() ?? ""}`);
 }
+
+/** The link of the dashboard of `hearsay up`, from the private file that it names because its output is a pipe. */
+export function dashboardLink(up: Running): string {
+  return readFileSync(/the link with the token in (.+)/.exec(up.stdout())![1]!, "utf8").trim();
+}

@@ -29,8 +29,8 @@ Press q to quit. If the endpoint can't be reached at startup, the exit code is
 1. Later failures are reported and retried.
 
 Set HEARSAY_HTTP_TOKEN to the endpoint's token. A generated one follows /token/
-in the link that the endpoint printed. That link also works as the argument, but
-other users of the machine can read command lines.
+in the link that the endpoint has printed or saved. That link also works as the
+argument, but other users of the machine can read command lines.
 
 Examples:
   hearsay top 8080                    # a local peer that runs with --http 8080

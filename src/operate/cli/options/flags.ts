@@ -126,7 +126,7 @@ export function httpOption(defaultText: string): Option {
 /** `--http-token-file`, for commands that serve an admin endpoint and for those that read one. */
 export function tokenOption(): Option {
   const text =
-    "file with the authentication token for the dashboard and its API, at least 16 characters (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN; a server without any token generates one for the link that it prints)";
+    "file with the authentication token for the dashboard and its API, at least 16 characters (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN; a server without any token generates one for its link, which it prints to a terminal, and otherwise saves in a private file)";
   return new Option("--http-token-file <file>", text);
 }
 

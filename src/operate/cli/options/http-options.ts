@@ -17,8 +17,8 @@ import type { Subject } from "../../http/subject.ts";
 import { packageFile } from "../../package-files.ts";
 import { exitToken } from "../exit-codes.ts";
 import { Failure, usageFailure } from "../failure.ts";
+import { mayPrintCredential, saveCredential } from "../terminal/credential-print.ts";
 import type { Output } from "../terminal/output.ts";
-import { isSharedFile } from "../terminal/shared-file.ts";
 
 /** The value of `--http`. */
 export interface HttpAddress {
@@ -77,21 +77,42 @@ export async function openEndpoint(
   return startEndpoint(await subjectOf(), { ...address, token, metricsToken, onError, playgroundFolder });
 }
 
-/** The URL that may be printed on this stream. A link is a credential, so a file that others can read gets none. */
-export function printableUrl({ url, address }: Endpoint, stream: { readonly fd: number }, output: Output): string {
-  if (url === address || !isSharedFile(stream)) return url;
-  output.warning(
-    `other users can read this output, so it omits the admin endpoint's generated token: set ${adminTokenVariable}`,
-  );
-  return address;
+/** What may be printed of an endpoint's link. */
+export interface PrintableLink {
+  readonly url: string;
+  /** The private file with the whole link, if `url` lacks the generated token. */
+  readonly file?: string;
+}
+
+/** The link for this stream. With a generated token, it is a credential. */
+export function printableLink(
+  { url, address }: Endpoint,
+  stream: NodeJS.WriteStream & { fd: number },
+  output: Output,
+): PrintableLink {
+  if (url === address || mayPrintCredential(stream, output.json)) return { url };
+  try {
+    return { url: address, file: saveCredential("admin-link", url) };
+  } catch (error) {
+    output.warning(
+      `other users may read this output, so it omits the admin endpoint's generated token, which can't be saved either: ${(error as Error).message}. Set ${adminTokenVariable}`,
+    );
+    return { url: address };
+  }
+}
+
+/** Says where the whole link is. */
+export function linkFileText(file: string): string {
+  return `Other users may read this output, so set ${adminTokenVariable}, or open the link with the token in ${file}`;
 }
 
 /** Prints the URL of the endpoint. */
 export function printEndpoint(endpoint: Endpoint | undefined, output: Output): void {
   if (endpoint === undefined) return;
-  const url = printableUrl(endpoint, output.json ? process.stdout : process.stderr, output);
-  output.note(`Admin endpoint: ${url}`);
-  output.event("http", { url });
+  const link = printableLink(endpoint, output.json ? process.stdout : process.stderr, output);
+  output.note(`Admin endpoint: ${link.url}`);
+  if (link.file !== undefined) output.note(linkFileText(link.file));
+  output.event("http", link);
 }
 
 /**

@@ -6,12 +6,14 @@ import { systemRandom } from "../../../../peer/net/platform/random.ts";
 import { eventLine, type NetworkEvent } from "../../../local-network/events.ts";
 import { type LocalNetwork, type NetworkDialect, peersMax } from "../../../local-network/local-network.ts";
 import type { Publisher } from "../../../local-network/publisher.ts";
+import type { PrintableLink } from "../../options/http-options.ts";
 import type { Output, OutputOptions } from "../../terminal/output.ts";
 import { type Render, Screen } from "../../terminal/screen.ts";
 import type { ShutdownSignal } from "../../terminal/shutdown-signal.ts";
 import { ProtocolFeed } from "./protocol-feed.ts";
 import { renderProtocolView } from "./protocol-view.ts";
 import { ProtocolWatch } from "./protocol-watch.ts";
+import type { PrintablePassword } from "./redis-access.ts";
 import type { Reporter } from "./reporter.ts";
 import { renderView, toneOf, type ViewEvent, type ViewState } from "./view.ts";
 
@@ -77,8 +79,8 @@ export class LiveReporter implements Reporter {
     this.#logs = place;
   }
 
-  redisPassword(generated: string | undefined): void {
-    this.#redisPassword = { generated };
+  redisPassword(generated: PrintablePassword | undefined): void {
+    this.#redisPassword = { generated: generated?.password };
   }
 
   event(event: NetworkEvent): void {
@@ -102,7 +104,7 @@ export class LiveReporter implements Reporter {
     this.#publisher = publisher;
   }
 
-  endpoint(url: string): void {
+  endpoint({ url }: PrintableLink): void {
     this.#url = url;
   }
 

@@ -1,7 +1,8 @@
 /** The password of the ports of `hearsay up --redis`. */
 import { randomBytes } from "node:crypto";
 import { usageFailure } from "../../failure.ts";
-import { isSharedFile } from "../../terminal/shared-file.ts";
+import { mayPrintCredential, saveCredential } from "../../terminal/credential-print.ts";
+import type { OutputOptions } from "../../terminal/output.ts";
 
 /** The flags of `hearsay up` for Redis clients. */
 export interface UpRedisFlags {
@@ -14,23 +15,36 @@ export interface UpRedisFlags {
 export interface RedisAccess {
   /** Undefined with `--redis-insecure`, unless the environment has one. */
   readonly password: string | undefined;
-  /** Only a generated password is printed. */
-  readonly isGenerated: boolean;
+  /** Undefined unless the password was generated. */
+  readonly printable?: PrintablePassword;
+}
+
+/** A generated password, or the private file that has it if other users may read the output. */
+export interface PrintablePassword {
+  readonly password?: string;
+  readonly file?: string;
 }
 
 /** Takes the password of the environment, or generates one. Undefined without `--redis`. Throws a `Failure`. */
-export async function redisAccessOf({ redis, redisInsecure }: UpRedisFlags): Promise<RedisAccess | undefined> {
+export async function redisAccessOf({
+  redis,
+  redisInsecure,
+  json = false,
+}: UpRedisFlags & OutputOptions): Promise<RedisAccess | undefined> {
   if (redis === undefined) {
     if (redisInsecure) throw usageFailure("--redis-insecure has no effect without --redis");
     return undefined;
   }
   const { passwordOfEnvironment } = await import("../../../../integrations/redis/settings.ts");
-  const password = await passwordOfEnvironment();
-  if (password !== undefined || redisInsecure) return { password, isGenerated: false };
-  if (isSharedFile(process.stdout)) {
+  const given = await passwordOfEnvironment();
+  if (given !== undefined || redisInsecure) return { password: given };
+  const password = randomBytes(16).toString("hex");
+  if (mayPrintCredential(process.stdout, json)) return { password, printable: { password } };
+  try {
+    return { password, printable: { file: saveCredential("redis-password", password) } };
+  } catch (error) {
     throw usageFailure(
-      "other users can read this output, so a generated Redis password can't be printed: set HEARSAY_REDIS_PASSWORD, or give --redis-insecure",
+      `other users may read this output, and a generated Redis password can't be saved: ${(error as Error).message}. Set HEARSAY_REDIS_PASSWORD, or give --redis-insecure`,
     );
   }
-  return { password: randomBytes(16).toString("hex"), isGenerated: true };
 }

@@ -7,7 +7,9 @@ import { lruSet } from "../../../../protocol/core/collections/lru.ts";
 import { eventLine, type NetworkEvent, type TextEvent } from "../../../local-network/events.ts";
 import type { LocalNetwork } from "../../../local-network/local-network.ts";
 import type { Publisher } from "../../../local-network/publisher.ts";
+import { linkFileText, type PrintableLink } from "../../options/http-options.ts";
 import type { Output } from "../../terminal/output.ts";
+import type { PrintablePassword } from "./redis-access.ts";
 
 const plainProgressMs = 3_000;
 const linkingMs = 1_000;
@@ -22,7 +24,7 @@ export interface Reporter {
   /** Says where the log files are written. Not called without `--log-dir`. */
   logs(place: string): void;
   /** The Redis ports need a password. @param generated - undefined if the password is the user's own */
-  redisPassword(generated: string | undefined): void;
+  redisPassword(generated: PrintablePassword | undefined): void;
   /** Says something about the setup that is no problem. */
   note(text: string): void;
   /** An event of the network, at any time between start and end. */
@@ -30,7 +32,7 @@ export interface Reporter {
   /** All seeds and peers listen. Keys may act on the network from now on. */
   open(network: LocalNetwork, publisher: Publisher): void;
   /** The dashboard is served at this address. */
-  endpoint(url: string): void;
+  endpoint(link: PrintableLink): void;
   /** Called repeatedly until all living peers have joined and are linked. */
   linking(joined: number, linked: number, living: number): void;
   /** All peers are linked. Each publishes a message every `intervalMs` from now on. */
@@ -62,8 +64,13 @@ export class PlainReporter implements Reporter {
     this.#output.line(`logs: ${place}`);
   }
 
-  redisPassword(generated: string | undefined): void {
-    if (generated !== undefined) this.#output.line(`Redis password: ${generated}`);
+  redisPassword(generated: PrintablePassword | undefined): void {
+    if (generated === undefined) return;
+    this.#output.line(
+      generated.file === undefined
+        ? `Redis password: ${generated.password}`
+        : `Other users may read this output, so set HEARSAY_REDIS_PASSWORD, or use the Redis password in ${generated.file}`,
+    );
   }
 
   note(text: string): void {
@@ -81,8 +88,9 @@ export class PlainReporter implements Reporter {
     this.#network = network;
   }
 
-  endpoint(url: string): void {
-    this.#output.line(`dashboard: ${url}`);
+  endpoint(link: PrintableLink): void {
+    this.#output.line(`dashboard: ${link.url}`);
+    if (link.file !== undefined) this.#output.line(linkFileText(link.file));
   }
 
   linking(joined: number, linked: number, living: number): void {
@@ -138,8 +146,8 @@ export class JsonReporter implements Reporter {
 
   logs(): void {}
 
-  redisPassword(generated: string | undefined): void {
-    if (generated !== undefined) this.#output.event("redis-password", { password: generated });
+  redisPassword(generated: PrintablePassword | undefined): void {
+    if (generated !== undefined) this.#output.event("redis-password", generated);
   }
 
   note(text: string): void {
@@ -165,8 +173,8 @@ export class JsonReporter implements Reporter {
     }, jsonProgressMs);
   }
 
-  endpoint(url: string): void {
-    this.#output.event("http", { url });
+  endpoint(link: PrintableLink): void {
+    this.#output.event("http", link);
   }
 
   linking(): void {}

@@ -20,7 +20,7 @@ import {
   endpointSettings,
   type HttpOptions,
   openEndpoint,
-  printableUrl,
+  printableLink,
 } from "../../options/http-options.ts";
 import type { Output, OutputOptions } from "../../terminal/output.ts";
 import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.ts";
@@ -110,8 +110,7 @@ async function runNetwork(
   const messages = options.messages ?? defaultMessages(options.every ?? defaultMs, options.for);
   reporter.starting(seeds, peers);
   if (logDir !== undefined) reporter.logs(logFilesText(logDir));
-  if (redisAccess?.password !== undefined)
-    reporter.redisPassword(redisAccess.isGenerated ? redisAccess.password : undefined);
+  if (redisAccess?.password !== undefined) reporter.redisPassword(redisAccess.printable);
   const network = await LocalNetwork.start({
     seeds,
     seedPorts: listed.ports,
@@ -145,7 +144,7 @@ async function runNetwork(
       const { NetworkSubject } = await import("../../../local-network/subject.ts");
       return new NetworkSubject(network, { dialect, onAdded: (name) => publisher.add(name) });
     });
-    if (endpoint !== undefined) reporter.endpoint(printableUrl(endpoint, process.stdout, output));
+    if (endpoint !== undefined) reporter.endpoint(printableLink(endpoint, process.stdout, output));
     if (await allLinked(network, reporter, output, shutdown)) {
       const fitting = messagesThatFit({ intervalMs, messages, peers, forMs: options.for });
       if (fitting < messages) {
