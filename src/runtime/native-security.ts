@@ -14,7 +14,8 @@ import { currentUser, userSecret } from "../peer/storage/user-secret.ts";
 export const nativeSecurity: typeof securityOf = async (options, identity, ...more) =>
   isConfined(options) ? userSecurity(identity) : securityOf(options, identity, ...more);
 
-async function userSecurity(identity: Identity): Promise<Security> {
+/** Proves the user's secret, and changes to a new one if another process has generated it. */
+export async function userSecurity(identity: Identity): Promise<Security> {
   checkRuntime("secret");
   const trustOf = async (...secrets: string[]) => trustSecrets(identity, await Promise.all(secrets.map(authorityOf)));
   const user = currentUser();
@@ -33,17 +34,17 @@ async function userSecurity(identity: Identity): Promise<Security> {
  * @param user - whose secret it is. After `setuid`, the process must neither give it to its new user, nor take theirs
  * @returns a function that stops this
  */
-export function keepUserSecret(
+function keepUserSecret(
   user: number | undefined,
   secret: string,
-  onReplaced?: (next: string, former: string) => Promise<void>,
+  onReplaced: (next: string, former: string) => Promise<void>,
 ): () => void {
   let current = secret;
   return pollPeriodically(async () => {
     if (currentUser() !== user) return;
     const stored = await userSecret(current);
     if (stored.obstacle !== undefined || stored.secret === current) return;
-    await onReplaced?.(stored.secret, current);
+    await onReplaced(stored.secret, current);
     current = stored.secret;
   });
 }

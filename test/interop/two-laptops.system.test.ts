@@ -22,7 +22,7 @@ async function laptops(firstHost = "0.0.0.0") {
     return running;
   };
   const peer = ["peer", "--dialect", "classic", "--every", "300ms", "--messages", "1000", "--liveness", "2s"];
-  const seed = await start(first, "5001\n", "listening", "seed");
+  const seed = await start(first, "5001\n", "listening", "seed", "--host", "0.0.0.0");
   // Both follow the README, so they have the same port.
   const local = await start(first, "6001\n", "Joined", ...peer, "--seed", "127.0.0.1:5001", "--host", firstHost);
   const remote = await start(second, "6001\n", "listening", ...peer, "--seed", `${firstIp}:5001`);

@@ -40,6 +40,25 @@ test("a process that may only read files uses its user's secret", async () => {
   expect(await outputOf(join(address), { flags: ["--permission", "--allow-net", "--allow-fs-read=*"] })).toBe("joined");
 });
 
+describe("a process that may read only the package and the secret's file", () => {
+  const readable = [resolve("lib"), resolve("package.json"), `/tmp/hearsay-${process.geteuid()}/secret`];
+  const flags = ["--permission", "--allow-net", ...readable.map((path) => `--allow-fs-read=${path}`)];
+
+  test("uses its user's secret", async () => {
+    const { address } = await startTestPeer({});
+    expect(await outputOf(join(address), { flags })).toBe("joined");
+  });
+
+  test.each(["seed", "peer"])("runs hearsay %s, which the user's peers can join", async (command) => {
+    await startTestPeer({});
+    const port = await freePort();
+    const server = new Workshop().run([command, "--port", String(port)], "", { NODE_OPTIONS: flags.join(" ") });
+    await until(() => /is listening/.test(server.stdout() + server.stderr()), "it listens", server);
+    const peer = await startTestPeer({ [`${command}s`]: [`127.0.0.1:${port}`] });
+    expect(peer.neighbors()).toHaveLength(command === "peer" ? 1 : 0);
+  });
+});
+
 test("a peer without a secret is refused, with the step that admits it", async () => {
   const insecure = await startTestPeer(plain);
   const generated = await startTestPeer({});
@@ -131,6 +150,22 @@ describe.skipIf(spawnSync("unshare", ["--mount", "true"]).status !== 0)("on a ma
     rmSync(file);
     await until(() => existsSync(file), "the file is back", seed);
     expect(readFileSync(file, "utf8")).toBe(secret);
+  });
+
+  test("a seed with a typed port changes to the secret that another process has generated", async () => {
+    const inside = [...through, "sh", "-c", 'mount -t tmpfs none /tmp/hearsay-0 -o mode=700 && exec "$@"', "sh"];
+    await startTestPeer({}); // creates the folder that the seed's namespace covers
+    const port = await freePort();
+    const seed = new Workshop().run(["seed", String(port)], "", {}, inside);
+    await until(() => seed.stdout().includes("is listening"), "the seed listens", seed);
+    const joins = () =>
+      startTestPeer({ seeds: [`127.0.0.1:${port}`] }).then(
+        () => "joined",
+        ({ code }) => code,
+      );
+    expect(await joins()).toBe("wrong-secret");
+    copyFileSync("/tmp/hearsay-0/secret", `/proc/${seed.child.pid}/root/tmp/hearsay-0/secret`);
+    await expect.poll(joins, { interval: 1_000 }).toBe("joined");
   });
 
   test.each([

@@ -5,6 +5,7 @@ import { storageText } from "../../peer/api/events/storage-event.ts";
 import type { Peer } from "../../peer/api/peer.ts";
 import { now } from "../../peer/net/platform/clock.ts";
 import { journalOf } from "../../peer/observe/peer-journal.ts";
+import { newDirectoryText } from "../../peer/observe/peer-logger.ts";
 import type { PeerTuning } from "../../protocol/core/config.ts";
 import type { StartedPeer } from "../../runtime/start/start-peer.ts";
 import { exitAlone, exitInterrupted } from "./exit-codes.ts";
@@ -120,6 +121,8 @@ export class Observer {
    * @param needsNeighbor - with false, it only joins
    */
   async join(output: Output, needsNeighbor = true): Promise<void> {
+    const { createdDirectory } = this.#started;
+    if (createdDirectory !== undefined) output.note(newDirectoryText(createdDirectory, this.peer.network));
     const joining = this.#started.join().then(() => (needsNeighbor ? this.#firstNeighbor() : undefined));
     await withProgress(output, `joining through ${contactsText(this.#contacts)}`, joining);
   }

@@ -47,7 +47,7 @@ export function logTo(
   logger: Logger,
   peer: Peer,
   watch: PeerWatch,
-  dataDir?: string,
+  directory?: { readonly path: string; readonly isNew: boolean },
 ): (warning: string, frames?: readonly string[]) => void {
   const { id: self, address, network } = peer;
   const log = (level: Level, event: string, line: string, fields: object = {}) =>
@@ -78,17 +78,25 @@ export function logTo(
       for (const limit of limits.values()) limit.flush();
     }),
   );
+  const dataDir = directory?.path;
   const where = dataDir === undefined ? "" : `, with the data directory ${dataDir}`;
   log("info", "listening", `Listening at ${address} as ${self}, in "${network}"${where}`, {
     address,
     network,
     ...(dataDir && { dataDir }),
   });
+  if (directory?.isNew)
+    log("info", "directory-created", newDirectoryText(directory.path, network), { dataDir, network });
   return (warning, frames = []) => {
     // A line is all that loggers such as the console get, so the frames are no field.
     const line = frames.length === 0 ? warning : `${warning}. Thrown ${frames.join(", ")}`;
     if (limitOf("warn", "warning").admit()) log("warn", "warning", line);
   };
+}
+
+/** The line with which a process says that it has created its data directory. */
+export function newDirectoryText(path: string, network: string): string {
+  return `Created the data directory ${path} for the network ${JSON.stringify(network)}`;
 }
 
 /** Logs a warning before there is a peer. */

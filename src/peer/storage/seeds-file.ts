@@ -15,8 +15,13 @@ const maxFileBytes = 1_048_576;
 const plainHeader = /^"?(?:ip|host|address)[\s,;:"]+port[\s,;"]*$/i;
 /** An address, or a host and its port. They may have quotation marks, and empty cells around them. */
 const plainLine = /^[\s,;"]*([^\s,;"]+)(?:"?(?:\s*[,;]\s*|\s+)"?(\d+))?[\s,;"]*$/;
-/** `Seeds 3` and `Total,10003` look like a host and its port. So a name of letters alone needs the form `name:port`. */
-const word = /^(?!localhost$)\p{L}+$/iu;
+/**
+ * `Total,10003` and `block_interval 6` look like a host and its port. A seed that does not exist makes the majority
+ * wrong, and opens a classic program to other machines. So a name without a dot needs the form `name:port`.
+ */
+const bareName = /^(?!localhost\.?$)[^.:]+\.?$/i;
+/** `127.0.0.l` is a valid host name, but nobody names a machine with three numbers and one more part. */
+const mistypedIp = /^\d+\.\d+\.\d+\.[^.]*[^.\d][^.]*:/;
 /** Matches the start of a JSON object or array, but neither `[::1]` nor a title such as `[seeds]`. */
 const jsonStart = /^(?:\{|\[\s*(?:$|["{[\]]))/;
 
@@ -24,7 +29,8 @@ const jsonStart = /^(?:\{|\[\s*(?:$|["{[\]]))/;
  * The seeds in a file, in its order, without repetitions.
  *
  * A spreadsheet's export works too, with commas, semicolons or tabs. If it has extra columns, give it a header that
- * names `IP` (or `Address` or `Host`) and `Port`. Remove any row of totals.
+ * names `IP` (or `Address` or `Host`) and `Port`. Remove any row of totals. A name without a dot, other than
+ * `localhost`, must be written as `name:port`, also in a table.
  *
  * @throws {@link SeedsFileError} `unreadable`, `empty`, or `bad-line`
  */
@@ -66,11 +72,11 @@ function seedsIn(text: string, name: string, columnsOf?: (header: string) => Col
     const [host = "", port = ""] =
       (columns === undefined ? plainLine.exec(content)?.slice(1) : columns.addressIn(row)) ?? [];
     const address = parseConfiguredAddress(port === "" ? host : `${host}:${port.replace(/^0+/, "")}`);
-    if (address === undefined || isWildcard(address) || word.test(host)) {
-      const advice =
-        address !== undefined && word.test(host)
-          ? `. If it is a machine, write ${address}. If it is a title or a total, put # before it`
-          : adviceFor(content, mayBeHeader, columns, columnsOf !== undefined);
+    const needsColon = address !== undefined && bareName.test(host);
+    if (address === undefined || isWildcard(address) || mistypedIp.test(address) || needsColon) {
+      const advice = needsColon
+        ? `. If it is a machine, write ${address}. If it is a title, a setting or a total, put # before it`
+        : adviceFor(content, mayBeHeader, columns, columnsOf !== undefined);
       throw new SeedsFileError(
         "bad-line",
         `${name}:${index + 1}: ${quotedUnlessKey(content, 60)} is not a seed address; expected ip:port, [ipv6]:port or name:port${advice}`,

@@ -52,12 +52,15 @@ function userFolder(): string {
 }
 
 async function storedSecret(folder: string, inUse: string | undefined): Promise<string> {
-  if (!mayReadPath(folder)) throw new Error(`this process may not read ${folder}`);
   const file = join(folder, "secret");
+  if (!mayReadPath(file)) throw new Error(`this process may not read ${file}`);
   const creates = !existsSync(file) && mayUsePath(folder);
   if (creates) await mkdir(folder, 0o700).catch((error) => error.code === "EEXIST" || Promise.reject(error));
-  mustBePrivate(folder);
+  const seesFolder = mayReadPath(folder);
+  if (seesFolder) mustBePrivate(folder, "folder");
   if (creates) await createOnce(file, `${inUse ?? createSecret()}\n`);
+  // The runtime may allow only the file. It must then be private itself, which a file that another user has planted is not.
+  if (!seesFolder) mustBePrivate(file, "file");
   // No person writes this file, so its checksum is enough. The checks for their mistakes would slow down every start.
   const secret = (await whenUnlocked(async () => readFileSync(file, "utf8"))).trim();
   if (!isCreatedSecret(secret)) throw new Error(`${file} is damaged, and can be deleted`);
@@ -65,9 +68,10 @@ async function storedSecret(folder: string, inUse: string | undefined): Promise<
 }
 
 /** Anyone can create a folder in /tmp, and so could plant a secret that they know. Windows keeps homes private. */
-function mustBePrivate(folder: string): void {
+function mustBePrivate(path: string, kind: "folder" | "file"): void {
   if (process.platform === "win32") return;
-  const found = lstatSync(folder);
-  if (found.isDirectory() && found.uid === process.geteuid!() && (found.mode & 0o077) === 0) return;
-  throw new Error(`${folder} is not a private folder of this user`);
+  const found = lstatSync(path);
+  const isOfKind = kind === "folder" ? found.isDirectory() : found.isFile();
+  if (isOfKind && found.uid === process.geteuid!() && (found.mode & 0o077) === 0) return;
+  throw new Error(`${path} is not a private ${kind} of this user`);
 }

@@ -30,7 +30,7 @@ export function watchPeer(
   );
   watches.set(peer, watch);
   if (options.logger !== undefined) {
-    services.warn = logTo(options.logger, peer, watch, open?.path);
+    services.warn = logTo(options.logger, peer, watch, open);
     services.reportStall = services.warn;
   }
   services.server.answer(

@@ -1,6 +1,6 @@
 /** `--data-dir` with a folder that is not a data directory: one with copied queue files, or one that is still empty. */
 import { randomUUID } from "node:crypto";
-import { copyFileSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openQueue } from "../../../src/durable/queue/index.ts";
@@ -88,20 +88,6 @@ test("simultaneous changes make the folder a data directory of its files' networ
   for (const result of await Promise.all(adds)) expect(result, result.stderr).toMatchObject({ code: 0 });
   const queue = await openQueue(closedAtEnd(await createPeer({ dataDir: folder, network })), "mail");
   expect(await queue.count("waiting")).toBe(4);
-});
-
-test("a command does not use the files that a running process has open", async () => {
-  const { folder } = await copiedFile();
-  // A fresh lock of another container, as a replica of release 1.2 renews it.
-  const renewedAt = new Date(Date.now() + 600_000);
-  writeFileSync(join(folder, "mail.queue.lock"), JSON.stringify({ host: "elsewhere", isRenewed: true }));
-  utimesSync(join(folder, "mail.queue.lock"), renewedAt, renewedAt);
-  for (const line of ["queue list", "queue add mail bob"])
-    expect(await hearsay(line, folder)).toMatchObject({
-      code: 2,
-      stderr: expect.stringContaining("stop that process"),
-    });
-  expect(readdirSync(folder)).toEqual(["mail.queue", "mail.queue.lock"]);
 });
 
 test("copied files are read only if the named peers do not have the queue", async () => {

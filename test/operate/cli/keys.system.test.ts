@@ -24,6 +24,7 @@ function commands() {
 
 test("keys are set, read, listed and deleted while the application is stopped", async () => {
   const { run, path } = commands();
+  mkdirSync(path("data"));
   const version = (await run(0, 'keys set app user/ann {"plan":"pro"}')).stdout().trim();
   await run(0, "keys set app user/bob - --text --ttl 1h", { input: "007\x1b[2J\x9b" });
   expect((await run(0, "keys list app user/")).stdout()).toBe(
@@ -90,6 +91,7 @@ test("an export of version 1 is restored whole, above its floor, and exported ag
 
 test("doctor and export report a damaged store, and the .gitignore of release 1.2 learns of stores", async () => {
   const { run, path } = commands();
+  mkdirSync(path("data"));
   for (const key of ["first", "second"]) await run(0, `keys set app ${key} "${key}-value"`);
   const file = path("data/app.keys");
   const bytes = readFileSync(file);
@@ -105,6 +107,7 @@ test("doctor and export report a damaged store, and the .gitignore of release 1.
 
 test("a store whose file can't be opened is listed with the cause", async () => {
   const { run, path } = commands();
+  mkdirSync(path("data"));
   await run(0, "keys set app key 1");
   copyFileSync(path("data/app.keys"), path("data/other.keys"));
   expect((await run(8, "keys list --json")).events()).toMatchObject([

@@ -15,7 +15,7 @@ describe("seeds and classic peers as processes", () => {
   const workshop = new Workshop();
 
   test("a seed takes its port from a pipe, warns that anyone can reach it, and exits with 0 on SIGTERM", async () => {
-    const seed = await workshop.listening(["seed"], "0\n");
+    const seed = await workshop.listening(["seed", "--host", "0.0.0.0"], "0\n");
     expect(seed.stdout()).toMatch(/^Enter port number for seed: \nSeed is listening on port \d+\n$/);
     seed.child.kill("SIGTERM");
     expect(await seed.exit()).toBe(0);
@@ -113,7 +113,7 @@ describe("seeds and classic peers as processes", () => {
     expect(seed.stderr()).toMatch(/^warning: others\.txt names no seed with port \d+: .*\n$/);
   });
 
-  test("a seed warns if the folder's config.txt does not list it, and ignores one that is not a seed list", async () => {
+  test("a seed warns if the folder's config.txt does not list it", async () => {
     const own = new Workshop();
     const port = await freePort();
     async function warningsWith(list: string): Promise<string> {
@@ -124,7 +124,6 @@ describe("seeds and classic peers as processes", () => {
     }
     expect(await warningsWith("127.0.0.1:1\n")).toContain(`warning: config.txt names no seed with port ${port}: `);
     expect(await warningsWith(`127.0.0.1:1\n127.0.0.1:${port}\n`)).toBe("");
-    expect(await warningsWith("color = red\n")).toBe("");
   });
 
   test("two classic peers gossip and chat, and a killed one is reported and removed", async () => {

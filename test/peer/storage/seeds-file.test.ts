@@ -60,6 +60,7 @@ test.each([
   ["port 65536", "127.0.0.1:65536"],
   ["two on one line", "127.0.0.1:5001 127.0.0.1:5002"],
   ["two with a comma", "127.0.0.1:5001,127.0.0.1:5002"],
+  ["a letter in the last octet", "127.0.0.l:5001"],
   ["a bad octet", "127.0.0.256:5001"],
   ["a wildcard, which nobody can dial", "0.0.0.0:5001"],
   ["IPv6 without brackets", "fe80::5001"],
@@ -112,7 +113,10 @@ test.each([
   ["127.0.0.1:5 001", /:1: /],
   ["127.0.0.1,5001,alpha,5002", /:1: /],
   ["Seeds 2024 draft\n127.0.0.1:5001", /:1: .* put # before it$/],
-  ["127.0.0.1,5001\nTotal,10003", /:2: .* write total:10003\. If it is a title or a total, put # before it$/],
+  [
+    "127.0.0.1,5001\nTotal,10003",
+    /:2: .* write total:10003\. If it is a title, a setting or a total, put # before it$/,
+  ],
   ["IP;Port;ID\n127.0.0.1;5001;1\nSumme;10003;3", /:3: .* or a total, put # before it$/],
 ])("no other column is mistaken for the host or the port, and no seed is dropped, in %j", async (text, message) => {
   await expect(readSeedsFile(saved(text))).rejects.toMatchObject({
@@ -142,11 +146,28 @@ test.each(["127.0.0.1:50O1", "- 127.0.0.1:5001"])("the first line %j is not take
 });
 
 test("IPv6 and names may have their port in a second column", () => {
-  expect(parseSeeds("::1 5001\n[::1],5002\nseed-1 5003\nseed.example 443", "x")).toEqual([
+  expect(parseSeeds("::1 5001\n[::1],5002\nlocalhost 5003\nseed.example 443", "x")).toEqual([
     "[::1]:5001",
     "[::1]:5002",
-    "seed-1:5003",
+    "localhost:5003",
     "seed.example:443",
+  ]);
+});
+
+test.each(["block_interval 6", "max-peers,4", "n2\t5", "No. 3", "seed-1;5001"])(
+  "the name without a dot in %j is a seed only with a colon",
+  (line) => {
+    const [code, message] = failureOf(() => parseSeeds(`127.0.0.1:5001\n${line}`, "x"));
+    expect([code, message]).toEqual(["bad-line", expect.stringMatching(/^x:2: .* a setting or a total/)]);
+    const advised = /write (\S+)\. /.exec(message)![1]!;
+    expect(parseSeeds(advised, "x")).toEqual([advised]);
+  },
+);
+
+test("a name may begin with an IP", () => {
+  expect(parseSeeds("10.0.0.1.example 5001\n10-0-0-1.pod:5002", "x")).toEqual([
+    "10.0.0.1.example:5001",
+    "10-0-0-1.pod:5002",
   ]);
 });
 

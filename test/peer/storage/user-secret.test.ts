@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createSecret } from "../../../src/peer/net/security/secret.ts";
 import { userSecret } from "../../../src/peer/storage/user-secret.ts";
-import { tempFolder } from "../../support/cleanup.ts";
+import { atEnd, tempFolder } from "../../support/cleanup.ts";
 
 function place() {
   const folder = join(tempFolder(), "user");
@@ -40,6 +40,16 @@ describe.skipIf(process.platform === "win32")("with Unix permissions", () => {
     const { folder, file, get } = place();
     await get();
     expect([folder, file].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o600]);
+  });
+
+  test("a process that may read only the file uses it only if it is private", async () => {
+    const { file, get } = place();
+    const stored = await get();
+    Object.assign(process, { permission: { has: (_scope: string, path: string) => path === file } });
+    atEnd(() => void Reflect.deleteProperty(process, "permission"));
+    expect(await get()).toEqual(stored);
+    chmodSync(file, 0o644);
+    expect((await get()).obstacle).toBe(`${file} is not a private file of this user`);
   });
 
   test.each(["open to others", "a link"])("a secret is not used if its folder is %s", async (flaw) => {

@@ -75,8 +75,8 @@ hearsay/leaders, or hearsay/leaders/<service> in a named service. hearsay queue
 recover, retire and replica cover stores too.
 
 With a data directory, the commands also work while the application is stopped,
-and set and import create a missing store or directory. A change that has timed
-out may still take effect.
+and set and import create a missing store. Only import creates a missing
+directory. A change that has timed out may still take effect.
 
 Examples:
   export HEARSAY_DATA_DIR=/var/lib/shop   # or HEARSAY_SEEDS, or HEARSAY_PEERS

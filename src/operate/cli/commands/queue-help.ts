@@ -7,7 +7,8 @@ name. Jobs are named by their ids or keys. Only --json prints more than 200
 characters of a payload.
 
 With a data directory, the commands also work while the application is stopped,
-and add and import create a missing queue or directory.
+and add and import create a missing queue. Only import and replica create a
+missing directory.
 
 Without a majority of its voters, a queue still answers list, status and export
 --allow-incomplete. The other commands say what they wait for, and time out. A

@@ -30,7 +30,7 @@ export function seedCommand(): Command {
     .addOption(networkOption())
     .option(
       "--config <file>",
-      "list of seeds; the seed warns if it is not in it, and a typed port stays on loopback if all of them do (default: config.txt, if it exists)",
+      "list of seeds; the seed warns if it is not in it, and with a typed port listens on all interfaces if the list names another machine (default: config.txt, if it exists)",
     )
     .addOption(logLevelOption())
     .option(
@@ -50,11 +50,13 @@ log. It tests a peer that is reported dead, and removes it if it is silent.
 Classic peers have no network name, so --network applies only to native ones.
 
 A seed whose port is typed, at the prompt or as the argument, behaves like the
-original program. Unless it is given a secret, it admits everyone: on loopback
-if its list of seeds names only loopback, and otherwise on all interfaces, with
-a warning. It logs to seedlog.txt. Seeds in one directory share that file, so
-each line ends with a label such as [seed 5001]. The argument overrides the port
-of HEARSAY_LISTEN, and can't be combined with --port.
+original program. Unless it is given a secret, it admits everyone. So it listens
+on loopback, unless --host or its list of seeds names another address. It logs
+to seedlog.txt. Seeds in one directory share that file, so each line ends with a
+label such as [seed 5001]. The argument overrides the port of HEARSAY_LISTEN,
+and can't be combined with --port.
+
+A list of seeds that can't be read is an error, which names the line.
 
 In a terminal, the seed asks again if the port is mistyped, taken or not
 permitted. Otherwise, as in "echo 5001 | hearsay seed", it exits.

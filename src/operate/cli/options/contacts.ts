@@ -1,5 +1,6 @@
 /** Reads the seeds and peers that a command joins through, from options, variables and `config.txt`. */
 import { existsSync, statSync } from "node:fs";
+import { isVisibleFile } from "../../../peer/net/platform/permissions.ts";
 import type { Address } from "../../../protocol/core/model/address.ts";
 import { environment } from "../../../runtime/environment.ts";
 import type { Placeholder } from "../../../runtime/placeholder.ts";
@@ -29,6 +30,9 @@ export interface VisitorContacts extends Contacts {
   /** Keeps the directory's first processes waiting until the visitor has joined them. */
   readonly placeholder?: Placeholder | undefined;
 }
+
+/** What a command does in a data directory. `add` and `import` also work in an empty folder. */
+export type DirectoryUse = "read" | "change" | "add" | "import";
 
 const usualConfig = "config.txt";
 
@@ -68,17 +72,22 @@ export function impliedConfig(options: ContactOptions): string | undefined {
 /** Like {@link impliedConfig}, whether or not there is a data directory. */
 export function defaultConfig({ config, seed, peer }: ContactOptions): string | undefined {
   const named = config ?? seed ?? peer ?? environment.seeds ?? environment.peers;
-  return named === undefined && existsSync(usualConfig) ? usualConfig : undefined;
+  return named === undefined && isVisibleFile(usualConfig) ? usualConfig : undefined;
+}
+
+/** `config.txt`, if it exists and a classic peer would read it. Such a peer has no data directory and no `peers`. */
+export function classicConfig(): string | undefined {
+  return environment.seeds === undefined && isVisibleFile(usualConfig) ? usualConfig : undefined;
 }
 
 /**
  * Like {@link readContacts}, but throws a {@link Failure} if no seed, peer or data directory is named.
  *
- * @param createsDirectory - whether a data directory may be missing. Otherwise it is reported as a typo
+ * @param use - only an import may name a missing data directory. For other commands, that is probably a typo
  */
-export async function readSomeContacts(options: ContactOptions, createsDirectory = false): Promise<Contacts> {
+export async function readSomeContacts(options: ContactOptions, use?: DirectoryUse): Promise<Contacts> {
   const contacts = await readContacts(options);
-  if (contacts.dataDir !== undefined && !createsDirectory) mustBeDataDirectory(contacts.dataDir);
+  if (contacts.dataDir !== undefined && use !== "import") mustBeDataDirectory(contacts.dataDir, use);
   if (contacts.dataDir !== undefined || hasAddresses(contacts)) return contacts;
   throw usageFailure(
     `no seed or peer is given, and there is no ${usualConfig} here: use --data-dir, --seed ip:port, --peer ip:port, --config, or the variable HEARSAY_SEEDS`,
@@ -86,8 +95,10 @@ export async function readSomeContacts(options: ContactOptions, createsDirectory
 }
 
 /** @throws Failure if there is no folder at this path */
-export function mustBeDataDirectory(path: string): void {
-  if (!existsSync(path) || !statSync(path).isDirectory()) throw usageFailure(`there is no data directory ${path}`);
+export function mustBeDataDirectory(path: string, use?: DirectoryUse): void {
+  if (existsSync(path) && statSync(path).isDirectory()) return;
+  const step = use === "add" ? ": check the path, or create the directory with mkdir -m 700" : "";
+  throw usageFailure(`there is no data directory ${path}${step}`);
 }
 
 /** Names the first three contacts, and counts the others. */

@@ -1,5 +1,6 @@
 /** Starts a peer with the options of a command. */
 
+import { newDirectoryText } from "../../../peer/observe/peer-logger.ts";
 import type { PresetName } from "../../../protocol/core/config.ts";
 import type { Tags } from "../../../protocol/core/model/record.ts";
 import { environment } from "../../../runtime/environment.ts";
@@ -7,6 +8,7 @@ import { given } from "../../../runtime/option-checks.ts";
 import type { PeerOptions } from "../../../runtime/peer-options.ts";
 import { checkVariableNames } from "../../../runtime/setup-warnings.ts";
 import { type StartedPeer, startPeer } from "../../../runtime/start/start-peer.ts";
+import type { Output } from "../terminal/output.ts";
 import type { VisitorContacts } from "./contacts.ts";
 import { type SecretOptions, secretOf } from "./security.ts";
 
@@ -40,6 +42,13 @@ export function startNative(
   const peerOptions = { ...peerOptionsOf(contacts, options), ...more };
   checkVariableNames(peerOptions);
   return startPeer(peerOptions, {}, isResident, placeholder);
+}
+
+/** Says so if the peer has created its data directory, because its path may be a typo. */
+export function printNewDirectory({ createdDirectory, peer }: StartedPeer, output: Output): void {
+  if (createdDirectory === undefined) return;
+  output.note(newDirectoryText(createdDirectory, peer.network));
+  output.event("directory-created", { dataDir: createdDirectory, network: peer.network });
 }
 
 /** The options of a command's peer. */

@@ -64,12 +64,14 @@ export function printSecurity(
  * Says who can connect to a classic program, which has no secret, unless the user has chosen that.
  *
  * @param host - where it listens; undefined for all interfaces
+ * @param hasList - false for a seed that has found no list of seeds
  */
 export function printClassicReach(
   output: Output,
   port: number,
   host: string | undefined,
   chosen: { readonly host?: string | undefined; readonly insecure?: boolean },
+  hasList = true,
 ): void {
   const isOpen = host === undefined || !isLoopback(host);
   if (isOpen && chosen.insecure !== true)
@@ -78,6 +80,8 @@ export function printClassicReach(
     );
   if (!isOpen && chosen.host === undefined)
     output.note(
-      "Only this machine can reach it, because its seed list names only loopback. To let other machines in, list the seeds by their IPs",
+      hasList
+        ? "Only this machine can reach it, because its seed list names only loopback. To let other machines in, list the seeds by their IPs"
+        : "Only this machine can reach it, because it has no seed list. To let other machines in, list the seeds by their IPs in config.txt, or give --host 0.0.0.0",
     );
 }

@@ -7,7 +7,7 @@ import { exitFine } from "../../exit-codes.ts";
 import type { ObserverOptions } from "../../observer.ts";
 import { Output } from "../../terminal/output.ts";
 import { beginExport, type ExportCommandOptions, writeExport } from "../queue/export-output.ts";
-import { importInput, newDirectoryNote, unnamedDirectory } from "../queue/import-input.ts";
+import { importInput, otherNetworkNote, unnamedDirectory } from "../queue/import-input.ts";
 import { withProgressReports } from "../queue/progress.ts";
 import { headerLine, KeysReader, keyLine, trailerLine } from "./export-format.ts";
 import { withObserverStore } from "./observer-store.ts";
@@ -52,8 +52,8 @@ export async function runImport(name: string, given: string | undefined, options
   const reading = Array.fromAsync(reader.read(input));
   const keys = await withProgressReports(new Output(options), () => `checked ${reader.content}`, reading);
   const header = reader.header!;
-  const work = async (store: StoreClient, output: Output, peer: Peer): Promise<number> => {
-    if (newDirectory !== undefined) output.note(newDirectoryNote(newDirectory, peer.network));
+  const work = async (store: StoreClient, output: Output): Promise<number> => {
+    if (newDirectory !== undefined) output.note(otherNetworkNote);
     const restoration = new Restoration(store, { waitMs, overwrites });
     const { counts } = restoration;
     const progress = (): string =>

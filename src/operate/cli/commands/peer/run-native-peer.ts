@@ -10,7 +10,7 @@ import { given } from "../../../../runtime/option-checks.ts";
 import { exitFine } from "../../exit-codes.ts";
 import { contactsText, readContacts } from "../../options/contacts.ts";
 import { endpointSettings, openEndpoint, printEndpoint } from "../../options/http-options.ts";
-import { eventFields, startNative } from "../../options/native-start.ts";
+import { eventFields, printNewDirectory, startNative } from "../../options/native-start.ts";
 import { printSecurity } from "../../options/security.ts";
 import { printedLog } from "../../terminal/log-print.ts";
 import { messageFields, messageLine } from "../../terminal/message-print.ts";
@@ -41,6 +41,7 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
   const redis = await openRedis?.(peer, output, (line) => journal.warn(line));
   output.note(`Peer is listening on port ${port}, others reach it at ${peer.address}`);
   output.event("listening", { port, address: peer.address, id: peer.id, network: peer.network });
+  printNewDirectory(started, output);
   const isFirst = contacts.seeds.length + contacts.peers.length === 0 && contacts.dataDir === undefined;
   if (isFirst)
     output.note(`No seed or peer is given, so this is the first peer. Others join it with --peer ${peer.address}`);

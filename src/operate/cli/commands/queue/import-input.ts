@@ -26,10 +26,8 @@ export async function importInput(given: string | undefined, command: "queue" | 
   return { source: given, input: bytesOf(given), isFile: stats.isFile() };
 }
 
-/** The note for a directory of {@link unnamedDirectory}. */
-export function newDirectoryNote(path: string, network: string): string {
-  return `Created the data directory ${path} for the network ${JSON.stringify(network)}. If your application names another, import into a new directory with --network`;
-}
+/** Follows the note that a directory of {@link unnamedDirectory} was created. */
+export const otherNetworkNote = "If your application names another network, import into a new directory with --network";
 
 /**
  * The data directory, if the import creates it and nothing says which network it belongs to. Such a directory gets the

@@ -68,7 +68,7 @@ export function withObserverVisit(
   const longWork = command === "add" || command === "read" ? undefined : command;
   const creates = command === "add" || command === "import";
   const unfinished = longWork === undefined ? `the ${kind} had responded` : `the ${longWork} was complete`;
-  const access = creates ? "create" : command === "read" || command === "export" ? "read" : "change";
+  const access = creates ? command : command === "read" || command === "export" ? "read" : "change";
   return withQueueObserver(
     options,
     { access, name, unfinished: `stopped before ${unfinished}` },

@@ -1,12 +1,11 @@
 /** Decides how a command reaches queues and stores: through a data directory, through the network, or in copied files. */
 
-import { DiskFolder, isLocked, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.ts";
+import { DiskFolder, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
 import { directoryError, isDataDirectory, mustOwn } from "../../../../peer/storage/data-directory/layout.ts";
-import { usageFailure } from "../../failure.ts";
 import { type ObserverOptions, observe } from "../../observer.ts";
-import { hasAddresses, readSomeContacts } from "../../options/contacts.ts";
+import { type DirectoryUse, hasAddresses, readSomeContacts } from "../../options/contacts.ts";
 import { networkFor } from "../../options/visitor-contacts.ts";
 import type { Output } from "../../terminal/output.ts";
 import { takeTerminal } from "../../terminal/shutdown-signal.ts";
@@ -14,8 +13,8 @@ import { readFolder } from "./copied-files.ts";
 
 /** What a command does to queues. */
 export interface QueueUse {
-  /** With `create`, neither the queue nor the data directory need exist. */
-  readonly access: "read" | "change" | "create";
+  /** With `add` and `import`, the queue need not exist. */
+  readonly access: DirectoryUse;
   /** Default: all queues and stores. */
   readonly name?: string;
   /** The error's text if the user ends the command first. */
@@ -31,7 +30,7 @@ export async function withQueueObserver(
   const { access, name, unfinished } = use;
   const run = { ...takeTerminal(options), options, unfinished };
   const alone = { ...run, needsNeighbor: false };
-  const contacts = await readSomeContacts(options, access === "create");
+  const contacts = await readSomeContacts(options, access);
   const { dataDir, ...addresses } = contacts;
   if (dataDir === undefined) return observe(contacts, run, work);
   const folder = new DiskFolder(dataDir, { report() {} });
@@ -41,15 +40,10 @@ export async function withQueueObserver(
     return work(peer, output);
   };
   if (isDataDirectory(dataDir)) return observe(contacts, alone, asHolder);
-  if (stored.some((queue) => isLocked(folder.pathOf(queue)))) {
-    throw usageFailure(
-      `${dataDir} is not a data directory, and a running process has its files open: stop that process, or replace --data-dir with its --peer or --seed`,
-    );
-  }
   const network = await networkFor(folder, options);
   const names = name === undefined ? stored : stored.includes(name) ? [name] : [];
   // Only a change makes the folder a data directory. It may be a backup, or may await an application of another network.
-  if (access === "create" || (access === "change" && names.length > 0)) {
+  if (access === "add" || access === "import" || (access === "change" && names.length > 0)) {
     mustOwnFiles(dataDir, folder);
     return observe({ ...contacts, network }, alone, asHolder);
   }

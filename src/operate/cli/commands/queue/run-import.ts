@@ -10,7 +10,7 @@ import { type Output, withProgress } from "../../terminal/output.ts";
 import type { Header } from "./export-format.ts";
 import { peekExport } from "./export-peek.ts";
 import { ExportReader } from "./export-reader.ts";
-import { bytesOf, importInput, newDirectoryNote, unnamedDirectory } from "./import-input.ts";
+import { bytesOf, importInput, otherNetworkNote, unnamedDirectory } from "./import-input.ts";
 import { withObserverQueue } from "./observer-queue.ts";
 import { withProgressReports } from "./progress.ts";
 
@@ -29,10 +29,11 @@ export async function runImport(
   const { newIds = false, allowIncomplete = false } = options;
   const { source, input, isFile } = await importInput(given, "queue");
   const newDirectory = await unnamedDirectory(options);
-  const peeked = newDirectory === undefined ? undefined : await peekExport(input, source);
-  const network = peeked?.header.network;
+  // An input that is no export must not leave a directory or a queue behind, so its header is read before the join.
+  const peeked = await peekExport(input, source);
+  const network = newDirectory === undefined ? undefined : peeked.header.network;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
-    if (newDirectory !== undefined) output.note(newDirectoryNote(newDirectory, peer.network));
+    if (newDirectory !== undefined) output.note(otherNetworkNote);
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const rules = { source, jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
     // Jobs may run as soon as they are added, so a file is validated in full first. A pipe is not, as it can be read
@@ -40,7 +41,7 @@ export async function runImport(
     const total = isFile ? await check(new ExportReader(rules), source, output) : undefined;
     const reader = new ExportReader(rules);
     async function* items(): AsyncIterable<Item> {
-      for await (const item of reader.read(peeked?.bytes ?? input))
+      for await (const item of reader.read(peeked.bytes))
         yield newIds ? withProducers(item, (producer) => newProducer(producer, reader.header!)) : item;
     }
     const { imported } = transfer;

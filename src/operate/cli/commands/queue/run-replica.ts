@@ -10,7 +10,7 @@ import { exitFine } from "../../exit-codes.ts";
 import { usageFailure } from "../../failure.ts";
 import { type ContactOptions, contactsText, defaultConfig, readContacts } from "../../options/contacts.ts";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.ts";
-import { eventFields, type NativeOptions, startNative } from "../../options/native-start.ts";
+import { eventFields, type NativeOptions, printNewDirectory, startNative } from "../../options/native-start.ts";
 import { printSecurity } from "../../options/security.ts";
 import { printedLog } from "../../terminal/log-print.ts";
 import { type OutputOptions, withProgress } from "../../terminal/output.ts";
@@ -55,6 +55,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   const journal = journalOf(peer, printedLog(output, eventFields, "stderr"));
   output.note(`Replica is listening on port ${watch.port}, others reach it at ${peer.address}`);
   output.event("listening", { port: watch.port, address: peer.address, id: peer.id, network: peer.network });
+  printNewDirectory(started, output);
   printSecurity(output, { ...options, dataDir }, watch.secrets);
 
   let isOpen = false;
@@ -116,7 +117,8 @@ function checkStorage(dataDir: string | undefined, options: ReplicaCommandOption
   }
   if (options.memory)
     throw usageFailure(`--memory conflicts with the data directory ${dataDir}: remove one of the two`);
-  // Release 1.2 read that file for a folder that was no data directory. Without it, each replica would continue alone.
+  // The files in a plain folder may be those of replicas that have met through that list. Without it, each replica would
+  // continue alone.
   const config = defaultConfig(options);
   if (config === undefined || options.dataDir === undefined || isDataDirectory(dataDir)) return;
   throw usageFailure(

@@ -2,16 +2,14 @@
 
 import { isConfined } from "../../../../peer/net/security/exposure.ts";
 import { readSeedsFile } from "../../../../peer/storage/seeds-file.ts";
-import { currentUser, userSecret } from "../../../../peer/storage/user-secret.ts";
 import { classicSeedHost } from "../../../../protocol/classic/listen-host.ts";
 import { type Address, splitAddress } from "../../../../protocol/core/model/address.ts";
 import type { SeedEvent } from "../../../../protocol/seed/seed-core.ts";
-import { Seed, sharedLogName } from "../../../../runtime/create-seed.ts";
+import { openToAll, Seed, sharedLogName } from "../../../../runtime/create-seed.ts";
 import { environment, listenPlace } from "../../../../runtime/environment.ts";
-import { keepUserSecret } from "../../../../runtime/native-security.ts";
 import { given } from "../../../../runtime/option-checks.ts";
 import { exitFine } from "../../exit-codes.ts";
-import { impliedConfig } from "../../options/contacts.ts";
+import { classicConfig, impliedConfig } from "../../options/contacts.ts";
 import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.ts";
 import { portArgument } from "../../options/port-argument.ts";
 import { printClassicReach, printSecurity, type SecretOptions, secretOf } from "../../options/security.ts";
@@ -35,24 +33,19 @@ export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOp
   readonly logDir?: string;
 }
 
-const bothDialects = ["native", "classic"] as const;
-
 /** Runs a seed until it is stopped. Resolves with the exit code. */
 export async function runSeed(word: string | undefined, options: SeedCommandOptions): Promise<number> {
   const argument = portArgument("seed", word, options);
   const { output, shutdown } = takeTerminal(options, "server");
   const httpPlace = await endpointSettings(options);
-  const list = await seedListOf(options);
   const place = listenPlace(options);
   const setPort = argument === undefined ? place.port : undefined;
   const isPortTyped = setPort === undefined;
-  // With a typed port and without a secret, the seed starts like the original program, and accepts anyone. It also
-  // has the user's secret, because native peers that are given none talk to no seed without it.
+  // With a typed port and without a secret, the seed starts like the original program, and accepts anyone.
   const isOriginals = isPortTyped && isConfined(secretOf(options));
-  const generated = isOriginals ? await userSecret() : undefined;
-  const likeOriginal = generated && { insecure: true, secret: generated.secret, dialects: bothDialects };
-  const listed = list?.seeds ?? environment.seeds;
-  const hostOf = (port: number) => place.host ?? (isOriginals && listed ? classicSeedHost(listed, port) : undefined);
+  const list = await seedListOf(options, isOriginals);
+  const listed = isOriginals ? (list?.seeds ?? environment.seeds ?? []) : undefined;
+  const hostOf = (port: number) => place.host ?? (listed && classicSeedHost(listed, port));
   const log = printedLog(output, seedFields, "stdout");
   let forwardEvent: (event: SeedEvent) => void = () => {};
   const start = (port: number) =>
@@ -63,7 +56,7 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
       logDir: logFolder(options, isPortTyped),
       logName: isPortTyped ? sharedLogName : undefined,
       ...secretOf(options),
-      ...likeOriginal,
+      ...(isOriginals && openToAll),
       ...log,
       onEvent(event, level) {
         log.onEvent(event, level);
@@ -74,10 +67,9 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
   const prompt = { owner: "seed", argument, options, input, output, shutdown } as const;
   const seed = await (isPortTyped ? startOnTypedPort(prompt, start).finally(() => input.close()) : start(setPort));
   if (seed === undefined) return exitFine;
-  const stopKeeping = generated && keepUserSecret(currentUser(), generated.secret);
   output.log(`Seed is listening on port ${seed.port}`);
   output.event("listening", { port: seed.port });
-  if (isOriginals) printClassicReach(output, seed.port, hostOf(seed.port), place);
+  if (listed !== undefined) printClassicReach(output, seed.port, hostOf(seed.port), place, listed.length > 0);
   else printSecurity(output, options, seed.secrets);
   if (list !== undefined && !names(list.seeds, seed.port)) {
     output.warning(
@@ -92,7 +84,6 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
   });
   printEndpoint(endpoint, output);
   await shutdown.requested;
-  stopKeeping?.();
   await endpoint?.close();
   await seed.close();
   output.event("left");
@@ -101,16 +92,16 @@ export async function runSeed(word: string | undefined, options: SeedCommandOpti
 
 /**
  * The list through which peers would look for this seed: `--config`, or else the `config.txt` that peers in this folder
- * read. The seed does not need that file, so one that it can't read does not keep it from starting.
+ * read.
+ *
+ * @throws SeedsFileError as a rejection, if there is a list that can't be read
  */
-async function seedListOf({ config }: SeedCommandOptions): Promise<{ path: string; seeds: Address[] } | undefined> {
-  if (config !== undefined) return { path: config, seeds: await readSeedsFile(config) };
-  try {
-    const path = impliedConfig({});
-    return path === undefined ? undefined : { path, seeds: await readSeedsFile(path) };
-  } catch {
-    return undefined;
-  }
+async function seedListOf(
+  { config }: SeedCommandOptions,
+  isOriginals: boolean,
+): Promise<{ path: string; seeds: Address[] } | undefined> {
+  const path = config ?? (isOriginals ? classicConfig() : impliedConfig({}));
+  return path === undefined ? undefined : { path, seeds: await readSeedsFile(path) };
 }
 
 function names(seeds: readonly Address[], port: number): boolean {

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { listen } from "../../../../peer/net/addresses/listen.ts";
-import { ListenError, SeedsFileError } from "../../../../peer/net/errors.ts";
+import { ListenError } from "../../../../peer/net/errors.ts";
 import { readSeedsFile } from "../../../../peer/storage/seeds-file.ts";
 import { splitAddress } from "../../../../protocol/core/model/address.ts";
 import { loopback } from "../../../local-network/local-peer.ts";
@@ -15,7 +15,11 @@ export interface SeedPorts {
   readonly obstacle?: string;
 }
 
-/** The network also works on other ports, so no problem with the list is an error. */
+/**
+ * The network also works on other ports, so a seed that it can't run is no error.
+ *
+ * @throws SeedsFileError as a rejection, if the list can't be read
+ */
 export async function seedPortsOf(path: string): Promise<SeedPorts> {
   try {
     const seeds = (await readSeedsFile(path)).map((address) => ({ address, ...splitAddress(address) }));
@@ -26,7 +30,6 @@ export async function seedPortsOf(path: string): Promise<SeedPorts> {
     for (const port of ports) await mustBeFree(port);
     return { ports };
   } catch (error) {
-    if (error instanceof SeedsFileError) return { obstacle: error.message };
     if (error instanceof ListenError) return { obstacle: `${path}: ${error.message.split(": ")[0]}` };
     throw error;
   }
