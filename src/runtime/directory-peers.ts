@@ -296,7 +296,7 @@ function mismatchOf({ credentials, hasGeneratedSecret }: ProcessEntry, directory
   if (credentials.length === 0)
     return `has no secret, so they can't share its queues: stop the processes that have none, or ${remedy}`;
   if (hasGeneratedSecret)
-    return `has the directory's generated secret, which a process with seeds, peers or credentials of its own does not use: stop the running processes first. To restart one at a time, give all seeds and peers a copy of ${layoutOf(directory).secret} as HEARSAY_SECRET_FILE`;
+    return `has another secret than this one. It uses the directory's generated secret, which a process with seeds, peers or credentials does not: leave those out, or stop the running processes first. To restart one at a time, give all seeds and peers a copy of ${layoutOf(directory).secret} as HEARSAY_SECRET_FILE`;
   return `has another secret or certificate than this one, so they can't share its queues: stop the running processes first, or ${remedy}`;
 }
 

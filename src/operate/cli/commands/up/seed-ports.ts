@@ -1,9 +1,11 @@
 /** `hearsay up --config`: runs the seeds that a list names, so that peers which read that list can join. */
 
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { listen } from "../../../../peer/net/addresses/listen.ts";
 import { ListenError } from "../../../../peer/net/errors.ts";
+import { withoutKeys } from "../../../../peer/net/security/key-text.ts";
 import { readSeedsFile } from "../../../../peer/storage/seeds-file.ts";
 import { splitAddress } from "../../../../protocol/core/model/address.ts";
 import { loopback } from "../../../local-network/local-peer.ts";
@@ -16,11 +18,13 @@ export interface SeedPorts {
 }
 
 /**
- * The network also works on other ports, so a seed that it can't run is no error.
+ * The network also works on other ports, and stays on loopback. So a missing list, or a seed that it can't run, is no
+ * error.
  *
- * @throws SeedsFileError as a rejection, if the list can't be read
+ * @throws SeedsFileError as a rejection, if there is a list that can't be read
  */
 export async function seedPortsOf(path: string): Promise<SeedPorts> {
+  if (!existsSync(path)) return { obstacle: `${withoutKeys(path)}: no such file` };
   try {
     const seeds = (await readSeedsFile(path)).map((address) => ({ address, ...splitAddress(address) }));
     const elsewhere = seeds.find(({ ip }) => ip !== loopback && ip !== "localhost");
