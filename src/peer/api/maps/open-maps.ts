@@ -41,11 +41,11 @@ export class OpenMaps<View extends object> {
   }
 
   addReader(name: string, schedule: Schedule): Reader {
-    const readers = this.#readers.get(name) ?? new Set();
+    const readers = this.#readers.getOrInsertComputed(name, () => new Set());
     const reader: Reader = new Changes(() => {
       if (readers.delete(reader) && readers.size === 0) this.#readers.delete(name);
     }, schedule);
-    this.#readers.set(name, readers.add(reader));
+    readers.add(reader);
     return reader;
   }
 

@@ -111,6 +111,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   }
 
   latest(name: string, { file }: LatestOptions): Latest {
+    checkTopic(name, "name");
     if (isBroad(name)) throw new HearsayError("bad-topic", "the name of a map of latest values can't end with *");
     const map = this.#open.latest.open(name);
     if (file !== undefined && this.#persisted.get(name)?.file !== file) this.#persist(name, file);
@@ -316,8 +317,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
     const found = new Map<string, string[]>();
     for (const { entry } of this.#state.flushes.unconfirmed) {
       if (entry.kind !== "latest") continue;
-      if (!found.has(entry.map)) found.set(entry.map, []);
-      found.get(entry.map)!.push(entry.key);
+      found.getOrInsert(entry.map, []).push(entry.key);
       if (found.size === mapsMax) break;
     }
     return found;

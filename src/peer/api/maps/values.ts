@@ -53,7 +53,10 @@ export class SharedValue extends WithPayload {
   readonly key: string;
   /** A copy for this application. Writing into it does not change what other peers get. */
   declare readonly payload: Bytes;
-  /** When the value was written, in milliseconds since 1970. Always later than the value that it replaced. */
+  /**
+   * When the value was written, in milliseconds since 1970. A `set` is always later than the value that it replaced. A
+   * default has a time at the start of 1970.
+   */
   readonly writtenAt: number;
 
   constructor({ map, key, value, time }: Entry) {

@@ -11,6 +11,7 @@
 
 import type { EntryRequest } from "../../../protocol/core/maps/replica.ts";
 import type { Entry } from "../../../protocol/core/model/message.ts";
+import { missingValueError } from "../options/narrowing.ts";
 import { checkPlainNames, withCheckedNames } from "../options/option-names.ts";
 import type { Change } from "./changes.ts";
 import type { Present, SharedValue } from "./values.ts";
@@ -108,23 +109,33 @@ export class Latest extends SharedMap<SharedValue> {
   set(key: string, payload: Uint8Array | string): void;
   set(key: string, payload: Uint8Array | string, options?: unknown): void {
     checkPlainNames(options, {});
-    this.write(key, payload);
+    this.write(key, present(payload));
   }
 
   /**
-   * Writes a value for all peers, unless the key has one. A value that was {@link set} always wins, even if this peer
-   * does not know it yet: a process that restarts may be alone for a moment. Throws the same errors as {@link set}.
+   * Gives a key its value at all peers, until someone calls {@link set} or {@link delete}. Those always win, even if this
+   * peer does not know of them yet: a process that restarts may be alone for a moment.
+   *
+   * It replaces a default that was stored earlier. If running processes have different defaults, as during a deployment,
+   * that of the process that started last applies. Within a process, only the first call for a key counts. Throws the
+   * same errors as {@link set}.
    */
   setDefault(key: string, payload: Uint8Array | string): void;
   setDefault(key: string, payload: Uint8Array | string, options?: unknown): void {
     checkPlainNames(options, {});
-    this.write(key, payload, true);
+    this.write(key, present(payload), true);
   }
 
   /** Deletes a key for all peers, also if its value has not arrived here yet. Throws like {@link set}. */
   delete(key: string): void {
     this.write(key, undefined);
   }
+}
+
+/** A write without a payload is a deletion, so a missing value would delete the key at all peers. */
+function present(payload: Uint8Array | string): Uint8Array | string {
+  if (payload !== undefined && payload !== null) return payload;
+  throw missingValueError("the payload", payload, "call delete to remove the key", "bad-payload");
 }
 
 /** A list of things that are present, and at which peer. The entries of a peer disappear when it leaves or dies. */

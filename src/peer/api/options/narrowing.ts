@@ -5,7 +5,7 @@
  * "left out", a call for one peer, topic, key or version would apply to all of them. So only a caller that really leaves
  * the option out gets the widest meaning. The types of these options have no `| undefined`.
  */
-import { HearsayError } from "../errors.ts";
+import { HearsayError, type HearsayErrorCode } from "../errors.ts";
 
 /** The options that narrow a call, each with what the call applies to without it, such as `{ to: "all peers" }`. */
 export type Narrowing<Options> = { readonly [Name in keyof Options & string]?: string };
@@ -31,7 +31,13 @@ export function checkNarrowing<Options>(options: Options, narrowing: NoInfer<Nar
  * The error for a narrowing option or argument without a value.
  *
  * @param step - how to ask for the widest meaning on purpose, such as `pass "*" for all topics`
+ * @param code - the code that other invalid values of this argument get
  */
-export function missingValueError(name: string, value: null | undefined, step: string): HearsayError {
-  return new HearsayError("bad-option", `${name} is ${value}: give it a value, or ${step}`);
+export function missingValueError(
+  name: string,
+  value: null | undefined,
+  step: string,
+  code: HearsayErrorCode = "bad-option",
+): HearsayError {
+  return new HearsayError(code, `${name} is ${value}: give it a value, or ${step}`);
 }

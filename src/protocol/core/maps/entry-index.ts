@@ -26,9 +26,7 @@ export class EntryIndex implements DigestSource {
   readonly #bucketSums = new Map<number, number>();
 
   add(stored: StoredEntry): void {
-    const bucket = this.#buckets.get(stored.word >>> bucketShift);
-    if (bucket === undefined) this.#buckets.set(stored.word >>> bucketShift, [stored]);
-    else bucket.push(stored);
+    this.#buckets.getOrInsertComputed(stored.word >>> bucketShift, () => []).push(stored);
   }
 
   remove(stored: StoredEntry): void {

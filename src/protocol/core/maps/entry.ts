@@ -57,7 +57,7 @@ export function bytesOf({ map, key, value }: Entry): number {
 }
 
 /** Whether two entries have the same bytes as their value, or both have none. */
-export function haveSameValue({ value: one }: Entry, { value: other }: Entry): boolean {
+export function haveSameValue({ value: one }: Pick<Entry, "value">, { value: other }: Pick<Entry, "value">): boolean {
   if (one === undefined || other === undefined) return one === other;
   return one.length === other.length && one.every((byte, index) => byte === other[index]);
 }

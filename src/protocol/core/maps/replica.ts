@@ -2,7 +2,7 @@
  * One peer's replica of the shared maps: which entry of a key wins, and when an entry is dropped.
  *
  * - **Latest**: one value per key. The last write wins. A new value always gets a later time than the one that its
- *   writer knew, whatever the machines' clocks say.
+ *   writer knew, whatever the machines' clocks say. A default loses to all other writes: see `defaults.ts`.
  * - **Presence**: one value per key and peer. It ends with the process of that peer.
  */
 import type { EpochId } from "../model/batch.ts";
@@ -10,16 +10,17 @@ import type { Entry } from "../model/message.ts";
 import { canBeOutdone, type PeerState } from "../model/record.ts";
 import type { Signatures } from "../model/signatures.ts";
 import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.ts";
+import { DeclaredDefaults, isDefault, type Unlisted, writeTimeMin } from "./defaults.ts";
 import { haveSameValue, isLater, type ProofState, rosterMap, type StoredEntry } from "./entry.ts";
 import { type OwnerSources, Owners } from "./owners.ts";
 import { RosterDraft } from "./roster.ts";
 import { EntryStore, type StoreLimit } from "./store.ts";
-import { Tombstones, tombstoneAgeMs } from "./tombstones.ts";
+import { Tombstones } from "./tombstones.ts";
 import type { Arrival } from "./verification-queue.ts";
 
 /** A value to set for all peers, or `undefined` to delete the key. */
 export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "value"> {
-  /** Whether the value is only a default: it loses to any regular write of the key, even an older one. */
+  /** Whether the value is only a default: it loses to any other write of the key, even an older one. */
   readonly isDefault?: boolean | undefined;
 }
 
@@ -31,6 +32,8 @@ export type Cause = "write" | "kept" | Arrival;
 
 /** What a replica needs of the rest of the peer. */
 export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | "peer" | "isDirectoryKnown"> {
+  /** Whether the member list has all peers, and not only neighbors. Default: false. */
+  readonly listsAllPeers?: boolean;
   readonly signatures: Signatures;
   readonly scheduler: WorkScheduler;
   /** The time of the machine's clock. Unlike `now`, it goes back when a wrong clock is corrected. */
@@ -41,8 +44,6 @@ export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | 
   showing(stored: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void;
 }
 
-/** The timestamp of a default value. It is so low that every regular write is newer. */
-const defaultTime = 1;
 /**
  * Concurrent writers can each stay within the limits, and exceed them together. Rejecting their entries would make
  * replicas diverge, so remote entries are accepted up to this multiple of the limits.
@@ -60,6 +61,7 @@ export class MapReplica {
   readonly owners: Owners;
   /** Tombstones are kept per kind, so that heavy presence churn cannot evict the tombstones of `latest` maps. */
   readonly #tombstones = { latest: new Tombstones(), presence: new Tombstones() };
+  readonly #defaults: DeclaredDefaults;
   readonly #sources: ReplicaSources;
   #unsigned: StoredEntry[] = [];
   #defersSigning = false;
@@ -69,6 +71,7 @@ export class MapReplica {
 
   constructor(sources: ReplicaSources) {
     this.#sources = sources;
+    this.#defaults = new DeclaredDefaults(sources);
     const { members, peer, isDirectoryKnown, scheduler } = sources;
     this.owners = new Owners(
       {
@@ -87,14 +90,48 @@ export class MapReplica {
     const { kind, map, key, value } = request;
     const stored = this.store.get({ kind, map, key, origin: this.#sources.origin });
     const known = stored?.entry;
-    const clockMs = this.#sources.clockMs(now);
+    if (request.isDefault) return this.#setDefault(now, request, stored);
     if (kind === "presence" && value === undefined && known?.value === undefined) return undefined;
-    const isSet = known !== undefined && (known.value !== undefined || clockMs - known.time < tombstoneAgeMs);
-    if (request.isDefault && isSet) return undefined;
-    const time = Math.max(request.isDefault ? defaultTime : clockMs, (known?.time ?? 0) + 1);
+    const time = Math.max(this.#sources.clockMs(now), kind === "latest" ? writeTimeMin : 0, (known?.time ?? 0) + 1);
     const limit = this.store.exceeded(value, stored);
     if (limit === undefined) this.#writeOwn(now, request, time, stored, "write");
     return limit;
+  }
+
+  /** Only a process's first default for a key counts. Otherwise two releases that call it often would take turns. */
+  #setDefault(now: number, request: EntryRequest, known: StoredEntry | undefined): StoreLimit | undefined {
+    if (known !== undefined && (!isDefault(known.entry) || this.#defaults.has(known))) return undefined;
+    let stored = known;
+    if (stored === undefined || this.#defaults.isReplacedByCall(stored.entry, request)) {
+      const limit = this.store.exceeded(request.value, known);
+      if (limit !== undefined) return limit;
+      stored = this.#writeOwn(now, request, (known?.entry.time ?? 0) + 1, known, "write");
+    }
+    this.#defaults.declare(stored, request.value);
+    return undefined;
+  }
+
+  /** Writes this process's default in place of another one, if `defaults.ts` says so. @returns whether it has */
+  #replaceDefault(now: number, stored: StoredEntry, found: Entry, unlisted: Unlisted): boolean {
+    const value = this.#defaults.replacementOf(stored, found, unlisted);
+    if (value === undefined) return false;
+    // A flush that waits for the declared value must now wait for this entry. Nobody waits if the key was overridden.
+    const cause = this.#defaults.overridden.has(stored) ? "kept" : "write";
+    this.#writeOwn(now, { ...found, value }, found.time + 1, stored, cause);
+    return true;
+  }
+
+  /** Writes this process's defaults again where the processes that had replaced them have ended. */
+  reclaimDefaults(now: number, unlisted: Unlisted = "running"): void {
+    if (this.#defaults.overridden.size > 0)
+      this.#sources.scheduler.start(now, this.#defaults, () => this.#reclaimAll(unlisted));
+  }
+
+  *#reclaimAll(unlisted: Unlisted): Job {
+    for (const stored of this.#defaults.overridden) {
+      this.#replaceDefault(this.#sources.scheduler.now, stored, stored.entry, unlisted);
+      yield costs.entry;
+    }
   }
 
   /** Adds an entry from this peer's file or data directory, regardless of its age and of the store's limits. */
@@ -104,8 +141,7 @@ export class MapReplica {
       const known = stored.entry;
       const isSame = known.time === saved.time && haveSameValue(known, saved);
       if (isSame) this.store.markRestored(stored);
-      else if (areRivalDefaults(known, saved)) this.#writeOwn(now, saved, defaultTime + 1, stored, "kept");
-      if (isSame || !this.#isNewer(saved, stored)) return;
+      if (isSame || !this.#isNewer(saved, stored) || this.#replaceDefault(now, stored, saved, "ended")) return;
     }
     const needsProof = this.#sources.signatures.isSigning === true && saved.proof === undefined;
     const restored = needsProof
@@ -121,8 +157,8 @@ export class MapReplica {
   outdo(now: number, older: Entry): void {
     const stored = this.store.get(older);
     if (stored === undefined || stored.isRestored || !this.#isOwn(stored.entry)) return;
-    const { time } = stored.entry;
-    if (time !== defaultTime && time <= older.time) this.#writeOwn(now, stored.entry, older.time + 1, stored, "write");
+    if (isDefault(stored.entry) || stored.entry.time > older.time) return;
+    this.#writeOwn(now, stored.entry, older.time + 1, stored, "write");
   }
 
   /** Whether a neighbor's entry would change anything. `stored`: what the store has under its name. */
@@ -139,10 +175,9 @@ export class MapReplica {
   take(now: number, arrival: Arrival, stored: StoredEntry | undefined): void {
     const { entry } = arrival;
     const { origin, signatures } = this.#sources;
+    if (stored !== undefined && this.#replaceDefault(now, stored, entry, arrival.isEarly ? "ended" : "running")) return;
     if (entry.kind === "presence" && entry.origin === origin) {
       this.#writeOwn(now, stored?.entry ?? { ...entry, value: undefined }, entry.time + 1, stored, "kept");
-    } else if (stored?.isRestored && areRivalDefaults(stored.entry, entry)) {
-      this.#writeOwn(now, stored.entry, defaultTime + 1, stored, "kept");
     } else if (arrival.isEarly && entry.kind === "latest" && entry.proof === undefined && signatures.isSigning) {
       // The network is adopting a secret, and will soon reject unsigned values. So reissue this one with a signature.
       this.#writeOwn(now, entry, entry.time, stored, "kept");
@@ -166,10 +201,12 @@ export class MapReplica {
     if (this.#unsigned.length > 0) this.#sources.scheduler.start(now, this.#sources.signatures, () => this.#signAll());
   }
 
-  /** Removes expired tombstones, and the entries of forgotten owners. */
+  /** Removes expired tombstones and the entries of forgotten owners, and replaces the defaults of forgotten writers. */
   tidy(now: number): void {
     const { scheduler, clockMs } = this.#sources;
     this.owners.tidy(now);
+    this.#defaults.tidy();
+    this.reclaimDefaults(now, this.#sources.listsAllPeers ? "ended" : "running");
     for (const tombstones of Object.values(this.#tombstones)) {
       scheduler.start(now, tombstones, () => tombstones.collect(clockMs(now), (stored) => this.#remove(stored)));
     }
@@ -232,6 +269,7 @@ export class MapReplica {
     if (isDue && this.#unsigned.push(stored) === 1) scheduler.start(now, signatures, () => this.#signAll());
     if (entry.value === undefined) this.#tombstones[entry.kind].add(stored);
     if (entry.kind === "presence") this.owners.add(now, stored);
+    else this.#defaults.onStored(stored);
     this.#show(stored);
     this.#sources.onStored(now, stored, cause);
     return stored;
@@ -265,8 +303,7 @@ export class MapReplica {
     const owner = entry.kind === "presence" ? this.owners.of(entry) : undefined;
     const counts = stays && entry.value !== undefined && entry.map !== rosterMap && owner?.isPresent !== false;
     const next = counts ? entry : undefined;
-    // A value whose signature alone differs does not count as changed.
-    const isSame = next === shown || (next?.time === shown?.time && haveSameValue(next!, shown!));
+    const isSame = next === shown || (next !== undefined && shown !== undefined && isReissued(next, shown));
     if (!isSame) this.#sources.showing(stored, next, owner?.peer);
     stored.shown = next;
   }
@@ -293,9 +330,7 @@ export class MapReplica {
   }
 }
 
-/**
- * Whether two different defaults tie. The one from a file must win, so the caller reissues it with the next timestamp.
- */
-function areRivalDefaults(one: Entry, other: Entry): boolean {
-  return one.time === defaultTime && other.time === defaultTime && !haveSameValue(one, other);
+/** Whether an entry is no change for the application: it has only got a signature, or repeats a default. */
+function isReissued(next: Entry, shown: Entry): boolean {
+  return (next.time === shown.time || (isDefault(next) && isDefault(shown))) && haveSameValue(next, shown);
 }

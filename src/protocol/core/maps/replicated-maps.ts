@@ -29,7 +29,7 @@ export type MapsEvent = PeerEventOf<"entry" | "state-known">;
 
 /** What the shared maps read from other components. */
 export interface MapsSources
-  extends Pick<ReplicaSources, "members" | "peer" | "isDirectoryKnown" | "signatures" | "clockMs"> {
+  extends Pick<ReplicaSources, "members" | "listsAllPeers" | "peer" | "isDirectoryKnown" | "signatures" | "clockMs"> {
   /** Whether this peer waits for a seed or a dialed peer. */
   isSearching(): boolean;
   /** Whether the member list has another present peer that is not an observer. */
@@ -226,6 +226,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   /** The record or the status of a peer has changed. */
   onMemberChanged(now: number, id: PeerId): void {
     this.replica.owners.onMemberChanged(now, id);
+    this.replica.reclaimDefaults(now);
     this.#checkSynced(now);
   }
 

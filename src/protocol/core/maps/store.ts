@@ -101,8 +101,7 @@ export class EntryStore {
   #add(entry: Entry): StoredEntry {
     const stored = new StoredEntry(entry, wordOfText(nameOf(entry), 1));
     const maps = this.#maps[entry.kind];
-    if (!maps.has(entry.map)) maps.set(entry.map, new Map());
-    maps.get(entry.map)!.set(placeOf(entry), stored);
+    maps.getOrInsertComputed(entry.map, () => new Map()).set(placeOf(entry), stored);
     this.index.add(stored);
     return stored;
   }

@@ -26,7 +26,7 @@ describe.each([
       for (const key of ["changed", "default"]) settings.setDefault(key, "default");
       await world.run(20_000);
     }
-    expect(settingsIn(world)).toEqual(order.map(() => ({ changed: "new", default: "saved" })));
+    expect(settingsIn(world)).toEqual(order.map(() => ({ changed: "new", default: "default" })));
   });
 });
 

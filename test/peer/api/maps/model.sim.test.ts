@@ -167,7 +167,7 @@ class Play {
     this.#settings.set(key, payload);
   }
 
-  /** Leaves deleted keys alone: there the result depends on the age of the delete. */
+  /** Leaves deleted keys alone: there the result depends on whether the delete is still remembered. */
   #setDefault(place: number, key: string): void {
     if (!this.#settings.has(key)) this.#settings.set(key, defaultValue);
     if (this.#settings.get(key) !== undefined) this.#apps[place]!.settings.setDefault(key, defaultValue);
