@@ -2,15 +2,7 @@
 
 import { HearsayError } from "../../peer/api/errors.ts";
 import type { Peer } from "../../peer/api/peer.ts";
-import type {
-  AddOptions,
-  JobInfo,
-  JobListState,
-  PurgeOptions,
-  Queue,
-  QueueCallOptions,
-  QueueSettings,
-} from "../queue/index.ts";
+import type { AddOptions, JobInfo, JobListState, Queue, QueueCallOptions, QueueSettings } from "../queue/index.ts";
 import {
   type Activity,
   checkedJob,
@@ -45,7 +37,7 @@ export async function* purgeInPages(
   peer: Peer,
   queue: Queue,
   state: JobListState,
-  { olderThanMs, limit, ...call }: PurgeOptions,
+  { olderThanMs, limit, ...call }: QueueCallOptions & Record<"olderThanMs" | "limit", number | undefined>,
 ): AsyncIterable<number> {
   const before = olderThanMs ? endpointOf(peer, queue).group.schedule.clockMs() - olderThanMs : undefined;
   for await (const names of sweep(senderOf(peer, queue, call), {

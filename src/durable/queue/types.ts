@@ -254,10 +254,10 @@ export interface JobChanges<Value = unknown> {
 
 /** Options of {@link Queue.purge}. */
 export interface PurgeOptions extends QueueCallOptions {
-  /** Only jobs that finished, or else were added, at least this long ago. Default: all. */
-  readonly olderThanMs?: number | undefined;
-  /** At most this many, in the order of {@link Queue.list}. Default: all. */
-  readonly limit?: number | undefined;
+  /** Only jobs that finished, or else were added, at least this long ago. An explicit `undefined` is refused. Default: all. */
+  readonly olderThanMs?: number;
+  /** At most this many, in the order of {@link Queue.list}. An explicit `undefined` is refused. Default: all. */
+  readonly limit?: number;
 }
 
 /** Which finished jobs are kept. The oldest are deleted first. */

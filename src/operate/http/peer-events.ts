@@ -49,7 +49,7 @@ async function emitMessages(
     // With a buffer limit, a large batch would emit `overflow`, which the application would attribute to its own
     // subscriptions. No limit is needed, because this loop never waits and so empties the buffer after each input.
     const limits = { bufferMax: Number.POSITIVE_INFINITY, bufferMaxBytes: Number.POSITIVE_INFINITY };
-    const subscription = peer.subscribe(undefined, { history: "none", order: "any", signal, ...limits });
+    const subscription = peer.subscribe("*", { history: "none", order: "any", signal, ...limits });
     markAdminReader(subscription);
     for await (const message of subscription) {
       recent.add(message.id, message);

@@ -34,16 +34,17 @@ import { spreadOverZones } from "./membership/zones.ts";
 import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.ts";
 import { PayloadCopies } from "./messages/payload.ts";
 import { checkedCount, limit, timeLimit } from "./options/limits.ts";
+import { checkNarrowing } from "./options/narrowing.ts";
 import { checkNames, checkPlainNames, choice } from "./options/option-names.ts";
 import {
   type AskOptions,
   type CloseOptions,
-  checkReceiver,
   closeLimitOf,
   type DispatchOptions,
   type DrainOptions,
   type EnqueueOptions,
   type FindOptions,
+  narrowingOf,
   optionsOf,
   type PublishOptions,
   type ReadyOptions,
@@ -218,7 +219,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<Queued> {
     return this.#sending("enqueue", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.enqueue);
-      checkReceiver(checked);
+      checkNarrowing(checked, narrowingOf.enqueue);
       this.#mayPublish(checked);
       const queued = this.#services.sender.enqueue(topic, payload, checked);
       this.#services.queueHints.enqueued(topic);
@@ -276,6 +277,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   request(topic: string, payload: Uint8Array | string = "", options: RequestOptions = {}): Promise<Answer> {
     return this.#sending("request", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.request);
+      checkNarrowing(checked, narrowingOf.request);
       this.#requireFullDirectory("request");
       return this.#services.caller.request(topic, payload, checked);
     });
@@ -305,6 +307,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     try {
       const first = await this.#sending("request", topic, payload, options, (checked) => {
         checkNames(checked, optionsOf.request);
+        checkNarrowing(checked, narrowingOf.request);
         this.#requireFullDirectory("requestStream");
         begun.push(this.#services.caller.begin(topic, payload, checked));
         return begun.at(-1)!;
@@ -390,7 +393,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ask(topic: string, payload: Uint8Array | string = "", options: AskOptions = {}): Promise<Answers> {
     return this.#sending("ask", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.ask);
-      checkReceiver(checked);
+      checkNarrowing(checked, narrowingOf.ask);
       const { to, where, timeoutMs: givenMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
       const timeoutMs = timeLimit(givenMs);
@@ -425,6 +428,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   findPeers(options: FindOptions): Promise<NativePeerState[]> {
     return this.#paced(async () => {
       checkNames(options, optionsOf.findPeers);
+      checkNarrowing(options, narrowingOf.findPeers);
       this.#requireOpen();
       const isListed = isWanted(options.where);
       return findPeers(this.#services, () => this.#present().filter(isListed), options);
@@ -501,6 +505,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   owner(key: string, options: OwnerOptions = {}): NativePeerState | undefined {
     checkPlainNames(options, { where: true });
+    checkNarrowing(options, narrowingOf.peers);
     this.#requireFullDirectory("owner");
     return this.#services.membership.candidates.lookup(options.where, "with-draining")(key, 1)[0];
   }
@@ -523,6 +528,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   owners(key: string, count: number, options: OwnersOptions = {}): NativePeerState[] {
     checkNames(options, { where: true, spread: true });
+    checkNarrowing(options, narrowingOf.peers);
     if (options.spread !== undefined) choice("spread", options.spread, ["zones"]);
     if (typeof key !== "string") throw new HearsayError("bad-option", "key must be a string");
     limit("count", count);
@@ -542,9 +548,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   follow(
     key: string,
     listener: (owner: NativePeerState | undefined) => void,
-    options: { readonly where?: PeersWhere | undefined } = {},
+    options: { readonly where?: PeersWhere } = {},
   ): () => void {
     checkPlainNames(options, { where: true });
+    checkNarrowing(options, narrowingOf.peers);
     this.#requireFullDirectory("follow");
     const { candidates, followers } = this.#services.membership;
     const find = candidates.lookup(options.where, "with-draining");
@@ -775,12 +782,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *   or those for which a function returns true
    * @throws HearsayError `bad-option` for an unknown filter, an impossible value, or a filter outside `where`
    */
-  peers(options: { readonly where?: PeersWhere | undefined } = {}): PeerState[] {
+  peers(options: { readonly where?: PeersWhere } = {}): PeerState[] {
     const { where, ...misplaced } = options;
     const [name] = Object.keys(misplaced);
     if (name !== undefined) {
       throw new HearsayError("bad-option", `there is no option ${name}: pass filters as { where: { … } }`);
     }
+    checkNarrowing(options, narrowingOf.peers);
     const wanted = isWanted(where);
     return this.#isClosed ? [] : this.#runner.call((core) => core.peers().filter(wanted));
   }

@@ -2,6 +2,7 @@
 
 import { topicRoles } from "../../protocol/core/model/message.ts";
 import { approximate, type TopicSet } from "../../protocol/core/topics/topic-set.ts";
+import type { Writable } from "../../protocol/core/writable.ts";
 import { contentOf, readControl } from "./calls/control.ts";
 import { closedError, HearsayError } from "./errors.ts";
 import type { NativePeerState } from "./membership/peer-filter.ts";
@@ -35,9 +36,14 @@ export async function findPeers(
   peers: () => NativePeerState[],
   options: FindOptions,
 ): Promise<NativePeerState[]> {
-  const { subscribes, answers, works, signal, timeoutMs = surveyTimeoutMs } = options;
-  const abilities = { subscribes, answers, works };
-  for (const topic of [subscribes, answers, works]) if (topic !== undefined) checkTopic(topic);
+  const { signal, timeoutMs = surveyTimeoutMs } = options;
+  const abilities: Writable<Abilities> = {};
+  for (const role of topicRoles) {
+    const topic = options[role];
+    if (topic === undefined) continue;
+    checkTopic(topic);
+    abilities[role] = topic;
+  }
   const deadline = schedule.now + timeLimit(timeoutMs);
   const table = schedule.runner.call(({ topics }) => topics);
   await schedule.wait(signal, ({ resolve }) => {

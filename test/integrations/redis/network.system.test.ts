@@ -306,7 +306,7 @@ test("a direct message waits for the application's listener, unless a Redis clie
   const client = await subscriber(server, "SUBSCRIBE", "for-redis");
   for (const topic of ["handoff", "for-redis"]) await peer.send(peer.id, topic, "hi");
   expect(await client.next()).toEqual(message("for-redis", "hi"));
-  const later = peer.subscribe(undefined, { history: "none" });
+  const later = peer.subscribe("*", { history: "none" });
   expect((await later.next()).value.topic).toBe("handoff");
   expect(later.buffered).toBe(0);
 });

@@ -137,7 +137,7 @@ export class Actor {
     for (const type of ["join", "suspect", "alive", "dead", "leave"] as const) {
       this.#peer.on(type, ({ peer: { address } }) => void this.#sayings.push(`${type} ${address}`));
     }
-    this.#subscription = this.#peer.subscribe(undefined, subscribe);
+    this.#subscription = this.#peer.subscribe("*", subscribe);
     void this.#read(readMs);
     return { id: this.#peer.id, address: this.#peer.address };
   }

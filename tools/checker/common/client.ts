@@ -71,7 +71,11 @@ export class Client {
         await peer.send(to, topic, payload, options);
         return {};
       case "request":
-        return { runs: runsOf(await peer.request("question", payload, { ...options, key, retry })) };
+        return {
+          runs: runsOf(
+            await peer.request("question", payload, { ...options, retry, ...(key !== undefined && { key }) }),
+          ),
+        };
       case "job":
         return { runs: runsOf(await peer.dispatch("job", payload, { ...options, attempts })) };
       case "ask": {

@@ -163,7 +163,7 @@ export class QueueClient {
         return { sighting: info && this.#sightingOf(info) };
       }
       case "purge":
-        return { count: await queue.purge(state!, { limit, ...options }) };
+        return { count: await queue.purge(state!, { ...(limit !== undefined && { limit }), ...options }) };
       case "count":
         return { count: await queue.count(state!, options) };
       case "configure":

@@ -2,6 +2,7 @@
 
 import { HearsayError } from "../../../peer/api/errors.ts";
 import { checkedCount, limit } from "../../../peer/api/options/limits.ts";
+import { checkNarrowing } from "../../../peer/api/options/narrowing.ts";
 import { checkNames, choice } from "../../../peer/api/options/option-names.ts";
 import type { PayloadOf } from "../../../peer/api/topics/topic-types.ts";
 import type { CommandOptions } from "../client/client.ts";
@@ -208,6 +209,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
 
   async purge(state: JobListState, purgeOptions: PurgeOptions = {}): Promise<number> {
     checkNames(purgeOptions, { ...optionsOf.call, olderThanMs: true, limit: true });
+    checkNarrowing(purgeOptions, { olderThanMs: "jobs of any age", limit: "all jobs" });
     const { olderThanMs, limit, ...options } = purgeOptions;
     const selection = { state: choice("state", state, jobListStates) };
     const before = integer("olderThanMs", olderThanMs, 0, durationMaxMs)

@@ -276,8 +276,8 @@ export const purgeRequestSchema = z
   .strictObject({
     queue,
     state,
-    olderThanMs: count.optional().describe("only jobs that finished, or else were added, at least this long ago"),
-    limit: z.int().min(1).optional().describe("at most this many jobs"),
+    olderThanMs: count.exactOptional().describe("only jobs that finished, or else were added, at least this long ago"),
+    limit: z.int().min(1).exactOptional().describe("at most this many jobs"),
   })
   .meta({ id: "PurgeRequest" });
 

@@ -5,6 +5,7 @@ import type { PeerId } from "../../../protocol/core/model/identity.ts";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../../../protocol/core/model/record.ts";
 import { maxPauseLimitMs, reservedTags, withReservedTags } from "../../../protocol/core/model/reserved-tags.ts";
 import { HearsayError } from "../errors.ts";
+import { checkNarrowing } from "../options/narrowing.ts";
 import { checkNames, choice } from "../options/option-names.ts";
 import { checkStableName } from "./stable-name.ts";
 import { checkZone } from "./zones.ts";
@@ -17,7 +18,7 @@ export interface NativePeerState extends PeerState {
 /** The options of `owner` and `owners`. */
 export type OwnerOptions = {
   /** Only peers that match this filter can own a key. It must be the same at all peers. Default: all but observers. */
-  readonly where?: PeersWhere | undefined;
+  readonly where?: PeersWhere;
 };
 
 /** The options of `owners`. */
@@ -30,20 +31,20 @@ export interface OwnersOptions extends OwnerOptions {
   readonly spread?: "zones" | undefined;
 }
 
-/** A filter for peers. All given properties must match. */
+/** A filter for peers. All given properties must match, and none may be `undefined`. */
 export interface PeerTraitsWanted {
   /** One status, or a list of accepted ones. */
-  readonly status?: PeerStatus | readonly PeerStatus[] | undefined;
+  readonly status?: PeerStatus | readonly PeerStatus[];
   /** The protocol that the peer speaks: `native` or `classic`. */
-  readonly dialect?: Dialect | undefined;
+  readonly dialect?: Dialect;
   /** Tags with their values. The peer may have more tags. */
-  readonly tags?: Tags | undefined;
+  readonly tags?: Tags;
   /** True: only the asking peer itself. False: only other peers. */
-  readonly isSelf?: boolean | undefined;
+  readonly isSelf?: boolean;
   /** True: only observers, such as tools. False: only other peers. */
-  readonly isObserver?: boolean | undefined;
+  readonly isObserver?: boolean;
   /** True: only peers that drain. False: only other peers. */
-  readonly isDraining?: boolean | undefined;
+  readonly isDraining?: boolean;
 }
 
 /** Selects peers by a filter or by a predicate. */
@@ -53,12 +54,13 @@ const traits = ["status", "dialect", "tags", "isSelf", "isObserver", "isDraining
 const statuses: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
 const dialects: readonly Dialect[] = ["native", "classic"];
 
-const filterNames = Object.fromEntries(traits.map((trait) => [trait, true]));
+const filters = Object.fromEntries(traits.map((trait) => [trait, "all peers"]));
 
 /**
  * Makes a function that tells whether a peer is wanted.
  *
- * @throws HearsayError `bad-option` for an unknown filter or an invalid value, which would silently match no peer
+ * @throws HearsayError `bad-option` for an unknown filter or an invalid value, which would silently match no peer,
+ *   and for a missing value, which would match all
  */
 export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => boolean {
   if (where === undefined) return () => true;
@@ -66,7 +68,8 @@ export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => bo
   if (typeof where !== "object" || where === null) {
     throw new HearsayError("bad-option", "where must be an object of filters, or a function");
   }
-  checkNames(where, filterNames, "where");
+  checkNames(where, filters, "where");
+  checkNarrowing(where, filters, "where");
   const { status, dialect, isSelf, isObserver, isDraining } = where;
   const wanted = status === undefined ? undefined : [status].flat();
   for (const one of wanted ?? []) choice("status", one, statuses);

@@ -1,8 +1,9 @@
 /** The options of the methods that send, query or close. */
 
 import { HearsayError } from "../errors.ts";
-import type { PeersWhere } from "../membership/peer-filter.ts";
+import type { OwnerOptions, PeersWhere } from "../membership/peer-filter.ts";
 import type { NoteOptions } from "../messages/message-note.ts";
+import type { Narrowing } from "../options/narrowing.ts";
 import { checkNames, type Known } from "../options/option-names.ts";
 import type { BackoffOptions } from "../options/retry-backoff.ts";
 import type { Abilities } from "../topics/topic.ts";
@@ -25,7 +26,7 @@ export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retai
    * Id of the one peer that gets the message, as with `send`. An explicit `undefined` is refused. Default: the message is
    * published to everyone.
    */
-  readonly to?: string | undefined;
+  readonly to?: string;
   /** Aborts the wait for capacity in the send buffer. The message is then not sent. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -35,16 +36,16 @@ export interface RequestOptions extends NoteOptions {
   /**
    * Requests with the same key go to the same responder, from all peers. When a responder exits, only its keys move,
    * and two peers may briefly serve the same key. While that responder is overloaded, the request waits in this process,
-   * and rejects with `busy` at its timeout, or once this process outpaces the responder. Default: none, so the caller
-   * prefers a responder that is nearby and not busy.
+   * and rejects with `busy` at its timeout, or once this process outpaces the responder. An explicit `undefined` is
+   * refused. Default: none, so the caller prefers a responder that is nearby and not busy.
    */
   readonly key?: string | undefined;
   /**
    * Whether the request goes to another responder if the first dies or leaves. It may then run twice. Default: false.
    */
   readonly retry?: boolean | undefined;
-  /** Only responders that match this filter, as in `Peer.peers`. Default: all. */
-  readonly where?: PeersWhere | undefined;
+  /** Only responders that match this filter, as in `Peer.peers`. An explicit `undefined` is refused. Default: all. */
+  readonly where?: PeersWhere;
   /**
    * Timeout for the answer, including retries, or with `requestStream` for each chunk, in milliseconds. Default:
    * 30,000.
@@ -95,8 +96,8 @@ export interface TopicsOptions extends SurveyOptions {
 
 /** Selects the peers that `Peer.findPeers` looks for, by the topics that they handle and an optional filter. */
 export interface FindOptions extends Abilities, SurveyOptions {
-  /** Only peers that match this filter, as in `Peer.peers`. Default: all. */
-  readonly where?: PeersWhere | undefined;
+  /** Only peers that match this filter, as in `Peer.peers`. An explicit `undefined` is refused. Default: all. */
+  readonly where?: PeersWhere;
 }
 
 /** Options of `Peer.drain`. */
@@ -138,9 +139,9 @@ export interface PublishOptions extends SendOptions {
 /** Options of `Peer.ask`. */
 export interface AskOptions extends NoteOptions {
   /** Id of one peer, or a list of ids. An explicit `undefined` is refused. Default: all other peers, except observers. */
-  readonly to?: string | readonly string[] | undefined;
-  /** Only peers that match this filter, as in `Peer.peers`. Default: all. */
-  readonly where?: PeersWhere | undefined;
+  readonly to?: string | readonly string[];
+  /** Only peers that match this filter, as in `Peer.peers`. An explicit `undefined` is refused. Default: all. */
+  readonly where?: PeersWhere;
   /** Longest wait for an answer, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait with an `AbortError`. */
@@ -180,15 +181,20 @@ export const optionsOf = {
   findPeers: { subscribes: true, answers: true, works: true, where: true, ...waitOptions } satisfies Known<FindOptions>,
 } as const;
 
-/**
- * A lookup that finds no peer gives `undefined`. If that meant "everyone", a call for one peer would go to all.
- *
- * @throws HearsayError `bad-option` if the options have `to`, and it is undefined
- */
-export function checkReceiver(options: EnqueueOptions | AskOptions): void {
-  if (options.to !== undefined || !("to" in options)) return;
-  throw new HearsayError("bad-option", "to is undefined: pass a peer's id, or leave the option out to reach all peers");
-}
+/** The options that narrow each method, for `checkNarrowing`. */
+export const narrowingOf = {
+  enqueue: { to: "all peers" } satisfies Narrowing<EnqueueOptions>,
+  request: { where: "any responder" } satisfies Narrowing<RequestOptions>,
+  ask: { to: "all peers", where: "all peers" } satisfies Narrowing<AskOptions>,
+  findPeers: {
+    subscribes: "all peers",
+    answers: "all peers",
+    works: "all peers",
+    where: "all peers",
+  } satisfies Narrowing<FindOptions>,
+  /** Also `owner`, `owners` and `follow`. */
+  peers: { where: "all peers" } satisfies Narrowing<OwnerOptions>,
+} as const;
 
 /** The timeout of `close` or `drain`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */
 export function closeLimitOf(options: CloseOptions): number | undefined {

@@ -47,12 +47,12 @@ export function isInternal(name: string): boolean {
   return name.startsWith("\u0001hearsay/");
 }
 
-/** Selects peers by the topics that they handle. A peer must meet all of the given conditions. */
+/** Selects peers by the topics that they handle. A peer must meet all of the given conditions, and none may be `undefined`. */
 export interface Abilities {
   /** The peer has a subscription or listener that gets messages on this topic. Default: any peer. */
-  readonly subscribes?: string | undefined;
+  readonly subscribes?: string;
   /** The peer has a responder for this topic, and is not draining. Default: any peer. */
-  readonly answers?: string | undefined;
+  readonly answers?: string;
   /** The peer has a worker for this topic, and is not draining. Default: any peer. */
-  readonly works?: string | undefined;
+  readonly works?: string;
 }

@@ -123,7 +123,6 @@ describe("peers({ where })", () => {
   const classic: PeerState = { ...alive, id: undefined, dialect: "classic", isSelf: false, tags: {} };
 
   test.each([
-    ["nothing is asked for", undefined, [alive, dead, classic]],
     ["no trait is asked for", {}, [alive, dead, classic]],
     ["a status", { status: "dead" as const }, [dead]],
     ["one of some", { status: ["dead", "left", "alive"] as const }, [alive, dead, classic]],
@@ -150,7 +149,7 @@ describe("peers({ where })", () => {
       "there is no option where.state (did you mean status?); there are status, dialect, tags, isSelf, isObserver, isDraining",
     ],
     ["alive", "where must be an object of filters, or a function"],
-    [null, "where must be an object of filters, or a function"],
+    [null, "where is null: give it a value, or leave the option out for all peers"],
     [{ status: "alve" }, `status must be one of alive, suspect, dead, left; not "alve"`],
     [{ status: ["alive", "gone"] }, `status must be one of alive, suspect, dead, left; not "gone"`],
     [{ dialect: "klingon" }, `dialect must be one of native, classic; not "klingon"`],

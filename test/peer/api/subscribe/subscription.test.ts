@@ -258,7 +258,7 @@ describe("a slow subscriber", () => {
   ])("a slow subscriber that chose %s continues without the dropped messages", async (overflow, expected) => {
     const { peer, hear } = scene();
     const told = peer.once("overflow");
-    const subscription = peer.subscribe(undefined, { bufferMax: 2, overflow });
+    const subscription = peer.subscribe("*", { bufferMax: 2, overflow });
     hear(...envelopes(1, 4));
     expect(await told).toEqual({ type: "overflow", topic: undefined, dropped: 2 });
     const first = await read(subscription, 2);

@@ -74,7 +74,7 @@ describe("after a topic's reader has ended", () => {
     ["a listener for a prefix", (peer) => peer.listen("cancel/*", () => {})(), "cancel/*"],
     ["a listener for a glob", (peer) => peer.listen("c*/[0-9]", () => {}, glob)(), "c*/[0-9]", glob],
     ["a subscription", (peer) => peer.subscribe("cancel/7").return(), "cancel/7"],
-    ["a subscription in any order to all topics", (peer) => peer.subscribe(undefined, { order: "any" }).return(), "*"],
+    ["a subscription in any order to all topics", (peer) => peer.subscribe("*", { order: "any" }).return(), "*"],
   ];
 
   test.each(successions)(
