@@ -102,7 +102,7 @@ export class HandlerRunner {
     const { store } = this.#sources;
     const text = jsonText(state, "state");
     // The store would refuse it too, but that would also fail the calls that share its write.
-    const bytes = Buffer.byteLength(text);
+    const bytes = 3 * text.length <= store.stateMaxBytes ? 0 : Buffer.byteLength(text);
     if (bytes <= store.stateMaxBytes) return text;
     const what = `has left a state of ${bytes} bytes, and the limit is ${store.stateMaxBytes}, so the state is unchanged`;
     throw store.failure("too-large", this.#error("too-large", what).message);

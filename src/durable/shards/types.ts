@@ -96,7 +96,8 @@ export interface StatefulCall<State = unknown> extends ShardQuestion {
    * the caller is answered. Set it to undefined to delete it. The type `State` is not checked.
    *
    * A state that JSON would change fails its call, with the path of that part: `NaN`, `Infinity`, undefined in an array,
-   * a `Date`, bytes, or any other instance of a class. A property that is undefined is left out.
+   * a `Date`, bytes, or any other instance of a class. Properties that are undefined, are not enumerable or have a
+   * symbol as their key are left out.
    */
   state: State | undefined;
   /**

@@ -145,12 +145,16 @@ test.each([
 
 test.each([
   [{ winner: undefined, round: 1 }, '{"round":1}'],
+  [Object.defineProperty({ round: 1, [Symbol("cache")]: 1 }, "observer", { value: new Map() }), '{"round":1}'],
   [Object.groupBy([1], () => "odd"), '{"odd":[1]}'],
   [Object.assign(Object.create(Object.create(null)), { page: "1" }), '{"page":"1"}'],
   [runInNewContext("({ list: [{ id: 1 }] })"), '{"list":[{"id":1}]}'],
-])("undefined properties, missing prototypes and objects of another realm can be stored (%#)", (value, text) => {
-  expect([jsonText(value, "state"), jsonText(value, "stored")]).toEqual([text, text]);
-});
+])(
+  "undefined or hidden properties, missing prototypes and objects of another realm can be stored (%#)",
+  (value, text) => {
+    expect([jsonText(value, "state"), jsonText(value, "stored")]).toEqual([text, text]);
+  },
+);
 
 test.each([
   ["Date", new Date(0)],
