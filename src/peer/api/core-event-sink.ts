@@ -11,6 +11,7 @@ import type { SharedMaps } from "./maps/shared-maps.ts";
 import type { Membership } from "./membership/membership.ts";
 import { type AssembledMessage, isPart, type MultipartAssembler } from "./outbound/multipart.ts";
 import type { Publications } from "./outbound/publications.ts";
+import type { Sender } from "./outbound/sender.ts";
 import type { Unicast } from "./outbound/unicast.ts";
 import type { Schedule } from "./scheduling/schedule.ts";
 import type { InternalCalls } from "./short-path/internal-calls.ts";
@@ -34,6 +35,7 @@ export interface EventConsumers {
   readonly parts: MultipartAssembler;
   readonly publications: Publications;
   readonly unicast: Unicast;
+  readonly sender: Sender;
   readonly maps: SharedMaps;
   readonly server: Server;
   readonly caller: Caller;
@@ -104,6 +106,7 @@ export class CoreEventSink {
         });
     }
     this.#services.membership.heard(event);
+    this.#services.sender.stranded.heard(event);
     this.#services.emit(event);
   }
 

@@ -7,8 +7,8 @@ export type UnicastEvent = Extract<PeerEvent, { readonly type: "answered" | "una
 
 /**
  * Messages of `Peer.enqueue` have failed, and the application has not read their `sent`. One event for each burst and
- * topic. A peer that closes before it has ever reached its seeds or peers also reports what it has enqueued for
- * everyone, on up to 16 topics, with the error `alone`.
+ * topic. A peer that closes while it is cut off, or before it has ever reached its seeds or peers, also reports what it
+ * has enqueued for everyone meanwhile, on up to 16 topics, with the error `alone`.
  */
 export interface UnsentEvent {
   readonly type: "unsent";

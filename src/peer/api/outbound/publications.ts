@@ -32,7 +32,10 @@ export interface Published extends MessageId {
   readonly neighbors: number;
 }
 
-type Publication = Wait<Published>;
+/** One call of `publish`. `hasWaited` is false if the core has reported the outcome at once. */
+interface Publication extends Wait<Published> {
+  readonly resolve: (published: Published, hasWaited?: boolean) => void;
+}
 
 /** Options that are the same for all messages of a batch. */
 export type BatchOptions = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">> &
@@ -68,6 +71,8 @@ export class Publications {
   /** A retained batch that is held back, and keeps growing, during overload. Unretained batches may overtake it. */
   #paced: PendingBatch | undefined;
   #lastToken = 0;
+  /** The batch that the core is taking right now. */
+  #sendingToken: number | undefined;
   readonly #counts: TopicCounts;
   readonly #schedule: Schedule;
 
@@ -135,6 +140,7 @@ export class Publications {
         const dueInMs = mayWait && retain ? core.publishPauseMs(now) : 0;
         if (dueInMs > 0) return dueInMs;
         this.#count(batch);
+        this.#sendingToken = token;
         core.publish(now, { token, contents, allowAlone, ack, retain, isBorrowed, publishedAt });
         return 0;
       });
@@ -143,6 +149,8 @@ export class Publications {
       this.#schedule.after(pauseMs, () => this.#paced === batch && this.#send(batch, true));
     } catch (error) {
       for (const publication of this.#take(token)) publication.reject(error);
+    } finally {
+      this.#sendingToken = undefined;
     }
   }
 
@@ -154,8 +162,10 @@ export class Publications {
   /** Removes a published batch from the pending ones. @returns a function that resolves its `publish` promises */
   published({ token, batch, neighbors }: Extract<PeerEvent, { type: "published" }>): () => undefined {
     const publications = this.#take(token);
+    const hasWaited = token !== this.#sendingToken;
     return () => {
-      for (let i = 0; i < publications.length; i++) publications[i]!.resolve(new PublishedMessage(batch, i, neighbors));
+      for (let i = 0; i < publications.length; i++)
+        publications[i]!.resolve(new PublishedMessage(batch, i, neighbors), hasWaited);
     };
   }
 

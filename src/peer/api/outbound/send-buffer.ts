@@ -38,6 +38,11 @@ function costOf({ payload, note }: Content): number {
 /** Passes one message, or one part of a multipart message, to the core. A part (`isPart`) needs a batch of its own. */
 export type Transmit = (content: Content, isPart: boolean, wait: Wait<Published | undefined>) => void;
 
+/** The outcome of a message. See `Publication` for `hasWaited`. */
+export interface Outcome extends Wait<Published | undefined> {
+  readonly resolve: (published: Published | undefined, hasWaited?: boolean) => void;
+}
+
 /** A message, with one or more parts. */
 export class Outgoing implements Wait<Published | undefined> {
   /** Called when backpressure on this message ends. Undefined if no caller waits for that. */
@@ -48,14 +53,14 @@ export class Outgoing implements Wait<Published | undefined> {
   readonly #buffer: SendBuffer;
   readonly #parts: (Content | undefined)[];
   readonly #transmit: Transmit;
-  readonly #outcome: Wait<Published | undefined>;
+  readonly #outcome: Outcome;
   readonly #partCost: number;
   #sentParts = 0;
   #ackedParts = 0;
   #first: Published | undefined;
   #hasFailed = false;
 
-  constructor(buffer: SendBuffer, parts: Content[], transmit: Transmit, outcome: Wait<Published | undefined>) {
+  constructor(buffer: SendBuffer, parts: Content[], transmit: Transmit, outcome: Outcome) {
     this.#buffer = buffer;
     this.#parts = parts;
     this.#transmit = transmit;
@@ -81,10 +86,10 @@ export class Outgoing implements Wait<Published | undefined> {
   }
 
   /** A part has been acknowledged. */
-  resolve(published: Published | undefined): void {
+  resolve(published: Published | undefined, hasWaited?: boolean): void {
     this.#buffer.onSettled(this.#partCost);
     if (this.#first === undefined || published!.seq < this.#first.seq) this.#first = published;
-    if (++this.#ackedParts === this.#parts.length) this.#outcome.resolve(this.#first);
+    if (++this.#ackedParts === this.#parts.length) this.#outcome.resolve(this.#first, hasWaited);
   }
 
   /** A part has failed. */

@@ -19,13 +19,14 @@ import type { UnsentEvent } from "../events/send-events.ts";
 import { noteOf, writeNote } from "../messages/message-note.ts";
 import { checkPayload, PayloadCopies, text } from "../messages/payload.ts";
 import { choice } from "../options/option-names.ts";
+import type { DrainHooks } from "../scheduling/drain-hooks.ts";
 import type { Schedule } from "../scheduling/schedule.ts";
 import { abortable, type Wait } from "../scheduling/waiting.ts";
 import { checkTopic } from "../topics/topic.ts";
 import type { EnqueueOptions, PublishOptions, SendOptions } from "./call-options.ts";
 import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.ts";
 import { type BatchOptions, fillsBatch, type Publications, type Published } from "./publications.ts";
-import { Burst, Outgoing, SendBuffer, type Transmit } from "./send-buffer.ts";
+import { Burst, type Outcome, Outgoing, SendBuffer, type Transmit } from "./send-buffer.ts";
 import { StrandedMessages } from "./stranded-messages.ts";
 import type { Unicast } from "./unicast.ts";
 
@@ -43,8 +44,22 @@ export interface SenderSources {
   readonly publications: Publications;
   readonly unicast: Unicast;
   readonly schedule: Schedule;
+  readonly drainHooks: Pick<DrainHooks, "phase" | "fail">;
   emitLoss(event: UnsentEvent): void;
 }
+
+/** The messages of `enqueue` on one topic and to one receiver that have failed since the last report. */
+interface Unsent extends Pick<UnsentEvent, "topic" | "to" | "error"> {
+  count: number;
+  failsDrain: boolean;
+}
+
+const strandingTexts = {
+  "never-joined": "the peer has closed before it could reach any of its seeds or peers",
+  "cut-off": "the peer has closed while it could reach none of the other peers",
+};
+const unsentAdvice =
+  "Catch the rejection of drain and send them again, or use publish with allowAlone for messages that may be lost";
 
 type Payload = Uint8Array | string;
 
@@ -67,7 +82,8 @@ export class Sender {
   readonly #toAll: SendBuffer;
   /** The buffers for direct messages, by receiver. Empty ones are removed. */
   readonly #toOne = new Map<string, SendBuffer>();
-  readonly #unsent = new Map<string, { topic: string; to: string | undefined; count: number; error: HearsayError }>();
+  readonly #unsent = new Map<string, Unsent>();
+  #hasFailedDrain = false;
   /** The result of the newest burst. */
   #burstQueued!: Promise<Queued>;
 
@@ -138,7 +154,9 @@ export class Sender {
     const transmit = to === undefined ? this.#publisher({ allowAlone: true, ack, retain }) : this.#sendTo(to);
     const queued = new QueuedMessage(
       (error) => this.#failed(topic, to, error as HearsayError),
-      to === undefined ? () => this.stranded.add(topic) : undefined,
+      to === undefined
+        ? (published, hasWaited) => published!.neighbors === 0 && this.stranded.add(topic, !retain && !hasWaited)
+        : undefined,
     );
     const message = new Outgoing(buffer, parts, transmit, queued);
     if (buffer.hasCapacity) {
@@ -161,12 +179,13 @@ export class Sender {
     });
   }
 
-  /** Reports the enqueued messages that end with this peer, because it closes without having found its network. */
+  /** Reports the enqueued messages that end with this peer, because it closes while other peers are missing. */
   reportStranded(): void {
-    for (const [topic, count] of this.stranded.counts) {
-      const error = new HearsayError("alone", "the peer has closed before it could reach any of its seeds or peers");
-      this.#failed(topic, undefined, error, count);
-    }
+    const { stranding } = this.stranded;
+    if (stranding === undefined) return;
+    const { cause, counts } = stranding;
+    const error = new HearsayError("alone", strandingTexts[cause]);
+    for (const [topic, count] of counts) this.#failed(topic, undefined, error, count, cause === "cut-off");
   }
 
   /** Fails all buffered messages with `closed`, after the core has stopped. */
@@ -195,13 +214,8 @@ export class Sender {
   }
 
   #bufferFor(to: string): SendBuffer {
-    const known = this.#toOne.get(to);
-    if (known !== undefined) return known;
-    const buffer = new SendBuffer(
-      this.#sources.schedule,
-      () => this.#toOne.get(to) === buffer && this.#toOne.delete(to),
-    );
-    this.#toOne.set(to, buffer);
+    const removeEmpty = (): boolean => this.#toOne.get(to) === buffer && this.#toOne.delete(to);
+    const buffer = this.#toOne.getOrInsertComputed(to, () => new SendBuffer(this.#sources.schedule, removeEmpty));
     return buffer;
   }
 
@@ -247,33 +261,44 @@ export class Sender {
     ];
   }
 
-  #failed(topic: string, to: string | undefined, error: HearsayError, count = 1): void {
+  #failed(topic: string, to: string | undefined, error: HearsayError, count = 1, mayFailDrain = true): void {
     if (this.#unsent.size === 0) void this.#sources.schedule.runner.nextTurn().then(() => this.#reportUnsent());
-    const key = `${to} ${topic}`;
-    const unsent = this.#unsent.get(key) ?? { topic, to, count: 0, error };
-    this.#unsent.set(key, unsent);
+    const unsent = this.#unsent.getOrInsert(`${to} ${topic}`, { topic, to, count: 0, error, failsDrain: false });
     unsent.count += count;
+    unsent.failsDrain ||= mayFailDrain && this.#sources.drainHooks.phase !== "idle";
   }
 
   #reportUnsent(): void {
-    for (const { topic, to, count, error } of this.#unsent.values()) {
+    for (const { topic, to, count, error, failsDrain } of this.#unsent.values()) {
       const what = `${count} of the queued messages on ${JSON.stringify(topic)}${to === undefined ? "" : ` to ${to}`}`;
       const message = `${what} failed: ${error.message}`;
       this.#sources.emitLoss({ type: "unsent", topic, to, count, error, message });
+      if (failsDrain && !this.#hasFailedDrain && !this.#isLeaving(to)) {
+        this.#hasFailedDrain = true;
+        const code = error.code === "alone" ? "alone" : "timeout";
+        this.#sources.drainHooks.fail(new HearsayError(code, `${message}. ${unsentAdvice}`, { cause: error }));
+      }
     }
     this.#unsent.clear();
+  }
+
+  /** Whether a receiver leaves gracefully or has left, and so no longer wants its messages. */
+  #isLeaving(to: string | undefined): boolean {
+    if (to === undefined) return false;
+    const peer = this.#sources.schedule.runner.call((core) => core.peer(to as PeerId));
+    return peer !== undefined && (peer.status === "left" || peer.isDraining);
   }
 }
 
 /** Makes the promise `sent` only when it is read. */
-class QueuedMessage implements Queued, Wait<unknown> {
+class QueuedMessage implements Queued, Outcome {
   /** Called with a failure if the application has not read `sent`. */
   onUnobservedError: (error: unknown) => void;
   #sent: PromiseWithResolvers<void> | undefined;
   #outcome: "sent" | { readonly error: unknown } | undefined;
-  readonly #onSent: (() => void) | undefined;
+  readonly #onSent: Outcome["resolve"] | undefined;
 
-  constructor(onUnobservedError: (error: unknown) => void, onSent?: () => void) {
+  constructor(onUnobservedError: (error: unknown) => void, onSent?: Outcome["resolve"]) {
     this.onUnobservedError = onUnobservedError;
     this.#onSent = onSent;
   }
@@ -287,10 +312,10 @@ class QueuedMessage implements Queued, Wait<unknown> {
     return this.#sent.promise;
   }
 
-  resolve(): void {
+  resolve(published: Published | undefined, hasWaited?: boolean): void {
     this.#outcome = "sent";
     this.#sent?.resolve();
-    this.#onSent?.();
+    this.#onSent?.(published, hasWaited);
   }
 
   reject(error: unknown): void {
