@@ -1,7 +1,9 @@
 /** What `openKeys` returns. */
 
 import { jsonText } from "../../peer/api/messages/payload.ts";
+import { checkNarrowing, missingValueError } from "../../peer/api/options/narrowing.ts";
 import { checkNames, type Known } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
 import { Locks } from "./locks.ts";
 import type { StoreClient } from "./store-client.ts";
 import type {
@@ -24,6 +26,8 @@ const optionsOf = {
   increment: { ...call, ifVersion: true, ttlMs: true, by: true } satisfies Known<IncrementOptions>,
   list: { ...call, prefix: true, after: true } satisfies Known<ListOptions>,
 } as const;
+const versionCheck = { ifVersion: "any version" };
+const listRange = { prefix: "all keys", after: "a list from the first key" };
 
 /** Checks the options of each call, and turns values into JSON and back. */
 export class KeysHandle<Value> implements Keys<Value> {
@@ -32,10 +36,11 @@ export class KeysHandle<Value> implements Keys<Value> {
   readonly #locks: Locks;
   #closing: Promise<void> | undefined;
 
-  constructor(client: StoreClient) {
+  /** @param drainedPeer - the peer whose drain waits for this handle's locks, if any */
+  constructor(client: StoreClient, drainedPeer: Peer | undefined) {
     this.name = client.name;
     this.#client = client;
-    this.#locks = new Locks(client);
+    this.#locks = new Locks(client, drainedPeer);
   }
 
   async get<Read extends Value = Value>(key: string, options: KeyCallOptions = {}): Promise<KeyState<Read>> {
@@ -47,26 +52,33 @@ export class KeysHandle<Value> implements Keys<Value> {
 
   async set(key: string, value: Value, options: SetOptions = {}): Promise<number | undefined> {
     checkNames(options, optionsOf.set);
-    return await this.#client.write(key, jsonText(value), options);
+    checkNarrowing(options, versionCheck);
+    return await this.#client.write(key, jsonText(value, "stored"), options);
   }
 
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     checkNames(options, optionsOf.delete);
+    checkNarrowing(options, versionCheck);
     return (await this.#client.delete(key, options)) === true;
   }
 
-  increment(key: string, options?: IncrementOptions & { readonly ifVersion?: undefined }): Promise<number>;
+  increment(key: string, options?: IncrementOptions & { readonly ifVersion?: never }): Promise<number>;
   increment(key: string, options: IncrementOptions): Promise<number | undefined>;
   async increment(key: string, options: IncrementOptions = {}): Promise<number | undefined> {
     checkNames(options, optionsOf.increment);
+    checkNarrowing(options, versionCheck);
     return await this.#client.increment(key, options);
   }
 
   async *list<Read extends Value = Value>(
-    given: ListOptions | string = {},
+    ...args: [given?: ListOptions | string]
   ): AsyncGenerator<KeyEntry<Read>, void, void> {
+    const given = args.length === 0 ? {} : args[0];
+    if (given === undefined || given === null)
+      throw missingValueError("the prefix", given, "call list() without an argument for all keys");
     const options = typeof given === "string" ? { prefix: given } : given;
     checkNames(options, optionsOf.list);
+    checkNarrowing(options, listRange);
     for await (const { key, text, version, ttlMs } of this.#client.list(options)) {
       const value = JSON.parse(text);
       yield ttlMs === undefined ? { key, value, version } : { key, value, version, ttlMs };

@@ -47,6 +47,7 @@ export class HeldLock implements Lock {
   readonly #schedule: Schedule;
   readonly #claim: Claim;
   readonly #controller = new AbortController();
+  readonly #closing = new AbortController();
   readonly #onEnd: () => Promise<void>;
   #renewedAt = 0;
   /** They end the timers and the open renewal. */
@@ -67,36 +68,52 @@ export class HeldLock implements Lock {
     this.#renewed(sentAt);
   }
 
-  /** No timer has run if the caller has blocked the event loop, so this looks at the time itself. */
   get signal(): AbortSignal {
-    if (this.#ending === undefined && !this.#schedule.isEnded && this.#leftMs <= 0) this.#lapse();
+    this.#checkLease();
     return this.#controller.signal;
   }
 
+  get closingSignal(): AbortSignal {
+    this.#checkLease();
+    return this.#closing.signal;
+  }
+
+  /** Asks the holder to finish, because its peer drains. The lock stays held. */
+  beginClosing(): void {
+    this.#closing.abort(new HearsayError("closed", `the peer drains, and waits for ${this.title}`));
+  }
+
   release(): Promise<void> {
-    return this.end(new HearsayError("closed", `${this.#title} has been released`));
+    return this.end(new HearsayError("closed", `${this.title} has been released`));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }
 
-  /** Aborts the signal with this reason, and then frees the lock. */
+  /** Aborts the signals with this reason, and then frees the lock. */
   end(reason: HearsayError): Promise<void> {
     if (this.#ending !== undefined) return this.#ending;
     for (const cancel of this.#cancels) cancel();
-    // The command leaves in a microtask, so the signal's listeners run first.
+    // The command leaves in a microtask, so the signals' listeners run first.
     this.#ending = this.#onEnd();
+    this.#closing.abort(reason);
     this.#controller.abort(reason);
     return this.#ending;
   }
 
-  get #title(): string {
+  /** The lock's name in messages. */
+  get title(): string {
     return `the lock ${JSON.stringify(this.name)} of ${titleOf(this.#client.queue.name)}`;
   }
 
   get #leftMs(): number {
     return this.#renewedAt + trustedShare * this.#claim.ttlMs - this.#schedule.now;
+  }
+
+  /** No timer has run if the caller has blocked the event loop, so the signals' getters look at the time themselves. */
+  #checkLease(): void {
+    if (this.#ending === undefined && !this.#schedule.isEnded && this.#leftMs <= 0) this.#lapse();
   }
 
   #renewed(sentAt: number): void {
@@ -115,13 +132,13 @@ export class HeldLock implements Lock {
     const sentAt = this.#schedule.now;
     const onResult = ({ value: isHeld }: { readonly value?: unknown }): void => {
       if (isHeld) this.#renewed(sentAt);
-      else void this.end(new HearsayError("expired", `${this.#title} is lost: the store no longer has it`));
+      else void this.end(new HearsayError("expired", `${this.title} is lost: the store no longer has it`));
     };
     this.#cancels.push(this.#client.endpoint.client.lanes.read.push("renewLock", { name, token }, [], { onResult }));
   }
 
   #lapse(): void {
     const cause = `this process was blocked, or ${this.#client.endpoint.client.explain()}`;
-    void this.end(new HearsayError("expired", `${this.#title} could not be renewed in time: ${cause}`));
+    void this.end(new HearsayError("expired", `${this.title} could not be renewed in time: ${cause}`));
   }
 }

@@ -19,6 +19,7 @@ export { deleteStore, listStores, recoverStore } from "./operations.ts";
 export type { LocalStore, StoreListing, StoreStatus } from "./store-status.ts";
 export { localStores } from "./store-status.ts";
 export type {
+  Defined,
   DeleteOptions,
   IncrementOptions,
   KeyCallOptions,
@@ -53,7 +54,8 @@ export async function openKeys<Value = unknown>(
   name: string,
   options: KeysOptions = {},
 ): Promise<Keys<Value>> {
-  return new KeysHandle<Value>(await openStore(peer, name, options));
+  return new KeysHandle<Value>(await openStore(peer, name, options), peer);
 }
 
-keyStores.open = (peer, name) => openKeys(peer as Peer, name);
+// Elections and shards release their locks when their work has ended, and a drain has its own rules for that work.
+keyStores.open = async (peer, name) => new KeysHandle<string>(await openStore(peer as Peer, name), undefined);

@@ -2,6 +2,7 @@
 
 import { abortError, HearsayError } from "../../peer/api/errors.ts";
 import { checkNames } from "../../peer/api/options/option-names.ts";
+import type { Peer } from "../../peer/api/peer.ts";
 import { onAbort } from "../../peer/api/scheduling/waiting.ts";
 import {
   badOption,
@@ -11,6 +12,7 @@ import {
   type LockUser,
   lockPollMs,
   queueClosedError,
+  type ResultOf,
   titleOf,
   waitMsOf,
 } from "../queue/internal.ts";
@@ -25,6 +27,8 @@ const ttlMinMs = 1_000;
 const requestMaxMs = 30_000;
 const requestMinMs = 1_000;
 
+const drainAdvice = "Release a lock when its closingSignal aborts, and before you await drain";
+
 /** One call of `lock`, until it has the lock. */
 interface Attempt extends Claim {
   readonly signal: AbortSignal | undefined;
@@ -35,11 +39,17 @@ interface Attempt extends Claim {
   wake: (() => void) | undefined;
   /** Whether the lock may have become free since the last request was sent. */
   hasNews: boolean;
+  /** Whether it has sent a request, and so may have the lock or a place in the leader's line. */
+  hasAsked: boolean;
 }
 
 /**
  * Keeps a line for each lock. Only its first caller asks the leader, so that a thousand callers in one process cost the
- * store no more than one.
+ * store no more than one. Another caller asks once, when its wait is over, because only the store can tell a held lock
+ * from an outage.
+ *
+ * A drain waits for the held locks as for running handlers. A caller in a line may be a standby that never gets its
+ * turn, so the lines are only a backlog of the drain.
  */
 export class Locks implements LockUser {
   readonly #client: StoreClient;
@@ -47,23 +57,34 @@ export class Locks implements LockUser {
   readonly #held = new Set<HeldLock>();
   /** The releases that the store has not answered yet. */
   readonly #withdrawals = new Set<Promise<void>>();
-  readonly #stopWatching: () => void;
+  readonly #cleanUps: (() => void)[] = [];
+  readonly #holdsDrain: boolean;
   #isEnded = false;
 
-  constructor(client: StoreClient) {
+  /** @param drainedPeer - the peer whose drain waits for these locks, if any */
+  constructor(client: StoreClient, drainedPeer: Peer | undefined) {
     this.#client = client;
+    this.#holdsDrain = drainedPeer !== undefined;
     client.endpoint.lockUsers.add(this);
-    this.#stopWatching = client.endpoint.group.schedule.whenEnded(() => void this.releaseAll());
+    if (drainedPeer !== undefined) {
+      this.#cleanUps.push(
+        drainedPeer.onDrain(() => {
+          for (const lock of this.#held) lock.beginClosing();
+        }),
+        drainedPeer.onDrain({ backlog: () => this.#lines.values().reduce((sum, { size }) => sum + size, 0) }),
+      );
+    }
+    this.#cleanUps.push(client.endpoint.group.schedule.whenEnded(() => void this.releaseAll()));
   }
 
   /** See `Keys.lock`. */
   async take(name: string, options: LockOptions): Promise<Lock> {
     const attempt = this.#attemptOf(name, options);
-    const line = this.#lines.get(name) ?? new Set();
-    this.#lines.set(name, line.add(attempt));
+    const line = this.#lines.getOrInsertComputed(name, () => new Set()).add(attempt);
     const stopListening = onAbort(attempt.signal, () => attempt.wake?.());
     try {
-      while (firstOf(line) !== attempt) await this.#sleep(attempt, Number.POSITIVE_INFINITY);
+      while (firstOf(line) !== attempt && this.#leftMs(attempt) > 0)
+        await this.#sleep(attempt, Number.POSITIVE_INFINITY);
       return await this.#contend(attempt);
     } finally {
       stopListening();
@@ -84,11 +105,11 @@ export class Locks implements LockUser {
   async releaseAll(): Promise<void> {
     const { endpoint, queue } = this.#client;
     this.#isEnded = true;
-    this.#stopWatching?.();
+    for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
     for (const line of this.#lines.values()) for (const attempt of line) attempt.wake?.();
     for (const lock of this.#held) void lock.end(queueClosedError(queue.name));
     // A request that is on its way may be granted, and its caller would withdraw only after the store has been closed.
-    for (const line of this.#lines.values()) void this.#withdraw(firstOf(line)!);
+    for (const line of this.#lines.values()) for (const one of line) if (one.hasAsked) void this.#withdraw(one);
     await Promise.all(this.#withdrawals);
     endpoint.lockUsers.delete(this);
   }
@@ -103,29 +124,27 @@ export class Locks implements LockUser {
     checkedKey("the name of the lock", name);
     if (this.#isEnded) throw queueClosedError(group.queue);
     const endsAt = group.schedule.now + waitMs;
-    return { name, claim: group.newSession(), ttlMs, signal, waitMs, endsAt, wake: undefined, hasNews: false };
+    const claim = group.newSession();
+    return { name, claim, ttlMs, signal, waitMs, endsAt, wake: undefined, hasNews: false, hasAsked: false };
   }
 
   async #contend(attempt: Attempt): Promise<Lock> {
-    const client = this.#client;
-    const { schedule } = client.endpoint.group;
-    const { name, claim, ttlMs, signal, waitMs, endsAt } = attempt;
+    const { schedule } = this.#client.endpoint.group;
+    const { ttlMs, waitMs } = attempt;
     let mayHold = false;
     try {
       for (;;) {
         this.#mustGoOn(attempt);
         const sentAt = schedule.now;
-        const requestMs = waitMs === 0 ? requestMaxMs : Math.min(requestMaxMs, Math.max(requestMinMs, endsAt - sentAt));
-        attempt.hasNews = false;
         mayHold = true;
-        const args = { name, claim, ttlMs, waits: waitMs > 0 };
-        const { token, freeInMs = lockPollMs } = (await client.send("takeLock", args, { waitMs: requestMs, signal }))
-          .value!;
+        const { token, freeInMs = lockPollMs } = await this.#ask(attempt);
         this.#mustGoOn(attempt);
         mayHold = token !== undefined || waitMs > 0;
-        if (token === undefined) await this.#sleep(attempt, attempt.hasNews ? 0 : Math.min(freeInMs, lockPollMs));
-        // If the request took so long that little of the lease is left, the next one renews it.
-        else if (schedule.now - sentAt < ttlMs / 2) return this.#hold(attempt, token, sentAt);
+        if (token !== undefined) {
+          // If the request took so long that little of the lease is left, the next one renews it.
+          if (schedule.now - sentAt < ttlMs / 2) return this.#hold(attempt, token, sentAt);
+        } else if (this.#leftMs(attempt) <= 0) throw this.#heldError(attempt);
+        else if (!attempt.hasNews) await this.#sleep(attempt, Math.min(freeInMs, lockPollMs));
       }
     } catch (error) {
       if (mayHold) void this.#withdraw(attempt);
@@ -133,13 +152,43 @@ export class Locks implements LockUser {
     }
   }
 
+  /** Sends one request for the lock. */
+  async #ask(attempt: Attempt): Promise<NonNullable<ResultOf<"takeLock">["value"]>> {
+    const { name, claim, ttlMs, signal, waitMs } = attempt;
+    const requestMs = Math.min(requestMaxMs, Math.max(requestMinMs, this.#leftMs(attempt)));
+    const call = { waitMs: waitMs === 0 ? requestMaxMs : requestMs, signal };
+    attempt.hasNews = false;
+    attempt.hasAsked = true;
+    try {
+      return (await this.#client.send("takeLock", { name, claim, ttlMs, waits: waitMs > 0 }, call)).value!;
+    } catch (error) {
+      if (!(error instanceof HearsayError) || error.code !== "timeout") throw error;
+      throw new HearsayError("timeout", error.message, { detail: { code: "unavailable" } });
+    }
+  }
+
+  #heldError({ name, waitMs }: Attempt): HearsayError {
+    const what = `the lock ${JSON.stringify(name)} of ${titleOf(this.#client.queue.name)} is held by another caller`;
+    const message = waitMs === 0 ? what : `${what}, also after ${waitMs} ms`;
+    return new HearsayError("timeout", message, { detail: { code: "held" } });
+  }
+
   #hold({ name, claim, ttlMs }: Claim, token: number, sentAt: number): HeldLock {
+    const { group, lockUsers } = this.#client.endpoint;
+    const isDraining = (): boolean => this.#holdsDrain && group.hooks.hasDrainBegun;
     const held = { name, claim, ttlMs };
     const lock: HeldLock = new HeldLock(this.#client, held, token, sentAt, () => {
       this.#held.delete(lock);
-      return this.#withdraw(held);
+      endHold?.();
+      const withdrawal = this.#withdraw(held);
+      // The drain could end before the leader has woken this process's next caller, but it waits for a request.
+      if (isDraining()) for (const user of lockUsers) user.wake();
+      return withdrawal;
     });
+    const endHold = this.#holdsDrain ? group.hooks.holdDrain({ name: lock.title, advice: drainAdvice }) : undefined;
     this.#held.add(lock);
+    // A signal that has already aborted calls no listener, so the caller first gets a turn to add its own.
+    if (isDraining()) group.schedule.after(0, () => lock.beginClosing());
     return lock;
   }
 
@@ -149,22 +198,21 @@ export class Locks implements LockUser {
     return withdrawal;
   }
 
-  /** Waits until the attempt is woken, or for this long. @throws HearsayError as a rejection if the attempt is over */
+  /** Waits until the attempt is woken, or for this long, or until its wait is over. */
   async #sleep(attempt: Attempt, forMs: number): Promise<void> {
-    const { schedule, queue } = this.#client.endpoint.group;
+    const { schedule } = this.#client.endpoint.group;
     this.#mustGoOn(attempt);
-    const leftMs = attempt.endsAt - schedule.now;
-    if (leftMs <= 0) {
-      const what = `the lock ${JSON.stringify(attempt.name)} of ${titleOf(queue)} is held by another caller`;
-      throw new HearsayError("timeout", attempt.waitMs === 0 ? what : `${what}, also after ${attempt.waitMs} ms`);
-    }
     if (forMs <= 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     attempt.wake = schedule.resuming(resolve);
-    const cancel = schedule.after(Math.min(forMs, leftMs), attempt.wake);
+    const cancel = schedule.after(Math.min(forMs, this.#leftMs(attempt)), attempt.wake);
     await promise;
     cancel();
     attempt.wake = undefined;
+  }
+
+  #leftMs({ endsAt }: Attempt): number {
+    return endsAt - this.#client.endpoint.group.schedule.now;
   }
 
   #mustGoOn({ signal }: Attempt): void {

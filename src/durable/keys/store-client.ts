@@ -26,6 +26,9 @@ const callBytes = 2_048;
 /** Upper bound for the JSON of a command's arguments besides a key, in which a character takes at most six bytes. */
 const argsBytes = 128;
 
+/** The commands and routes of operators forward what was left out, so here `undefined` stands for the default. */
+type Forwarded<Options> = { readonly [Name in keyof Options]?: Options[Name] | undefined };
+
 /** A key as it is stored. */
 export interface KeyText {
   /** JSON. Undefined if the key is absent. */
@@ -48,11 +51,11 @@ export function checkedStoreKey(key: string): string {
   return key;
 }
 
-function checkedVersion({ ifVersion }: DeleteOptions): number | undefined {
+function checkedVersion({ ifVersion }: Forwarded<DeleteOptions>): number | undefined {
   return integer("ifVersion", ifVersion, 0, Number.MAX_SAFE_INTEGER);
 }
 
-function checkedTtl({ ttlMs }: SetOptions): number | undefined {
+function checkedTtl({ ttlMs }: Forwarded<SetOptions>): number | undefined {
   if (ttlMs === undefined) return undefined;
   if (typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= durationMaxMs) return Math.ceil(ttlMs);
   throw badOption("ttlMs", "a number of milliseconds above 0, and up to 100 years", ttlMs);
@@ -95,7 +98,7 @@ export class StoreClient {
    * @param text - JSON, or undefined to delete the key
    * @returns the new version, which is 0 after a deletion. Undefined if `ifVersion` did not match
    */
-  async write(key: string, text: string | undefined, options: SetOptions = {}): Promise<number | undefined> {
+  async write(key: string, text: string | undefined, options: Forwarded<SetOptions> = {}): Promise<number | undefined> {
     if (text === undefined) return (await this.delete(key, options)) === undefined ? undefined : 0;
     const record: ValueRecord = { type: "value", key: checkedStoreKey(key), version: 0, expiresAt: 0, value: text };
     const args = { ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
@@ -104,18 +107,18 @@ export class StoreClient {
   }
 
   /** @returns whether the key existed. Undefined if `ifVersion` did not match */
-  async delete(key: string, options: DeleteOptions = {}): Promise<boolean | undefined> {
+  async delete(key: string, options: Forwarded<DeleteOptions> = {}): Promise<boolean | undefined> {
     const args = { key: checkedStoreKey(key), ifVersion: checkedVersion(options) };
     return this.#valueOf(await this.#sendKey("deleteKey", args, options));
   }
 
-  async increment(key: string, options: IncrementOptions = {}): Promise<number | undefined> {
+  async increment(key: string, options: Forwarded<IncrementOptions> = {}): Promise<number | undefined> {
     const by = integer("by", options.by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER) ?? 1;
     const args = { key: checkedStoreKey(key), by, ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
     return this.#valueOf(await this.#sendKey("incrementKey", args, options));
   }
 
-  async *list(options: ListOptions = {}): AsyncGenerator<ListedText, void, void> {
+  async *list(options: Forwarded<ListOptions> = {}): AsyncGenerator<ListedText, void, void> {
     const { prefix = "" } = options;
     let { after } = options;
     if (prefix !== "") checkedKey("prefix", prefix);

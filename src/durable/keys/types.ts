@@ -28,8 +28,11 @@ export interface KeyCallOptions {
 
 /** Options of {@link Keys.delete}. */
 export interface DeleteOptions extends KeyCallOptions {
-  /** Writes only if the key has this version. 0 stands for an absent key. Default: any version. */
-  readonly ifVersion?: number | undefined;
+  /**
+   * Writes only if the key has this version. 0 stands for an absent key. An explicit `undefined` is refused, because it
+   * is what a refused write returns. Default: any version.
+   */
+  readonly ifVersion?: number;
 }
 
 /** Options of {@link Keys.set}. */
@@ -51,15 +54,30 @@ export interface IncrementOptions extends DeleteOptions {
 
 /** Options of {@link Keys.list}. `waitMs` applies to each page. */
 export interface ListOptions extends KeyCallOptions {
-  /** Lists only the keys that begin with this. Default: all. */
-  readonly prefix?: string | undefined;
-  /** Begins after this key. Default: at the first. */
-  readonly after?: string | undefined;
+  /** Lists only the keys that begin with this. An explicit `undefined` is refused. Default: all, as with `""`. */
+  readonly prefix?: string;
+  /** Begins after this key. An explicit `undefined` is refused. Default: at the first, as with `""`. */
+  readonly after?: string;
 }
+
+/**
+ * The options of one call, in which `ifVersion`, `prefix` and `after` can't be `undefined`. An optional property says
+ * that only with the compiler's `exactOptionalPropertyTypes`.
+ *
+ * @typeParam Given - the type that the caller passes
+ * @typeParam Known - all options of the call
+ */
+export type Defined<Given, Known> = Given & {
+  readonly [Name in keyof Given]: Name extends keyof Known
+    ? Name extends "ifVersion" | "prefix" | "after"
+      ? NonNullable<Given[Name]>
+      : unknown
+    : never;
+};
 
 /** Options of {@link Keys.lock}. */
 export interface LockOptions {
-  /** How long to wait for another holder. With 0, the call fails at once if the lock is held. Default: no limit. */
+  /** How long to wait for another holder. With 0, the call fails as soon as it finds the lock held. Default: no limit. */
   readonly waitMs?: number | undefined;
   /** Ends the wait with `aborted`. It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined;
@@ -87,7 +105,7 @@ export interface KeyEntry<Value = unknown> extends KeyState<Value> {
   readonly value: Value;
 }
 
-/** A held lock. It renews itself until it is released or lost. */
+/** A held lock. It renews itself until it is released or lost, and `Peer.drain` waits until then. */
 export interface Lock extends AsyncDisposable {
   /** The name that was passed to `lock`. */
   readonly name: string;
@@ -98,6 +116,12 @@ export interface Lock extends AsyncDisposable {
   readonly token: number;
   /** Aborts when the lock is released, or could not be renewed in time. That is before anyone else can get it. */
   readonly signal: AbortSignal;
+  /**
+   * Aborts when the peer begins to drain, while the lock is still held and all calls still work. A holder that would not
+   * finish by itself must release the lock then. For a lock that is taken during a drain, it aborts a moment after
+   * `lock` has resolved. At the latest, it aborts together with {@link signal}.
+   */
+  readonly closingSignal: AbortSignal;
   /** Frees the lock. Never rejects: a lock that can't be released expires. */
   release(): Promise<void>;
 }
@@ -106,35 +130,55 @@ export interface Lock extends AsyncDisposable {
  * A linearizable store of JSON values. A call that is resent after a failover takes effect once.
  *
  * All calls reject with a `HearsayError`: `bad-option`, `timeout`, `aborted` or `closed`. Writes also reject with
- * `bad-payload` for a value that is not JSON, `too-large` for one past the limit, and `busy` if the store is full.
+ * `bad-payload` for a value that JSON would change, `too-large` for one past the limit, and `busy` if the store is full.
  */
 export interface Keys<Value = unknown> extends AsyncDisposable {
   /** The name of the store. */
   readonly name: string;
   /** Reads a key. */
   get<Read extends Value = Value>(key: string, options?: KeyCallOptions): Promise<KeyState<Read>>;
-  /** Writes a key. @returns its new version, or undefined if `ifVersion` did not match */
-  set(key: string, value: Value, options?: SetOptions): Promise<number | undefined>;
+  /**
+   * Writes a key. The value comes back equal, or is refused with the path of the part that would change. An object with
+   * `toJSON`, such as a `Date`, comes back in the form that this method gives it. Bytes are refused.
+   *
+   * @returns its new version, or undefined if `ifVersion` did not match
+   */
+  set<Options extends SetOptions = SetOptions>(
+    key: string,
+    value: Value,
+    options?: Defined<Options, SetOptions>,
+  ): Promise<number | undefined>;
   /** Deletes a key. @returns false if it was absent, or if `ifVersion` did not match */
-  delete(key: string, options?: DeleteOptions): Promise<boolean>;
+  delete<Options extends DeleteOptions = DeleteOptions>(
+    key: string,
+    options?: Defined<Options, DeleteOptions>,
+  ): Promise<boolean>;
   /**
    * Adds to an integer. An absent key counts as 0.
    *
    * @returns the sum, or undefined if `ifVersion` did not match
    * @throws HearsayError `bad-option` as a rejection, if the value or the sum is not a safe integer
    */
-  increment(key: string, options?: IncrementOptions & { readonly ifVersion?: undefined }): Promise<number>;
-  increment(key: string, options: IncrementOptions): Promise<number | undefined>;
+  increment<Options extends IncrementOptions & { readonly ifVersion?: never } = Omit<IncrementOptions, "ifVersion">>(
+    key: string,
+    options?: Defined<Options, IncrementOptions>,
+  ): Promise<number>;
+  increment<Options extends IncrementOptions>(
+    key: string,
+    options: Defined<Options, IncrementOptions>,
+  ): Promise<number | undefined>;
   /**
    * The keys in ascending order, read in pages. Each page is linearizable, and a key that exists all the while is
-   * listed once.
+   * listed once. A string is a prefix. `list(undefined)` is refused, because a missing prefix must not list all keys.
    */
-  list<Read extends Value = Value>(options?: ListOptions | string): AsyncGenerator<KeyEntry<Read>, void, void>;
+  list<Read extends Value = Value, Options extends ListOptions = ListOptions>(
+    ...options: [] | [options: Defined<Options, ListOptions> | string]
+  ): AsyncGenerator<KeyEntry<Read>, void, void>;
   /**
    * Takes a lock. Waiting processes take turns. Locks have names of their own, apart from keys, and are not reentrant.
    *
-   * @throws HearsayError `timeout` as a rejection, if it is still held after `waitMs`, or the store has not answered
-   *   for 30 s
+   * @throws HearsayError `timeout` as a rejection, with the `detail.code` `held` if another caller still has the lock
+   *   after `waitMs`. It is `unavailable` if the store has not answered within a `waitMs` above 0, or for 30 s
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   /** Waits for the open calls, and releases the locks of this handle. The keys stay. */

@@ -137,7 +137,7 @@ export interface LeaderStore {
   set(
     key: string,
     value: string,
-    options: { waitMs: number; ifVersion?: number | undefined; ttlMs?: number; signal?: AbortSignal },
+    options: { waitMs: number; ifVersion?: number; ttlMs?: number; signal?: AbortSignal },
   ): Promise<number | undefined>;
   delete(key: string, options: { waitMs: number; ifVersion: number }): Promise<boolean>;
   list(options: {

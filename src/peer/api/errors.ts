@@ -46,7 +46,10 @@ export type HearsayErrorCode =
 export class HearsayError extends Error {
   /** Why the call failed. `docs/api/errors.md` says what to do about each code. */
   readonly code: HearsayErrorCode;
-  /** With `failed`: the code and data of the {@link AnswerError} that the handler has thrown. */
+  /**
+   * With `failed`: the code and data of the {@link AnswerError} that the handler has thrown. With the `timeout` of a
+   * `lock` call: the code `held` if another caller has the lock, or `unavailable` if the store has not answered.
+   */
   declare readonly detail?: ErrorDetail;
 
   constructor(
@@ -62,9 +65,9 @@ export class HearsayError extends Error {
   }
 }
 
-/** What a caller learns of an {@link AnswerError}, in addition to its message. */
+/** What a caller learns of an {@link AnswerError} or of a lock's timeout, in addition to the message. */
 export interface ErrorDetail {
-  /** The code that the handler has chosen, such as `unknown-item`. */
+  /** The code that the handler has chosen, such as `unknown-item`. For a lock, `held` or `unavailable`. */
   readonly code: string;
   /** The JSON value that the handler has attached, if any. */
   readonly data?: unknown;

@@ -15,6 +15,7 @@ import type { Exclusion } from "./membership/exclusion.ts";
 import type { Bytes } from "./messages/payload.ts";
 import type { PeerServices } from "./peer-services.ts";
 import type { DeclaredPause } from "./scheduling/declared-pause.ts";
+import type { DrainHold } from "./scheduling/drain-hooks.ts";
 import type { Schedule } from "./scheduling/schedule.ts";
 import type { InternalResponder } from "./short-path/internal-calls.ts";
 
@@ -99,14 +100,23 @@ export class ExtensionHooks {
     return this.#services.drainHooks.deadline;
   }
 
-  /** The number of responders, workers of `Peer.work` and listener calls that are running, and that a drain awaits. */
+  /** The number of responders, workers of `Peer.work`, holders of locks and listener calls that a drain awaits. */
   get runningHandlers(): number {
     return this.runningResponders + this.#services.listeners.pending;
   }
 
   /** Like {@link runningHandlers}, without the listener calls. */
   get runningResponders(): number {
-    return this.#services.server.runs.calls;
+    return this.#services.server.runs.calls + this.#services.drainHooks.holds.size;
+  }
+
+  /**
+   * Makes any drain wait as for a running responder, and fail if the work outlasts its timeout.
+   *
+   * @returns a function that ends the hold
+   */
+  holdDrain(hold: DrainHold): () => void {
+    return this.#services.drainHooks.addHold(hold);
   }
 
   /**

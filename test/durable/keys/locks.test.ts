@@ -33,6 +33,7 @@ describe.each(layouts)("on %s", (_name, layout) => {
     await network.advance(60_000);
     await expect(until(other.lock("report", { waitMs: 0 }))).rejects.toMatchObject({
       code: "timeout",
+      detail: { code: "held" },
       message: 'the lock "report" of the store "app" is held by another caller',
     });
     await expect(until(other.lock("report", { waitMs: 2_500 }))).rejects.toThrow("also after 2500 ms");
@@ -61,11 +62,12 @@ describe.each(layouts)("on %s", (_name, layout) => {
     expect(network.now - killedAt).toBeLessThan(10_000);
   });
 
-  test.each(["drain", "close"] as const)("a %s frees the locks at once, after their signals", async (end) => {
+  test.each(["drain", "close"] as const)("a %s frees a lock that is held for life, after its signals", async (end) => {
     const { peers, open, until, network } = await deployment(layout);
     for (const [holder, waiter] of [peers.slice(0, 2)]) {
       const lock = await until((await open(holder!)).lock("report"));
-      const next = (await open(waiter!)).lock("report").then(() => lock.signal.aborted);
+      if (end === "drain") lock.closingSignal.addEventListener("abort", () => void lock.release());
+      const next = (await open(waiter!)).lock("report").then(() => lock.closingSignal.aborted && lock.signal.aborted);
       await network.advance(3_000);
       const endedAt = network.now;
       await until(holder![end]());
@@ -73,7 +75,64 @@ describe.each(layouts)("on %s", (_name, layout) => {
       expect(network.now - endedAt).toBeLessThan(3_000);
     }
   });
+
+  test("a drain lets the callers in line behind its holder take their turns", async () => {
+    const { peers, open, until, network } = await deployment(layout);
+    const peer = peers[1]!;
+    const handles = [await open(peer), await open(peer)];
+    let finished = 0;
+    const turns = [0, 1, 0, 1].map(async (handle) => {
+      await using _lock = await handles[handle]!.lock("report");
+      await sleep(peer, 4_000);
+      finished++;
+    });
+    await network.advance(1_000);
+    await until(Promise.all([peer.drain(), ...turns]));
+    expect(finished).toBe(4);
+  });
+
+  test("a drain waits a moment for another process's lock, but not for a standby's turn", async () => {
+    const { peers, open, until, network } = await deployment(layout);
+    const [one, other] = [await open(peers[0]!), await open(peers[1]!)];
+    const [brief] = await until(Promise.all([one.lock("brief"), one.lock("leader")]));
+    const outcomes = ["brief", "leader"].map((name) =>
+      other.lock(name).then(
+        (lock) => new Promise((resolve) => lock.closingSignal.addEventListener("abort", () => resolve(lock.release()))),
+        ({ code }) => code,
+      ),
+    );
+    void sleep(peers[0]!, 2_000).then(() => brief.release());
+    const startedAt = network.now;
+    await until(peers[1]!.drain());
+    expect(await Promise.all(outcomes)).toEqual([undefined, "closed"]);
+    expect(network.now - startedAt).toBeLessThan(10_000);
+  });
+
+  test("a drain that times out names the lock and the remedy, and then frees the lock", async () => {
+    const { peers, open, until } = await deployment(layout);
+    const lock = await until((await open(peers[0]!)).lock("report"));
+    await expect(until(peers[0]!.drain({ timeoutMs: 12_000 }))).rejects.toMatchObject({
+      code: "timeout",
+      message: expect.stringMatching(/waiting for the lock "report" of the store "app"\. Release .* closingSignal/),
+    });
+    expect(lock.signal.reason).toMatchObject({ code: "closed" });
+    await until((await open(peers[1]!)).lock("report", { waitMs: 3_000 }));
+  });
 });
+
+test.each([0, 500, 5_000])(
+  "with waitMs: %i, each caller in a line can tell a held lock from an outage",
+  async (waitMs) => {
+    const { peers, open, until, network } = await deployment(threeMachines);
+    const keys = await open(peers[0]!);
+    const attempt = () => keys.lock("report", { waitMs }).catch(({ code, detail }) => `${code} ${detail.code}`);
+    await until((await open(peers[1]!)).lock("report"));
+    expect(await until(Promise.all([attempt(), attempt()]))).toEqual(["timeout held", "timeout held"]);
+    for (const peer of peers.slice(1)) network.crash(peer);
+    await network.advance(10_000);
+    expect(await until(Promise.all([attempt(), attempt()]))).toEqual(["timeout unavailable", "timeout unavailable"]);
+  },
+);
 
 test("a lock outlasts the crash of the store's leader", async () => {
   const { peers, open, until, network, leader } = await deployment(threeMachines);
@@ -165,7 +224,6 @@ test("without a majority, a release neither delays nor fails a drain", async () 
   const { network, peers, open, until } = await deployment(threeMachines);
   const keys = await open(peers[0]!);
   const lock = await until(keys.lock("released"));
-  await until(keys.lock("held"));
   for (const peer of peers.slice(1)) network.crash(peer);
   await network.advance(2_000);
   peers[0]!.onDrain(() => void lock.release());

@@ -40,7 +40,7 @@ export async function deployment(options: TestNetworkOptions) {
     leader: (store = "app") => running().find((peer) => replicaAt(peer, store)?.leader !== undefined)!,
     disk: (dataDir: string) => diskOf(network, dataDir),
     /** The values of a listing, by key. */
-    async contentOf(keys: Keys, listOptions?: ListOptions | string) {
+    async contentOf(keys: Keys, listOptions: ListOptions | string = {}) {
       const entries = await until(Array.fromAsync(keys.list(listOptions)));
       return Object.fromEntries(entries.map(({ key, value }) => [key, value]));
     },

@@ -67,7 +67,7 @@ export class KeysApp implements Application {
     this.#keys = openStore(peer, storeName).then((client) => {
       opened?.(client.queue);
       host.record({ event: "ready" });
-      return new KeysHandle<Value>(client);
+      return new KeysHandle<Value>(client, peer);
     });
     this.#started = this.#keys.then(
       () => this.#run(script.map((call) => [call])),
@@ -98,7 +98,8 @@ export class KeysApp implements Application {
   }
 
   async #invoke(plan: KeyCall, call: string): Promise<Result> {
-    const { kind, key = "", value = 0, bytes, ifVersion, ttlMs, prefix, after, callTimeoutMs: waitMs } = plan;
+    const { kind, key = "", value = 0, bytes, ifVersion, ttlMs, prefix = "", after = "", callTimeoutMs: waitMs } = plan;
+    const write = { waitMs, ...(ifVersion !== undefined && { ifVersion }) };
     const keys = await this.#keys;
     switch (kind) {
       case "lock":
@@ -106,11 +107,11 @@ export class KeysApp implements Application {
       case "list":
         return { found: await Array.fromAsync(keys.list({ prefix, after, waitMs }), sightingOf) };
       case "delete":
-        return { isFound: await keys.delete(key, { ifVersion, waitMs }) };
+        return { isFound: await keys.delete(key, write) };
       case "increment":
-        return { sum: await keys.increment(key, { by: value, ifVersion, ttlMs, waitMs }) };
+        return { sum: await keys.increment(key, { ...write, by: value, ttlMs }) };
       case "set": {
-        const version = await keys.set(key, bytes ? [value, "x".repeat(bytes)] : value, { ifVersion, ttlMs, waitMs });
+        const version = await keys.set(key, bytes ? [value, "x".repeat(bytes)] : value, { ...write, ttlMs });
         if (version !== undefined) this.#seen.set(key, version);
         return { version };
       }
@@ -139,7 +140,7 @@ export class KeysApp implements Application {
     signal.addEventListener("abort", () =>
       this.#host.record({ event: "lock", call, step: "aborted", code: rejectionOf(signal.reason).code }),
     );
-    for (let leftMs = forMs; this.#look(call) && leftMs > 0; leftMs -= lookMs)
+    for (let leftMs = forMs; this.#look(call) && leftMs > 0 && !lock.closingSignal.aborted; leftMs -= lookMs)
       await this.#host.sleep(Math.min(leftMs, lookMs));
     this.#held.delete(call);
     await lock.release();

@@ -50,7 +50,7 @@ export interface Surroundings {
   readonly service?: string | undefined;
 }
 
-/** Whether another process competes for some work of this one. */
+/** Whether another peer runs the same election or shards as this one. */
 export type CompetitorTest = (peer: NativePeerState) => boolean;
 
 /** What {@link Exclusion} needs from its peer. */
@@ -110,7 +110,12 @@ export class Exclusion {
     return this.#replacement.signal;
   }
 
-  /** Says who competes for some work. Call {@link invalidate} when that changes. @returns a function that ends it */
+  /**
+   * Registers a test for whether another peer runs the same election or shards. Call {@link invalidate} when its result
+   * may have changed.
+   *
+   * @returns a function that removes the test
+   */
   watchCompetitors(competes: CompetitorTest): () => void {
     this.#competitorTests.add(competes);
     this.invalidate();

@@ -29,6 +29,14 @@ export interface DrainTasks {
   backlog?(): number;
 }
 
+/** Running work of the application that Hearsay has not called, such as the code under a lock. */
+export interface DrainHold {
+  /** The work's name in log messages. */
+  readonly name: string;
+  /** What ends the work in time, for the error of a drain that has timed out. */
+  readonly advice: string;
+}
+
 /** Wraps a hook, so that the same function can be added twice. */
 interface Entry {
   readonly hook: DrainHook;
@@ -39,7 +47,7 @@ type DrainState =
   | { readonly phase: "draining" | "finished"; readonly deadline: number; readonly signal: AbortSignal };
 
 /**
- * The hooks, tasks and backlogs that delay one peer's shutdown.
+ * The hooks, holds, tasks and backlogs that delay one peer's shutdown.
  *
  * The phase moves from `idle` to `draining`, and to `finished` when the drain stops waiting and closes the peer. A
  * `close` without a drain leaves it `idle`. Each hook runs at most once, and its error never interrupts the shutdown.
@@ -48,6 +56,7 @@ export class DrainHooks {
   readonly #schedule: Schedule;
   readonly #waiting = new Set<Entry>();
   readonly #running = new Set<Entry>();
+  readonly #holds = new Set<DrainHold>();
   readonly #counting = new Set<{ readonly count: () => number }>();
   readonly #sources = new Set<{ readonly source: DrainTasks }>();
   readonly #explanations = new Set<() => string | undefined>();
@@ -86,6 +95,17 @@ export class DrainHooks {
   /** Number of hooks that have not finished. */
   get unfinished(): number {
     return this.#waiting.size + this.#running.size;
+  }
+
+  /** The holds that have not ended. A drain treats them like running handlers. */
+  get holds(): ReadonlySet<DrainHold> {
+    return this.#holds;
+  }
+
+  /** @returns a function that ends the hold */
+  addHold(hold: DrainHold): () => void {
+    this.#holds.add(hold);
+    return () => void this.#holds.delete(hold);
   }
 
   /** The sum of all backlogs. */
@@ -128,10 +148,12 @@ export class DrainHooks {
     return () => void this.#counting.delete(entry);
   }
 
-  /** Returns a predicate that becomes true once all currently unfinished hooks have finished. */
+  /** Returns a predicate that becomes true once all currently unfinished hooks and holds have finished. */
   barrier(): () => boolean {
     const open = [...this.#waiting, ...this.#running];
-    return () => !open.some((entry) => this.#waiting.has(entry) || this.#running.has(entry));
+    const holds = new Set(this.#holds);
+    return () =>
+      holds.isDisjointFrom(this.#holds) && !open.some((entry) => this.#waiting.has(entry) || this.#running.has(entry));
   }
 
   /** @returns a function that removes the hook, unless it has been called */

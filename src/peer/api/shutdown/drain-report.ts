@@ -28,7 +28,8 @@ export function describeOpenWork({ server, caller, listeners, drainHooks, direct
     "backlog items": drainHooks.backlog + directBacklog,
   };
   const parts = Object.entries(counts).flatMap(([what, count]) => (count > 0 ? `${what} (${count})` : []));
-  const { tasks, explanations } = drainHooks;
+  const { holds, tasks, explanations } = drainHooks;
+  if (holds.size > 0) parts.push(describeTasks([...holds]));
   if (explanations.length > 0) parts.push(listOf(explanations));
   if (tasks.length > 0) parts.push(describeTasks(tasks));
   return parts.join(", ") || "acknowledgements from other peers";

@@ -5,6 +5,7 @@ import { type DataDirectory, processName } from "../data-directory.ts";
 import { HearsayError } from "../errors.ts";
 import { memberListEvents } from "../events/peer-events.ts";
 import type { CloseOptions } from "../outbound/call-options.ts";
+import { fetchMs } from "../outbound/stranded-messages.ts";
 import type { PeerServices } from "../peer-services.ts";
 import type { PeerRunner } from "../runner.ts";
 import { describeOpenWork, describeTasks } from "./drain-report.ts";
@@ -43,10 +44,10 @@ const strandedMessage =
  *
  * 1. It withdraws the responders and workers, waits until callers know that, and fetches the retained messages that
  *    were published so far. Messages that are still missing then cause no error and no `gap`.
- * 2. It waits for the calls that this peer handles, even if their callers are gone, and for its own calls and drain
- *    hooks that are open at this point.
- * 3. It unsubscribes the listeners, and waits for their calls, for the remaining calls and hooks, and for the backlogs.
- *    Direct messages are still admitted, unless their topic has no reader: see also `Listeners.admits`.
+ * 2. It waits for the calls that this peer handles, even if their callers are gone, and for its own calls, locks and
+ *    drain hooks that are open at this point.
+ * 3. It unsubscribes the listeners, and waits for their calls, for the remaining calls, locks and hooks, and for the
+ *    backlogs. Direct messages are still admitted, unless their topic has no reader: see also `Listeners.admits`.
  * 4. It refuses further direct messages, waits for the handlers of those that it has acknowledged, and closes.
  *
  * A close waits for running responders, runs the queued listener calls without awaiting their promises, flushes maps and
@@ -78,7 +79,7 @@ export class GracefulShutdown {
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
     const limitMs = this.#remainingMs;
     const { server, caller, listeners, unicast, schedule, drainHooks, unclaimed } = this.#services;
-    const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
+    const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished + drainHooks.holds.size;
     drainHooks.begin(limitMs!);
     server.withdraw("draining");
     this.#reportLater(reportIntervalMs);
@@ -113,7 +114,9 @@ export class GracefulShutdown {
         this.#services.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
       }
     }
-    const openWork = unfinished > 0 ? `. It was waiting for ${describeOpenWork(this.#services)}` : "";
+    const advice = new Set(drainHooks.holds.values().map((hold) => `. ${hold.advice}`));
+    const openWork =
+      unfinished > 0 ? `. It was waiting for ${describeOpenWork(this.#services)}${[...advice].join("")}` : "";
     drainHooks.finish();
     await peer.close({ timeoutMs: Math.max(this.#remainingMs!, stepTimeoutMs) });
     unfinished += unicast.lostAnswers;
@@ -156,6 +159,7 @@ export class GracefulShutdown {
         // No default timeout is needed here, because a map flush times out by itself.
         if (maps.isUsed) await maps.close((isDone) => this.#waitUntil(isDone, Number.POSITIVE_INFINITY));
         if (this.#unacked > 0) await this.#flushMessages();
+        if (this.#loneDirectory === undefined) await this.#awaitFetch();
         if (!schedule.isEnded) {
           const isHandedOver = this.#runner.call((core, now) => core.handOver(now));
           if (!isHandedOver()) await this.#waitUntil(isHandedOver, handoverMaxMs);
@@ -163,7 +167,8 @@ export class GracefulShutdown {
         if (this.#loneDirectory !== undefined) await this.#awaitBusySubscribers(this.#loneDirectory);
         // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
         if (schedule.queue.isBehind) await this.#finishListeners();
-        this.#services.sender.reportStranded();
+        // One directory has no partition, and the wait for its busy subscribers has reported what they may miss.
+        if (this.#loneDirectory === undefined && !schedule.isEnded) this.#services.sender.reportStranded();
       }
       if (!this.#services.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
     } finally {
@@ -291,6 +296,13 @@ export class GracefulShutdown {
       const maxMs = areInternal() ? stepTimeoutMs : Number.POSITIVE_INFINITY;
       await this.#waitUntil(() => state() !== before || this.#haveAllLeft, stepTimeoutMs, maxMs);
     }
+  }
+
+  /** Messages that were enqueued while no peer was in reach must not end with this one just as a neighbor connects. */
+  async #awaitFetch(): Promise<void> {
+    const { schedule, sender } = this.#services;
+    const isDone = (): boolean => schedule.isEnded || !sender.stranded.areBeingFetched;
+    if (!isDone()) await this.#waitUntil(isDone, 2 * fetchMs);
   }
 
   /**
