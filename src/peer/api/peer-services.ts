@@ -27,6 +27,7 @@ import { Unicast } from "./outbound/unicast.ts";
 import type { PeerRunner } from "./runner.ts";
 import { DeclaredPause } from "./scheduling/declared-pause.ts";
 import { DrainHooks } from "./scheduling/drain-hooks.ts";
+import { ListenerTasks } from "./scheduling/listener-tasks.ts";
 import { Schedule } from "./scheduling/schedule.ts";
 import { InternalCalls } from "./short-path/internal-calls.ts";
 import { EarlyEvictions } from "./subscribe/early-evictions.ts";
@@ -62,6 +63,7 @@ export class PeerServices {
   readonly pause: DeclaredPause = new DeclaredPause(this);
   readonly interceptors = new Interceptors();
   readonly drainHooks = new DrainHooks(this.schedule);
+  readonly listenerTasks = new ListenerTasks();
   readonly counts = new TopicCounts();
   readonly publications = new Publications(this.counts, this.schedule);
   /** Tracks this peer's direct messages, requests and replies. */
@@ -111,6 +113,8 @@ export class PeerServices {
       this.emit(event.type === "no-worker" ? this.queueHints.explain(event) : event);
     schedule.runner = runner;
     this.events.isolated = runner.isolated;
+    this.events.tasks = this.listenerTasks;
+    this.drainHooks.addTasks(this.listenerTasks);
     // New readers get their waiting messages in a microtask, so a held `leave` could overtake its peer's messages.
     this.events.beforeRelease = () => this.unclaimed.release();
     // A gap can occur while the peer starts, so only its delivery shows whether the application listens.

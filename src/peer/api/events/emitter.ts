@@ -9,6 +9,7 @@ import { Queue } from "../../../protocol/core/collections/queue.ts";
 import { closedError } from "../errors.ts";
 import { HandlerQueue, type QueuedCall, resumeMicrotasks } from "../scheduling/handler-queue.ts";
 import { HandlerSlices } from "../scheduling/handler-slices.ts";
+import type { ListenerTasks } from "../scheduling/listener-tasks.ts";
 import { abortable, onAbort } from "../scheduling/waiting.ts";
 import { type GapOptions, handlesOwnGaps } from "./gap-event.ts";
 
@@ -44,6 +45,8 @@ const heldMax = 10_000;
 export class Emitter<Events extends object> {
   /** Runs each listener: see `PeerRunner.isolated`. */
   isolated = (code: () => void): void => code();
+  /** Makes a drain wait for async listeners. */
+  tasks: Pick<ListenerTasks, "run"> = { run: (_name, listener) => listener() };
   /** Receives a copy of each event, even while this emitter is held. Used for logs and the admin endpoint. */
   mirror: Emitter<Events> | undefined;
   /** Called by {@link release} before it queues the held events, to queue what must precede them. */
@@ -78,7 +81,7 @@ export class Emitter<Events extends object> {
   on<Type extends keyof Events>(type: Type, listener: Listener<Events[Type]>, options?: ListenOptions): () => void {
     const signal = options?.signal;
     if (this.#isEnded || signal?.aborted) return () => {};
-    const registrations = this.#registrations.get(type) ?? new Set();
+    const registrations = this.#registrations.getOrInsertComputed(type, () => new Set());
     const off = () => {
       stopListening();
       registrations.delete(registration);
@@ -86,7 +89,7 @@ export class Emitter<Events extends object> {
     const isOfAdapter = (options as GapOptions | undefined)?.[handlesOwnGaps] === true;
     const registration: Registration = { listener, off, isOfAdapter };
     const stopListening = onAbort(signal, off);
-    this.#registrations.set(type, registrations.add(registration));
+    registrations.add(registration);
     return off;
   }
 
@@ -198,7 +201,8 @@ export class Emitter<Events extends object> {
     let result: unknown;
     try {
       this.isolated(() => {
-        result = (registration.listener as Listener<unknown>)(event);
+        const listener = registration.listener as Listener<unknown>;
+        result = this.tasks.run(`a listener of the event ${String(type)}`, () => listener(event));
       });
     } catch (error) {
       void Promise.reject(error);

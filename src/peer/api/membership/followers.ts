@@ -1,5 +1,6 @@
 /** The listeners of `Peer.follow`. After a membership change, all of them are rechecked in one pass. */
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import type { ListenerTasks } from "../scheduling/listener-tasks.ts";
 import type { Schedule } from "../scheduling/schedule.ts";
 import type { NativePeerState } from "./peer-filter.ts";
 
@@ -16,6 +17,7 @@ interface Follower {
  */
 export class Followers {
   readonly #schedule: Schedule;
+  readonly #tasks: ListenerTasks;
   readonly #all = new Set<Follower>();
   /**
    * The followers that the current pass has yet to visit. A new change does not restart the pass, because the last
@@ -25,7 +27,8 @@ export class Followers {
   #needsPass = false;
   readonly #workLater: () => void;
 
-  constructor(schedule: Schedule) {
+  constructor(schedule: Schedule, tasks: ListenerTasks) {
+    this.#tasks = tasks;
     this.#schedule = schedule;
     this.#workLater = schedule.once(() => this.#work(), schedule.slices.run.bind(schedule.slices));
   }
@@ -87,6 +90,6 @@ export class Followers {
     const owner = follower.findOwner();
     if (owner?.id === follower.owner) return;
     follower.owner = owner?.id;
-    this.#schedule.runner.isolated(() => follower.listener(owner));
+    this.#schedule.runner.isolated(() => this.#tasks.run("a listener of follow", () => follower.listener(owner)));
   }
 }

@@ -4,6 +4,7 @@ import type { Emitter } from "../events/emitter.ts";
 import type { DuplicateNameEvent } from "../events/membership-events.ts";
 import type { ApplicationEvent, PeerEventMap } from "../events/peer-events.ts";
 import type { DeclaredPause } from "../scheduling/declared-pause.ts";
+import type { ListenerTasks } from "../scheduling/listener-tasks.ts";
 import { Candidates } from "./candidates.ts";
 import { Elections, type ElectionsSources } from "./elections.ts";
 import { Exclusion, type Surroundings } from "./exclusion.ts";
@@ -15,6 +16,7 @@ import { OwnershipChanges } from "./ownership-changes.ts";
 export interface MembershipSources extends ElectionsSources {
   readonly events: Emitter<PeerEventMap>;
   readonly pause: DeclaredPause;
+  readonly listenerTasks: ListenerTasks;
   emit(event: ApplicationEvent): void;
   emitLoss(event: DuplicateNameEvent): void;
 }
@@ -44,7 +46,7 @@ export class Membership {
     const report = (event: DuplicateNameEvent): void => sources.emitLoss(event);
     this.#pause = sources.pause;
     this.candidates = candidates;
-    this.followers = new Followers(schedule);
+    this.followers = new Followers(schedule, sources.listenerTasks);
     const warn = (message: string): void => sources.warn(message);
     this.exclusion = new Exclusion({ peer, surroundings, schedule, table, candidates, warn });
     this.elections = new Elections(sources, table, candidates, this.exclusion);

@@ -54,11 +54,8 @@ const waiting = new WeakMap<AbortSignal, Set<() => void>>();
 export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
   if (signal?.aborted) callback();
   if (!signal || signal.aborted) return () => {};
-  const callbacks = waiting.get(signal) ?? new Set();
-  if (callbacks.size === 0) {
-    waiting.set(signal, callbacks);
-    signal.addEventListener("abort", fire, { once: true });
-  }
+  const callbacks = waiting.getOrInsertComputed(signal, () => new Set());
+  if (callbacks.size === 0) signal.addEventListener("abort", fire, { once: true });
   callbacks.add(callback);
   return () => {
     callbacks.delete(callback);
