@@ -49,6 +49,8 @@ export class HeldLock implements Lock {
   readonly #controller = new AbortController();
   readonly #closing = new AbortController();
   readonly #onEnd: () => Promise<void>;
+  /** Ends the drain's wait for the holder. */
+  #endHold: (() => void) | undefined;
   #renewedAt = 0;
   /** They end the timers and the open renewal. */
   #cancels: (() => void)[] = [];
@@ -78,13 +80,19 @@ export class HeldLock implements Lock {
     return this.#closing.signal;
   }
 
+  /** Makes a drain wait until the lock is released. */
+  holdDrain(): void {
+    const advice = "Release a lock when its closingSignal aborts, and before you await drain";
+    this.#endHold = this.#client.endpoint.group.hooks.holdDrain({ name: this.#title, advice });
+  }
+
   /** Asks the holder to finish, because its peer drains. The lock stays held. */
   beginClosing(): void {
-    this.#closing.abort(new HearsayError("closed", `the peer drains, and waits for ${this.title}`));
+    this.#closing.abort(new HearsayError("closed", `the peer drains, and waits for ${this.#title}`));
   }
 
   release(): Promise<void> {
-    return this.end(new HearsayError("closed", `${this.title} has been released`));
+    return this.end(new HearsayError("closed", `${this.#title} has been released`));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -93,6 +101,8 @@ export class HeldLock implements Lock {
 
   /** Aborts the signals with this reason, and then frees the lock. */
   end(reason: HearsayError): Promise<void> {
+    // A holder that loses its lock during a drain is still at work, and has been asked to release it.
+    if (reason.code !== "expired" || !this.#closing.signal.aborted) this.#endHold?.();
     if (this.#ending !== undefined) return this.#ending;
     for (const cancel of this.#cancels) cancel();
     // The command leaves in a microtask, so the signals' listeners run first.
@@ -102,8 +112,7 @@ export class HeldLock implements Lock {
     return this.#ending;
   }
 
-  /** The lock's name in messages. */
-  get title(): string {
+  get #title(): string {
     return `the lock ${JSON.stringify(this.name)} of ${titleOf(this.#client.queue.name)}`;
   }
 
@@ -132,13 +141,13 @@ export class HeldLock implements Lock {
     const sentAt = this.#schedule.now;
     const onResult = ({ value: isHeld }: { readonly value?: unknown }): void => {
       if (isHeld) this.#renewed(sentAt);
-      else void this.end(new HearsayError("expired", `${this.title} is lost: the store no longer has it`));
+      else void this.end(new HearsayError("expired", `${this.#title} is lost: the store no longer has it`));
     };
     this.#cancels.push(this.#client.endpoint.client.lanes.read.push("renewLock", { name, token }, [], { onResult }));
   }
 
   #lapse(): void {
     const cause = `this process was blocked, or ${this.#client.endpoint.client.explain()}`;
-    void this.end(new HearsayError("expired", `${this.title} could not be renewed in time: ${cause}`));
+    void this.end(new HearsayError("expired", `${this.#title} could not be renewed in time: ${cause}`));
   }
 }

@@ -27,8 +27,6 @@ const ttlMinMs = 1_000;
 const requestMaxMs = 30_000;
 const requestMinMs = 1_000;
 
-const drainAdvice = "Release a lock when its closingSignal aborts, and before you await drain";
-
 /** One call of `lock`, until it has the lock. */
 interface Attempt extends Claim {
   readonly signal: AbortSignal | undefined;
@@ -179,13 +177,12 @@ export class Locks implements LockUser {
     const held = { name, claim, ttlMs };
     const lock: HeldLock = new HeldLock(this.#client, held, token, sentAt, () => {
       this.#held.delete(lock);
-      endHold?.();
       const withdrawal = this.#withdraw(held);
       // The drain could end before the leader has woken this process's next caller, but it waits for a request.
       if (isDraining()) for (const user of lockUsers) user.wake();
       return withdrawal;
     });
-    const endHold = this.#holdsDrain ? group.hooks.holdDrain({ name: lock.title, advice: drainAdvice }) : undefined;
+    if (this.#holdsDrain) lock.holdDrain();
     this.#held.add(lock);
     // A signal that has already aborted calls no listener, so the caller first gets a turn to add its own.
     if (isDraining()) group.schedule.after(0, () => lock.beginClosing());

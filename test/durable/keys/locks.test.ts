@@ -231,3 +231,21 @@ test("without a majority, a release neither delays nor fails a drain", async () 
   await until(peers[0]!.drain({ timeoutMs: 1_500 }));
   expect(network.now - startedAt).toBeLessThan(1_000);
 });
+
+test.each([
+  ["waits for a holder that loses its lock meanwhile", 0, true],
+  ["does not wait for a lock that was lost before", 10_000, false],
+])("a drain %s", async (_what, beforeMs, isAwaited) => {
+  const { network, start, open, until } = await deployment(threeMachines);
+  const holder = start(undefined);
+  const lock = await until((await open(holder)).lock("report"));
+  network.partition([holder]);
+  await network.advance(beforeMs);
+  let isReleased = false;
+  void sleep(holder, 15_000).then(() => {
+    isReleased = true;
+    return lock.release();
+  });
+  await until(holder.drain());
+  expect([lock.signal.reason.code, isReleased]).toEqual(["expired", isAwaited]);
+});
