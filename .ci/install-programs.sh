@@ -44,6 +44,6 @@ has nginx || unpack nginx usr/sbin/nginx
 
 # Bun and Deno are within the first two packages. The others check or install our package.
 npm install --silent --ignore-scripts --prefix "$HEARSAY_RUNTIMES" \
-  @oven/bun-linux-x64-baseline@1.4.5 @deno/linux-x64-glibc@2.9.10 \
+  @oven/bun-linux-x64-baseline@1.4.5 @deno/linux-x64-glibc@2.9.11 \
   jest@30.5.2 publint@0.3.25 @arethetypeswrong/cli@0.18.6 typescript@5.6.3 webpack@5.114.6 \
-  npm12@npm:npm@12.2.3 pnpm@12.31.0 yarn@1.22.22 @yarnpkg/cli-dist@4.19.0
+  npm12@npm:npm@12.2.3 pnpm@12.32.0 yarn@1.22.22 @yarnpkg/cli-dist@4.19.0

@@ -14,14 +14,14 @@ import { installPacked } from "../support/pack.ts";
 
 /** An SDK that prints each span. */
 const tracing = `
-  import { NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
+  import { providerFor, register } from "${new URL("../integrations/otel/sdk.ts", import.meta.url)}";
   const exporter = {
     export(spans, done) {
       for (const span of spans) console.log("span", span.spanContext().traceId, span.name);
       done({ code: 0 });
     },
   };
-  new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();`;
+  register(providerFor(exporter));`;
 const secret = randomBytes(32).toString("hex");
 const token = randomBytes(16).toString("hex");
 let cwd: string;

@@ -1,8 +1,8 @@
 // A traced service. It sends each span to its parent process.
 import { propagation, trace } from "@opentelemetry/api";
-import { NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import { createPeer } from "hearsay";
 import { tracePeer } from "hearsay/otel";
+import { providerFor, register } from "./sdk.ts";
 
 const exporter = {
   export(spans, done) {
@@ -23,7 +23,7 @@ const exporter = {
   },
   shutdown: async () => {},
 };
-new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
+register(providerFor(exporter));
 
 const peer = await createPeer(JSON.parse(process.argv[2]));
 const tracing = tracePeer(peer);

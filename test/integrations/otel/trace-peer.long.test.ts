@@ -3,7 +3,7 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { context, propagation, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
-import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
+import { InMemorySpanExporter } from "@opentelemetry/sdk-trace";
 import * as names from "@opentelemetry/semantic-conventions/incubating";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { openQueue } from "../../../src/durable/queue/index.ts";
@@ -14,14 +14,15 @@ import { createSecret } from "../../../src/peer/net/security/secret.ts";
 import { linkedPeers, startTestPeer } from "../../support/api/loopback.ts";
 import { atEnd, killedAtEnd } from "../../support/cleanup.ts";
 import { until } from "../../support/patience.ts";
+import { providerFor, register } from "./sdk.ts";
 
 const exporter = new InMemorySpanExporter();
-const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+const provider = providerFor(exporter);
 const tracer = provider.getTracer("test");
 const own = (name: string) => exporter.getFinishedSpans().find((span) => span.name === name)!;
 
 beforeAll(() => {
-  provider.register();
+  register(provider);
   atEnd(() => {
     for (const api of [trace, context, propagation]) api.disable();
   });
