@@ -12,6 +12,7 @@ const librariesByEntry = {
   "./bullmq": ["bullmq"],
   "./bullmq/register": ["bullmq"],
   "./bullmq/test": ["bullmq"],
+  "./cacheable": ["cacheable"],
   "./graphql": ["graphql-subscriptions"],
   "./moleculer": ["moleculer"],
   "./mqemitter": ["mqemitter"],

@@ -2,6 +2,7 @@
 import type { BusDriver, BusOptions, CreateBusDriverResult } from "bentocache/types";
 import type { Peer } from "../../index.ts";
 import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.ts";
+import { GapRecovery } from "./bentocache/gap-recovery.ts";
 import { whileHolding } from "./drain.ts";
 import { Messenger } from "./messenger.ts";
 
@@ -22,12 +23,8 @@ export function hearsayBusDriver({ peer, ...options }: { readonly peer: Peer } &
 export class HearsayTransport implements BusDriver {
   readonly #peer: Peer;
   readonly #messenger: Messenger;
-  readonly #isForCache: boolean;
-  /**
-   * Candidates for the store's key prefix, which bentocache does not tell a bus. After lost messages, clearing that
-   * prefix clears all namespaces.
-   */
-  readonly #prefixes = new Set<string>();
+  /** Set for the bus of a cache. */
+  readonly #recovery: GapRecovery | undefined;
   readonly #channels = new Map<string, AbortController>();
   #id: string | undefined;
 
@@ -35,7 +32,7 @@ export class HearsayTransport implements BusDriver {
   constructor(peer: Peer, isForCache = false) {
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
-    this.#isForCache = isForCache;
+    this.#recovery = isForCache ? new GapRecovery(peer, this.#messenger) : undefined;
   }
 
   /** Sets the id by which this bus recognizes and skips its own messages. */
@@ -51,32 +48,27 @@ export class HearsayTransport implements BusDriver {
 
   /** Resolves when another peer has the message, or after 100 ms in the queue. */
   readonly publish: BusDriver["publish"] = async (channel, payload) => {
-    this.#note(payload as object);
+    this.#recovery?.note(payload as object);
     await this.#messenger.publish(prefix + channel, JSON.stringify({ busId: this.#id, payload }));
   };
 
   /** Calls back with each message that another bus publishes on the channel. */
   readonly subscribe: BusDriver["subscribe"] = async (channel, callback) => {
-    if (!this.#channels.has(channel)) this.#channels.set(channel, new AbortController());
-    const { signal } = this.#channels.get(channel)!;
+    const { signal } = this.#channels.getOrInsertComputed(channel, () => new AbortController());
+    const isForCache = this.#recovery !== undefined;
     const read = (json: Buffer) => {
       const { busId, payload } = JSON.parse(json.toString()) as { readonly busId?: string; readonly payload?: never };
       if (busId === undefined || payload === undefined) throw new TypeError("not a message of a bus");
-      this.#note(payload);
+      this.#recovery?.note(payload);
       if (busId === this.#id) return undefined;
       const call = () => callback(payload);
       // The cache's own callback only deletes entries in memory, so a drain need not wait for it.
-      return this.#isForCache ? call : () => whileHolding(this.#peer, `a bus handler of ${channel}`, call);
+      return isForCache ? call : () => whileHolding(this.#peer, `a bus handler of ${channel}`, call);
     };
-    const gaps = { [handlesOwnGaps]: this.#isForCache };
+    const gaps = { [handlesOwnGaps]: isForCache };
     signal.addEventListener("abort", this.#messenger.listen(prefix + channel, read, gaps));
-    // Lost messages may have invalidated any key, so clear the whole cache.
-    const clear = () => {
-      for (const namespace of this.#prefixes.size > 0 ? this.#prefixes : ["bentocache"]) {
-        void callback({ type: "clear", keys: [], namespace } as never);
-      }
-    };
-    if (this.#isForCache) this.#peer.on("gap", clear, { signal, ...gaps });
+    const clear = (namespace: string) => void callback({ type: "clear", keys: [], namespace } as never);
+    this.#recovery?.watch(channel, clear, signal);
   };
 
   /** Ends all subscriptions to the channel. */
@@ -91,12 +83,5 @@ export class HearsayTransport implements BusDriver {
     this.#channels.clear();
     await this.#messenger.close();
     for (const channel of channels) channel.abort();
-  }
-
-  /** Collects candidates for the store's prefix from a message's namespace, which always begins with that prefix. */
-  #note(payload: { readonly namespace?: string }): void {
-    const words = (this.#isForCache && payload.namespace?.split(":")) || [];
-    if (this.#prefixes.has(words[0]!)) return;
-    for (const last of words.keys()) this.#prefixes.add(words.slice(0, last + 1).join(":"));
   }
 }

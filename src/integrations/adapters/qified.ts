@@ -1,4 +1,4 @@
-/** Adapter for `qified`, which `cacheable` uses: caches in several processes stay the same, without Redis. */
+/** Adapter for `qified`, which also carries the messages of `cacheable`. */
 
 import { inspect } from "node:util";
 import type { Message, MessageProvider, TopicHandler } from "qified";
@@ -8,7 +8,8 @@ import { checkNames } from "../../peer/api/options/option-names.ts";
 import { handlesOwnGaps } from "../../peer/api/subscribe/claim-options.ts";
 import { whileHolding } from "./drain.ts";
 import { Messenger } from "./messenger.ts";
-import { CacheWrites } from "./qified/cache-writes.ts";
+import { CacheWrites, isDeletionTopic } from "./qified/cache-writes.ts";
+import { clearsCache, type GapRecovery } from "./qified/gap-recovery.ts";
 
 /** Options of {@link HearsayMessageProvider}. */
 export interface HearsayMessageProviderOptions {
@@ -18,7 +19,10 @@ export interface HearsayMessageProviderOptions {
   readonly prefix?: string;
 }
 
-/** Carries qified's messages over a peer. The peer stays open when the provider disconnects. */
+/**
+ * Carries qified's messages over a peer. The peer stays open when the provider disconnects. For Cacheable, use
+ * `createCacheable` of `hearsay/cacheable`, which also recovers from lost messages.
+ */
 export class HearsayMessageProvider implements MessageProvider {
   /** The option `id`, which messages carry as `providerId`. */
   id: string;
@@ -28,8 +32,10 @@ export class HearsayMessageProvider implements MessageProvider {
   readonly #messenger: Messenger;
   readonly #prefix: string;
   readonly #writes = new CacheWrites();
+  readonly #clearCache: GapRecovery[typeof clearsCache];
   /** Ends the listener of each topic. */
   readonly #stops = new Map<string, AbortController>();
+  #hasWarnedOfGap = false;
 
   constructor(peer: Peer, options: HearsayMessageProviderOptions = {}) {
     checkNames(options, { id: true, prefix: true });
@@ -37,6 +43,7 @@ export class HearsayMessageProvider implements MessageProvider {
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
     this.#prefix = prefix;
+    this.#clearCache = (options as GapRecovery)[clearsCache];
     this.id = id;
   }
 
@@ -58,11 +65,7 @@ export class HearsayMessageProvider implements MessageProvider {
     };
     const gaps = { [handlesOwnGaps]: true };
     signal.addEventListener("abort", this.#messenger.listen(this.#prefix + topic, read, gaps));
-    // The lost messages may have changed any key.
-    const forget = () => {
-      for (const key of this.#writes.keysDeletedBy(topic)) void this.#tell(topic, { id: `gap:${key}`, data: { key } });
-    };
-    this.#peer.on("gap", forget, { signal, ...gaps });
+    if (isDeletionTopic(topic)) this.#peer.on("gap", () => this.#forget(topic), { signal, ...gaps });
   }
 
   /** Removes one subscriber, or all subscribers of the topic if `id` is missing. */
@@ -79,6 +82,24 @@ export class HearsayMessageProvider implements MessageProvider {
     await this.#messenger.delivered();
     for (const topic of this.#stops.keys()) void this.unsubscribe(topic);
     await this.#messenger.close();
+  }
+
+  /** Evicts what it can from the cache that reads this topic, because the lost messages may have changed any key. */
+  #forget(topic: string): void {
+    if (this.#clearCache !== undefined) {
+      const warn = (error: unknown) =>
+        process.emitWarning(`a cache could not be cleared after a gap: ${error}`, "HearsayWarning");
+      return void this.#clearCache().catch(warn);
+    }
+    for (const key of this.#writes.keysDeletedBy(topic)) void this.#tell(topic, { id: `gap:${key}`, data: { key } });
+    if (this.#hasWarnedOfGap) return;
+    this.#hasWarnedOfGap = true;
+    process.emitWarning(
+      "messages were lost, so a Cacheable may keep stale values, such as those that it has read from a secondary " +
+        "store. Create it with createCacheable(peer, options) of hearsay/cacheable, which clears it after a gap",
+      "HearsayWarning",
+      "HEARSAY_STALE_CACHE",
+    );
   }
 
   /** Errors of subscribers become warnings and never end the process, as with qified's other providers. */

@@ -89,3 +89,30 @@ test.each(["bentocache", "shop:eu"])("after a gap, a cache with the prefix %s fo
   expect(await read()).toEqual([undefined, undefined, undefined]);
   await network.until(Promise.all([one!.disconnectAll(), other!.disconnectAll()]));
 });
+
+test.each(["bentocache", "shop:eu"])(
+  "after a gap, a cache with the prefix %s forgets what it has only read, even beside another application",
+  async (prefix) => {
+    const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
+    const [near, far] = network.peers as [Peer, Peer];
+    const database = memoryDriver();
+    let shared: ReturnType<typeof database.factory> | undefined;
+    const secondLayer = { options: {}, factory: (config: never) => (shared ??= database.factory(config)) } as never;
+    const cacheOf = (store: ReturnType<typeof bentostore>, prefix: string) =>
+      new BentoCache({ default: "users", prefix, stores: { users: store } });
+    const withBus = (peer: Peer) => bentostore().useL1Layer(memoryDriver()).useBus(hearsayBusDriver({ peer }));
+    await cacheOf(bentostore().useL2Layer(secondLayer), prefix).set({ key: "key", value: "old" });
+    const [writer, reader] = [near, far].map((peer) => cacheOf(withBus(peer).useL2Layer(secondLayer), prefix));
+    await reader!.get({ key: "key" });
+    await network.until(cacheOf(withBus(near), "shop:us").delete({ key: "key" }));
+    await network.advance(1_000);
+    network.partition([far]);
+    await network.until(writer!.set({ key: "key", value: "new" }));
+    await network.advance(660_000);
+    expect(await reader!.get({ key: "key" })).toBe("old");
+    network.heal();
+    await network.until(far.once("gap"), { limitMs: 300_000 });
+    await network.advance(1_000);
+    expect(await reader!.get({ key: "key" })).toBe("new");
+  },
+);

@@ -6,6 +6,11 @@ const keysMax = 100_000;
 /** The topics of `cacheable`. The capture group is the cache's namespace. */
 const cacheTopic = /^(.*)cache:(?:set|delete)$/s;
 
+/** Whether a cache reads its deletions from this topic. */
+export function isDeletionTopic(topic: string): boolean {
+  return topic.endsWith("cache:delete");
+}
+
 /** Orders writes by their time, and then by their writer, so that all caches keep the same value. */
 export class CacheWrites {
   /** The last write of each key, indexed by `[namespace, key]` as JSON. */
@@ -34,7 +39,6 @@ export class CacheWrites {
 
   /** The known keys of the cache that reads its deletions from this topic. */
   *keysDeletedBy(topic: string): Iterable<string> {
-    if (!topic.endsWith("cache:delete")) return;
     for (const name of [...this.#last.keys()]) {
       const [namespace, key] = JSON.parse(name) as [string, string];
       if (topic === `${namespace}cache:delete`) yield key;
