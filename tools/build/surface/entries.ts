@@ -42,5 +42,5 @@ export function isPublic(member: Declared): boolean {
 
 /** Whether this package has declared a symbol. */
 export function isOurs(symbol: Declared | undefined): boolean {
-  return symbol?.declarations.some(({ path }) => !path.endsWith(".d.ts")) === true;
+  return symbol?.declarations.some(({ path }) => !/\.d\.[cm]?ts$/.test(path)) === true;
 }
