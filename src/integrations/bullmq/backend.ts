@@ -88,14 +88,12 @@ class BackendBase extends EventEmitter {
    * A backend for another queue of a flow. It opens that queue only at its first call, so a refused flow opens none.
    */
   forQueue(name: string, prefix: string = this.#prefix): IQueueBackend {
-    const key = `${prefix}:${name}`;
-    if (!this.#siblings.has(key)) {
+    return this.#siblings.getOrInsertComputed(`${prefix}:${name}`, () => {
       // The sibling closes with this backend, which then releases the lease for both.
       const lease = { ...this.#connection.lease, release: async () => {} };
       const connection = { db: this.#connection.db };
-      this.#siblings.set(key, assemble(lease, name, { prefix, connection }, undefined).backend);
-    }
-    return this.#siblings.get(key)!;
+      return assemble(lease, name, { prefix, connection }, undefined).backend;
+    });
   }
 
   toKey(type: string): string {
@@ -156,11 +154,10 @@ function assemble(
   work: Work | undefined,
 ): { backend: IQueueBackend & EventEmitter; connection: Connection } {
   const { prefix = defaultPrefix } = options;
-  const { db } = redisAddressOf(options.connection);
   const connection = new Connection(
     lease,
     qualifiedNameOf(name, options),
-    db,
+    redisAddressOf(options.connection),
     work === undefined ? failFastOf(options) : "never",
   );
   const base = new BackendBase(connection, prefix, name, work !== undefined);

@@ -11,6 +11,8 @@ import { connectionClosedError } from "./errors.ts";
 import type { PeerLease } from "./lease.ts";
 import { type FailFast, needs, Outage } from "./outage.ts";
 import type { OpenQueue, Queues } from "./queues.ts";
+import type { RedisAddress } from "./redis-address.ts";
+import { claimServer } from "./servers.ts";
 
 /** How a call waits for the queue of its database. */
 interface Search extends CommandOptions {
@@ -59,6 +61,7 @@ export class Connection {
   /** Set while a drain lets the worker take awaited jobs: see `AwaitedWork`. */
   isResumed = false;
   readonly #background = new AbortController();
+  readonly #address: RedisAddress;
   readonly #failFast: FailFast;
   readonly #reads = new Outage(needs.read);
   readonly #changes = new Outage(needs.change);
@@ -85,11 +88,12 @@ export class Connection {
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(lease: PeerLease, name: string, db: number, failFast: FailFast) {
+  constructor(lease: PeerLease, name: string, address: RedisAddress, failFast: FailFast) {
     this.#failFast = failFast;
     this.lease = lease;
     this.plainName = name;
-    this.db = db;
+    this.db = address.db;
+    this.#address = address;
     if (lease.queues !== undefined) this.#attach(lease.queues);
   }
 
@@ -119,7 +123,7 @@ export class Connection {
 
   /** Opens the queue with the plain name, once. After an error, such as a locked file, the next call tries again. */
   ready(): Promise<OpenQueue> {
-    this.#opening ??= (this.#queues?.open(this.plainName) ?? this.#startAndOpen()).then(
+    this.#opening ??= (this.#queues === undefined ? this.#startAndOpen() : this.#openPlain(this.#queues)).then(
       (open) => {
         this.#plain = open;
         this.onClose(this.#queues!.peer.onDrain(() => this.#background.abort()));
@@ -279,7 +283,13 @@ export class Connection {
     });
     if (this.#isEnded) throw connectionClosedError();
     this.#attach(queues);
-    return queues.open(this.plainName);
+    return this.#openPlain(queues);
+  }
+
+  /** Begins to open the queue in the same turn if it can, so that a drain that follows at once waits for the calls. */
+  #openPlain(queues: Queues): Promise<OpenQueue> {
+    const open = (): Promise<OpenQueue> => queues.open(this.plainName);
+    return claimServer(queues.hooks, this.plainName, this.#address)?.then(open) ?? open();
   }
 
   #attach(queues: Queues): void {

@@ -1,5 +1,7 @@
 /** Reads from BullMQ's option `connection` where a queue would be on Redis. Hearsay connects to none of it. */
 
+import { isLoopback } from "../../protocol/core/model/address.ts";
+
 /** Where a connection points. */
 export interface RedisAddress {
   /** The number of the database. */
@@ -10,7 +12,9 @@ export interface RedisAddress {
 
 type Fields = Record<string, unknown>;
 
-const loopbackNames: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "::1"]);
+/** Further names that lead to loopback: those of RFC 6761 and of Linux's hosts files, and the wildcard addresses. */
+const loopbackAlias =
+  /^(?:.+\.localhost|localhost[46]?(?:\.localdomain[46]?)?|ip6-(?:localhost|loopback)|0\.0\.0\.0|::)$/;
 const defaultPort = 6379;
 
 /** Whether a connection is a client of ioredis or node-redis, instead of its options. */
@@ -51,5 +55,5 @@ function serverOf({ host, port, path }: Fields): string | undefined {
   const name = String(host || "localhost")
     .toLowerCase()
     .replace(/^\[|[\].]$/g, "");
-  return `${loopbackNames.has(name) ? "localhost" : name}:${Number(port) || defaultPort}`;
+  return `${isLoopback(name) || loopbackAlias.test(name) ? "localhost" : name}:${Number(port) || defaultPort}`;
 }
