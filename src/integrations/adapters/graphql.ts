@@ -130,8 +130,7 @@ export class HearsayPubSub extends PubSubEngine {
     // Thousands of clients may share a trigger, and each event is parsed once for all. With history, each client needs
     // its own listener, because each starts at a different place.
     const key = JSON.stringify([isPattern, trigger, history === "none" ? 0 : id]);
-    const source = this.#sources.get(key) ?? this.#begin(key, this.#prefix + trigger, isPattern);
-    this.#sources.set(key, source);
+    const source = this.#sources.getOrInsertComputed(key, () => this.#begin(key, this.#prefix + trigger, isPattern));
     this.#sourcesById.set(id, source);
     source.subscribers.set(id, subscriber);
     return id;

@@ -136,8 +136,7 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   }
 
   #track(key: string, hold: RunHold, leaseMs: number): void {
-    const holds = this.#running.get(key) ?? new Set();
-    this.#running.set(key, holds.add(hold));
+    const holds = this.#running.getOrInsertComputed(key, () => new Set()).add(hold);
     const expire = (): unknown => this.#reportsCompletion || hold.release();
     const lease = hold.isFollowed ? undefined : setTimeout(expire, leaseMs).unref();
     void hold.released.then(() => {
@@ -212,8 +211,8 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   }
 
   #remember(key: string, runner: string): string {
-    if (!this.#runners.has(key)) this.#runners.set(key, runner);
+    const first = this.#runners.getOrInsert(key, runner);
     if (this.#runners.size > runsMax) this.#runners.delete(this.#runners.keys().next().value!);
-    return this.#runners.get(key)!;
+    return first;
   }
 }

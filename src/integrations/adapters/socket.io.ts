@@ -61,8 +61,7 @@ export function createAdapter(peer: Peer, options: HearsayAdapterOptions = {}): 
   return function adapterOf(namespace) {
     const { server } = namespace as { readonly server: ServerOfNamespace };
     const awayMaxMs = server.opts.connectionStateRecovery?.maxDisconnectionDuration;
-    const its = servers.get(server) ?? new Servers(peer, key, awayMaxMs, retain);
-    servers.set(server, its);
+    const its = servers.getOrInsertComputed(server, () => new Servers(peer, key, awayMaxMs, retain));
     return new NamespaceAdapter(namespace, its, requestsTimeout);
   };
 }

@@ -37,9 +37,8 @@ export class DatabaseSearch {
 
   /** @param plain - the queue with the plain name */
   static of(plain: Endpoint, db: number): DatabaseSearch {
-    const byDb = searches.get(plain) ?? new Map<number, DatabaseSearch>();
-    if (!byDb.has(db)) searches.set(plain, byDb.set(db, new DatabaseSearch(plain, db)));
-    return byDb.get(db)!;
+    const byDb = searches.getOrInsertComputed(plain, () => new Map());
+    return byDb.getOrInsertComputed(db, () => new DatabaseSearch(plain, db));
   }
 
   private constructor(plain: Endpoint, db: number) {

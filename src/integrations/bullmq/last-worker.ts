@@ -14,7 +14,7 @@ export function countWorker(connection: Connection): () => Promise<void> {
   let peer: Peer | undefined;
   connection.onStart((queues) => {
     peer = queues.peer;
-    openWorkers.set(peer, (openWorkers.get(peer) ?? new Set()).add(connection));
+    openWorkers.getOrInsertComputed(peer, () => new Set()).add(connection);
     DirectoryStorage.of(peer)?.withdrawOffers();
   });
   return async () => {

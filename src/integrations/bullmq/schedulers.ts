@@ -286,8 +286,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
   ): (...args: Args) => Promise<Value> {
     return (...args) => {
       const name = String(args[0]);
-      const order = orders.get(name) ?? new CallOrder(connection);
-      orders.set(name, order);
+      const order = orders.getOrInsertComputed(name, () => new CallOrder(connection));
       return order
         .of(
           "alone",

@@ -49,8 +49,7 @@ export class Hub {
 
   /** Adds a server to the hub of its peer. @throws HearsayError `closed` */
   static join(peer: Peer, member: HubMember): Hub {
-    const hub = hubs.get(peer) ?? new Hub(peer);
-    hubs.set(peer, hub);
+    const hub = hubs.getOrInsertComputed(peer, () => new Hub(peer));
     hub.#members.add(member);
     return hub;
   }

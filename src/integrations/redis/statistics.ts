@@ -22,7 +22,6 @@ export class Statistics {
 
   /** Returns the mutable totals of a known command. */
   of(name: string): CommandTotals {
-    if (!this.commands.has(name)) this.commands.set(name, { calls: 0, ms: 0, rejected: 0, failed: 0 });
-    return this.commands.get(name)!;
+    return this.commands.getOrInsertComputed(name, () => ({ calls: 0, ms: 0, rejected: 0, failed: 0 }));
   }
 }

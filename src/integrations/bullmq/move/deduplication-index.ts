@@ -41,10 +41,9 @@ export class DeduplicationIndex {
         for (const { id, timestamp, opts } of jobs) {
           if (!opts.deduplication) continue;
           const key = String(opts.deduplication.id);
-          const group = groups.get(key) ?? { jobs: [], longestTtl: 0 };
+          const group = groups.getOrInsertComputed(key, () => ({ jobs: [], longestTtl: 0 }));
           group.jobs.push({ id, timestamp });
           group.longestTtl = Math.max(group.longestTtl, opts.deduplication.ttl ?? 0);
-          groups.set(key, group);
         }
     for (const { jobs } of groups.values()) jobs.sort((one, other) => one.timestamp - other.timestamp);
     return groups;
