@@ -40,6 +40,13 @@ test("a seed keeps working when its log callbacks throw or reject", async () => 
   expect(warnings.sort()).toEqual(["the callback onEvent failed: ENOSPC", "the callback onLine failed: ENOSPC"]);
 });
 
+test("the error names a runtime that lacks features of the language", () => {
+  expect(() => checkRuntime("language", { bun: "1.3.14" })).toThrow(/^Hearsay .* on Bun 1.3.14.*upgrade to Bun 1.4.4/);
+  expect(() => checkRuntime("language", { deno: "2.6.8" })).toThrow(/on Deno 2.6.8.*upgrade to Deno 2.8.0/);
+  for (const versions of [{ bun: "1.4.0" }, { deno: "2.7.1" }])
+    expect(() => checkRuntime("language", versions)).not.toThrow();
+});
+
 test("the error names a runtime that is too old for encryption", () => {
   expect(() => checkRuntime("secret", { bun: "1.4.3" })).toThrow(/on Bun 1.4.3.*upgrade to Bun 1.4.4/);
   expect(() => checkRuntime("secret", { deno: "2.7.14" })).toThrow(/on Deno 2.7.14.*upgrade to Deno 2.8.0/);

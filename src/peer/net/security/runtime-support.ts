@@ -1,23 +1,35 @@
-/** Older versions of Bun and Deno can't complete Hearsay's TLS handshake. A peer would start there, and stay alone. */
+/**
+ * Refuses versions of Bun and Deno on which Hearsay would fail without a hint. The oldest ones lack `Temporal` or
+ * `Map.prototype.getOrInsert`. Somewhat newer ones can't complete the TLS handshake, so a peer would stay alone.
+ */
 
 import { HearsayError } from "../../api/errors.ts";
 import { runtimeVersions } from "../../api/js-runtime.ts";
 
-/** The first versions on which two peers connect with each option. Those for `secret` are the oldest supported ones. */
+/** The first versions that meet each need. Those for `secret` are the oldest supported ones. */
 const runtimes = [
-  { name: "Bun", key: "bun", secret: "1.4.4", tls: "1.4.0" },
-  { name: "Deno", key: "deno", secret: "2.8.0", tls: "2.7.14" },
+  { name: "Bun", key: "bun", language: "1.4.0", tls: "1.4.0", secret: "1.4.4" },
+  { name: "Deno", key: "deno", language: "2.7.0", tls: "2.7.14", secret: "2.8.0" },
 ] as const;
 
-/** @throws HearsayError `bad-option` if the option can't work on this runtime */
-export function checkRuntime(option: "secret" | "tls", versions: typeof runtimeVersions = runtimeVersions): void {
+const needs = {
+  language: { subject: "Hearsay", reason: "which lacks features of JavaScript that it uses" },
+  tls: { subject: "the option tls", reason: "whose TLS support is incomplete" },
+  secret: { subject: "a secret", reason: "whose TLS support is incomplete" },
+} as const;
+
+/** @throws HearsayError `bad-option` if this runtime does not meet the need */
+export function checkRuntime(need: keyof typeof needs, versions: typeof runtimeVersions = runtimeVersions): void {
   for (const runtime of runtimes) {
     const version = versions[runtime.key];
-    if (version === undefined || version.localeCompare(runtime[option], "en", { numeric: true }) >= 0) continue;
-    const what = option === "secret" ? "a secret" : "the option tls";
+    if (version === undefined || version.localeCompare(runtime[need], "en", { numeric: true }) >= 0) continue;
+    const { subject, reason } = needs[need];
     throw new HearsayError(
       "bad-option",
-      `${what} does not work on ${runtime.name} ${version}, whose TLS support is incomplete: upgrade to ${runtime.name} ${runtime.secret} or newer`,
+      `${subject} does not work on ${runtime.name} ${version}, ${reason}: upgrade to ${runtime.name} ${runtime.secret} or newer`,
     );
   }
 }
+
+// Any call may need those features, so the import itself is refused.
+checkRuntime("language");
