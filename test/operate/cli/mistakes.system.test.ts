@@ -16,7 +16,7 @@ describe("a seed list", () => {
     ["seed --port 0", {}],
     ["peer", {}],
     ["peer 0 --dialect classic", {}],
-    ["up --config config.txt", {}],
+    ["up --config config.txt --overlay links.dot", {}],
     ["peers", {}],
     ["publish news tea", {}],
     ["queue list", {}],

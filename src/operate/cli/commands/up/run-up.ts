@@ -69,7 +69,7 @@ interface Summary extends Counts {
 
 /** Runs a network. Resolves with the exit code, which is 0 if every expected message was delivered. */
 export async function runUp(options: UpCommandOptions): Promise<number> {
-  const { seeds = defaultSeeds, peers, basePort } = options;
+  const { seeds = defaultSeeds, peers, basePort, config } = options;
   if (basePort !== undefined && basePort + seeds + peers - 1 > 65_535) {
     const last = basePort + seeds + peers - 1;
     throw usageFailure(
@@ -81,12 +81,14 @@ export async function runUp(options: UpCommandOptions): Promise<number> {
   }
   const place =
     options.http === false ? undefined : await endpointSettings({ ...options, http: options.http ?? { port: 0 } });
+  const usesConfig = config !== undefined && options.seeds === undefined && basePort === undefined;
+  const listed: SeedPorts = usesConfig ? await seedPortsOf(config) : {};
   const redisAccess = await redisAccessOf(options);
   const writeOverlay = options.overlay === undefined ? undefined : overlayWriter(options.overlay);
   const { output, shutdown } = takeTerminal(options);
   const reporter = reporterFor(options, output, shutdown);
   try {
-    return await runNetwork({ ...options, writeOverlay, redisAccess }, place, output, shutdown, reporter);
+    return await runNetwork({ ...options, listed, writeOverlay, redisAccess }, place, output, shutdown, reporter);
   } finally {
     reporter.close();
   }
@@ -94,6 +96,7 @@ export async function runUp(options: UpCommandOptions): Promise<number> {
 
 async function runNetwork(
   options: UpCommandOptions & {
+    readonly listed: SeedPorts;
     readonly writeOverlay: ((network: LocalNetwork) => void) | undefined;
     readonly redisAccess: RedisAccess | undefined;
   },
@@ -102,9 +105,7 @@ async function runNetwork(
   shutdown: ShutdownSignal,
   reporter: Reporter,
 ): Promise<number> {
-  const { config, peers, basePort, dialect, logDir, randomSeed, redisAccess } = options;
-  const usesConfig = config !== undefined && options.seeds === undefined && basePort === undefined;
-  const listed: SeedPorts = usesConfig ? await seedPortsOf(config) : {};
+  const { listed, peers, basePort, dialect, logDir, randomSeed, redisAccess } = options;
   const seeds = listed.ports?.length ?? options.seeds ?? defaultSeeds;
   const defaultMs = classicPeerDefaults.messageIntervalMs;
   const messages = options.messages ?? defaultMessages(options.every ?? defaultMs, options.for);
