@@ -1,5 +1,5 @@
 /** `hearsay queue delete`, while the application is stopped. */
-import { readdirSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Workshop } from "./running.ts";
@@ -7,6 +7,7 @@ import { Workshop } from "./running.ts";
 test("a mistyped queue is deleted with its file, but only after confirmation", async () => {
   const workshop = new Workshop();
   const dataDir = join(workshop.folder, "data");
+  mkdirSync(dataDir);
   const run = async (exitCode: number, ...words: string[]) => {
     const running = workshop.run(["queue", ...words, "--data-dir", dataDir]);
     expect(await running.exit(), running.stderr()).toBe(exitCode);
