@@ -92,7 +92,7 @@ test.skipIf(skipsNat())("a machine with two IPs is still one machine, whose peer
   const workshop = new Workshop();
   const start = (...args: string[]) => workshop.run(args, "", {}, machine.prefix);
   const peer = ["peer", "--dialect", "classic", "--every", "300ms", "--messages", "1000"];
-  await prints(start("seed", "5001"), "listening");
+  await prints(start("seed", "5001", "--host", "0.0.0.0"), "listening");
   const inner = start(...peer, "6001", "--seed", "127.0.0.1:5001", "--host", "127.0.0.1");
   await prints(inner, "Joined");
   await prints(

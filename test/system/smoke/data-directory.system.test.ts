@@ -1,12 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { expect, test } from "vitest";
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { createPeer } from "../../../src/index.ts";
-import { createSecret } from "../../../src/peer/net/security/secret.ts";
 import { Application, memberProgram } from "../../data-directory/application.ts";
 import { atEnd, closedAtEnd, killedAtEnd } from "../../support/cleanup.ts";
 import { until } from "../../support/patience.ts";
@@ -97,7 +96,9 @@ test("one machine grows into three under load, and then outlives the first one",
   for (const member of alone) await member.goesOn("added");
 
   const ports = await freePorts(3);
-  const shared = { secret: createSecret(), peers: ports.map((port) => `127.0.0.1:${port}`) };
+  // With any other secret, the first machine's new processes would be refused while its old ones run.
+  const secret = readFileSync(join(app.dataDir, "secret"), "utf8").trim();
+  const shared = { secret, peers: ports.map((port) => `127.0.0.1:${port}`) };
   const machine = (index: number, port = ports[index]) => ({
     ...shared,
     listen: { host: "127.0.0.1", port },
