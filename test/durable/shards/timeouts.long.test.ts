@@ -1,8 +1,11 @@
 /** A handler that has timed out, or whose caller has given up, is told, and the calls that it waits for never start. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { openShards, type Shards } from "../../../src/durable/shards/index.ts";
-import { createTestNetwork, json, type Peer, type TestNetwork } from "../../../src/index.ts";
+import { createPeer, createTestNetwork, json, type Peer, type TestNetwork } from "../../../src/index.ts";
 import { counter, keyAt, networkOf, outcomeOf, type Server, serve } from "./served.ts";
 
 const never = (): Promise<never> => new Promise(() => {});
@@ -149,17 +152,23 @@ describe.each([1, 20, 60])("with a latency of %i ms", (latencyMs) => {
   });
 });
 
+// In virtual time, a turn of the event loop is as short as a microtask, so this needs a real peer.
 test("a call to the same process never starts, even if its key is free right after the abort", async () => {
-  const network = await networkOf("data");
-  const { started, open } = await gated(network, network.peers[0]!);
-  const rooms = roomsOf(network.peers[0]!);
+  const dataDir = mkdtempSync(join(tmpdir(), "hearsay-shards-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  await using peer = await createPeer({ dataDir });
+  const gate = Promise.withResolvers<void>();
+  const started: string[] = [];
+  const { rooms } = serve(peer, (call) => (started.push(call.text()) === 1 ? gate.promise : undefined), { count: 1 });
+  const blocked = rooms.request("busy", "block");
+  await expect.poll(() => started).toEqual(["block"]);
   const controller = new AbortController();
   const call = outcomeOf(rooms.request("busy", "pending", { signal: controller.signal }));
-  await network.advance(100);
+  await rooms.request("other", "behind it");
   controller.abort();
-  open();
-  await network.until(rooms.request("busy", "later"));
-  expect([await call, started]).toEqual(["aborted", ["later"]]);
+  gate.resolve();
+  await Promise.all([blocked, rooms.request("busy", "later")]);
+  expect([await call, started]).toEqual(["aborted", ["block", "behind it", "later"]]);
 });
 
 test.each(["its key", "its shard"])(
