@@ -1,15 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/durable/queue/index.ts";
-import { createPeer, type Peer } from "../../src/index.ts";
+import { createPeer } from "../../src/index.ts";
 import { networkOfDirectory } from "../../src/peer/storage/data-directory/layout.ts";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.ts";
 import { diagnosisOf } from "../operate/cli/doctor-findings.ts";
 import { until, Workshop } from "../operate/cli/running.ts";
 import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
-import { patienceMs } from "../support/patience.ts";
 
 const workshop = new Workshop();
 
@@ -132,67 +130,49 @@ test("reading a copy of a damaged file warns, and changes nothing", async () => 
 
 /**
  * The directories of a standby and of three machines with ten jobs, in the order in which they were stopped. Replicas
- * of release 1.2 with `file` have written them, so they need no majority.
+ * of release 1.2 with `file` have written their queues, so they need no majority.
  */
 async function stoppedMachines({ hasSchedule = false } = {}): Promise<string[]> {
-  const library = await buildRelease(releases["1.2"], tempFolder());
-  const [old, oldQueues] = await Promise.all([import(library), import(join(dirname(library), "queue.js"))]);
-  const directories = [tempFolder(), tempFolder(), tempFolder(), tempFolder()];
-  const shared = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
-  const peers: Peer[] = [];
-  const queues = [];
-  for (const dataDir of directories) {
-    await (await createPeer({ ...shared, dataDir })).close();
-    peers.push(closedAtEnd(await old.createPeer({ ...shared, peers: peers.map(({ address }) => address) })));
-    queues.push(await oldQueues.openQueue(peers.at(-1)!, "mail", { file: join(dataDir, "mail.queue") }));
-  }
-  const queue = queues[0]!;
-  const roles = async () => (await queue.status()).replicas.map(({ role }) => role).join();
-  await expect.poll(roles, { timeout: patienceMs }).toBe("leader,follower,follower,standby");
-  await expect.poll(() => oldQueues.localQueues(peers[3]!)[0]!.role, { timeout: patienceMs }).toBe("standby");
-  for (let job = 0; job < 10; job++) await queue.add(`job ${job}`);
-  if (hasSchedule) await queue.schedule("digest", "", { everyMs: 3_600_000 });
-  const synced = async () => (await queue.status()).replicas.filter(({ isSynced }) => isSynced).length;
-  await expect.poll(synced, { timeout: patienceMs }).toBe(3);
-  const order = [3, 0, 1, 2];
-  for (const index of order) await peers[index]!.drain();
-  return order.map((index) => directories[index]!);
+  const files = [hasSchedule ? "standby-with-schedule" : "standby", "first", "second", "last"];
+  return Promise.all(
+    files.map(async (file) => {
+      const dataDir = tempFolder();
+      await (await createPeer({ dataDir, network: "shop" })).close();
+      copyFileSync(`test/released/1.2/stopped/${file}.queue`, join(dataDir, "mail.queue"));
+      return dataDir;
+    }),
+  );
 }
 
-const withRelease = test.runIf(process.env.CI || hasRelease(releases["1.2"]));
-
-withRelease(
-  "export refuses a directory that has handed its jobs over or may be outdated, and keeps the backup",
-  async () => {
-    const [standby, first, second, last] = (await stoppedMachines()) as [string, string, string, string];
-    const file = join(tempFolder(), "mail.jsonl");
-    expect(await hearsay(last, ["queue", "export", "mail", file])).toMatchObject({
-      code: 0,
-      stderr: expect.stringMatching(/^Exported 10 jobs/m),
+test("export refuses a directory that has handed its jobs over or may be outdated, and keeps the backup", async () => {
+  const [standby, first, second, last] = (await stoppedMachines()) as [string, string, string, string];
+  const file = join(tempFolder(), "mail.jsonl");
+  expect(await hearsay(last, ["queue", "export", "mail", file])).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^Exported 10 jobs/m),
+  });
+  const backup = readFileSync(file, "utf8");
+  for (const [dataDir, cause] of [
+    [standby, "lacks its jobs"],
+    [first, "may be outdated"],
+    [second, "may be outdated"],
+  ] as const) {
+    // This timeout is shorter than the wait of the first machine's copy for its successors, which must not count.
+    expect(await hearsay(dataDir, ["queue", "export", "mail", file, "--timeout", "8s"])).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(`${cause}.*start the other replicas.*--allow-incomplete`),
     });
-    const backup = readFileSync(file, "utf8");
-    for (const [dataDir, cause] of [
-      [standby, "lacks its jobs"],
-      [first, "may be outdated"],
-      [second, "may be outdated"],
-    ] as const) {
-      // This timeout is shorter than the wait of the first machine's copy for its successors, which must not count.
-      expect(await hearsay(dataDir, ["queue", "export", "mail", file, "--timeout", "8s"])).toMatchObject({
-        code: 1,
-        stderr: expect.stringMatching(`${cause}.*start the other replicas.*--allow-incomplete`),
-      });
-    }
-    expect(readFileSync(file, "utf8")).toBe(backup);
-    expect(await hearsay(standby, ["queue", "export", "mail"])).toMatchObject({ code: 1, stdout: "" });
-    expect(await hearsay(second, ["queue", "export", "mail", "--allow-incomplete"])).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('"jobs":10'),
-      stderr: expect.stringMatching(/warning:.*may be outdated/),
-    });
-  },
-);
+  }
+  expect(readFileSync(file, "utf8")).toBe(backup);
+  expect(await hearsay(standby, ["queue", "export", "mail"])).toMatchObject({ code: 1, stdout: "" });
+  expect(await hearsay(second, ["queue", "export", "mail", "--allow-incomplete"])).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('"jobs":10'),
+    stderr: expect.stringMatching(/warning:.*may be outdated/),
+  });
+});
 
-withRelease("export keeps refusing an emptied directory after a schedule has added its next run there", async () => {
+test("export keeps refusing an emptied directory after a schedule has added its next run there", async () => {
   const [standby] = await stoppedMachines({ hasSchedule: true });
   for (const _attempt of [1, 2])
     expect(await hearsay(standby!, ["queue", "export", "mail"])).toMatchObject({
@@ -201,7 +181,7 @@ withRelease("export keeps refusing an emptied directory after a schedule has add
     });
 });
 
-withRelease("doctor reports one directory of three, whether or not an application runs on it alone", async () => {
+test("doctor reports one directory of three, whether or not an application runs on it alone", async () => {
   const [standby, , second, last] = (await stoppedMachines()) as [string, string, string, string];
   const causesOf = async (dataDir: string) => {
     const doctor = workshop.run(["doctor", "--json"], undefined, { HEARSAY_DATA_DIR: dataDir, HEARSAY_NETWORK: "" });
