@@ -1,4 +1,4 @@
-/** The plain folders that `write-folders.ts` has let each release write open whole as data directories. */
+/** The plain folders that BullMQ's factories wrote in releases 0.9 to 1.2 open whole as data directories. */
 import { cpSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { openQueue } from "../../src/durable/queue/index.ts";

@@ -1,5 +1,5 @@
-/** Lets a release write a data directory. `write-files.ts` calls this from release 0.7 on. */
-import { cpSync, mkdtempSync, rmSync, statSync } from "node:fs";
+/** Lets a release write a data directory. `write-files.ts` calls this. */
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fillOrders, fillReports } from "./write-extended-queues.ts";
@@ -16,7 +16,14 @@ export async function writeDataDirectory(checkout: string, target: string): Prom
   rmSync(dataDir, { recursive: true });
 }
 
-/** Copies all but the sockets. The copy has its own `.gitignore`, so it needs `git add --force`. */
+/**
+ * Copies all but the sockets, and blanks the ID of the writer's machine. The copy has its own `.gitignore`, so it needs
+ * `git add --force`.
+ */
 export function copyRunningDirectory(dataDir: string, target: string): void {
   cpSync(dataDir, target, { recursive: true, filter: (path) => !statSync(path).isSocket() });
+  for (const file of globSync(join(target, "processes/.*.json"))) {
+    const entry = JSON.parse(readFileSync(file, "utf8"));
+    writeFileSync(file, JSON.stringify({ ...entry, machine: "00000000-0000-0000-0000-000000000000" }));
+  }
 }

@@ -8,23 +8,22 @@ import type { QueueOptions } from "../../src/durable/queue/index.ts";
 import type { Peer } from "../../src/index.ts";
 import type { BackendOptions } from "../../src/integrations/bullmq/index.ts";
 import { everyByte, longDelayMs, queueSettings } from "./contents.ts";
-import { exportQueue } from "./export-queue.ts";
+import { exportWith } from "./export-with.ts";
 
 /** The files are copied while their queues are open, as a crash would leave them. */
 export async function writeExtendedQueues(checkout: string, target: string): Promise<void> {
   const { createPeer }: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
   const peer = await createPeer({ dataDir: folder, network: "hearsay", listen: { host: "127.0.0.1" } });
-  const cli = resolve(checkout, "lib/cli/main.js");
 
   await fillReports(checkout, peer, { copies: 1 });
   copyFileSync(join(folder, "reports.queue"), join(target, "reports.queue"));
-  await exportQueue(cli, peer, "reports", join(target, "reports.jsonl"));
+  await exportWith(checkout, ["queue", "export", "reports"], folder, join(target, "reports.jsonl"));
 
   await fillOrders(checkout, peer, { copies: 1 });
   const orders = readdirSync(folder).find((name) => name.endsWith("orders.queue"))!;
   copyFileSync(join(folder, orders), join(target, "orders.queue"));
-  await exportQueue(cli, peer, "bull:orders", join(target, "orders.jsonl"));
+  await exportWith(checkout, ["queue", "export", "bull:orders"], folder, join(target, "orders.jsonl"));
 
   await peer.close();
   rmSync(folder, { recursive: true });

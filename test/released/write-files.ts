@@ -1,27 +1,32 @@
-/** `node test/released/write-files.ts CHECKOUT FOLDER`: lets the built checkout of a release write one file of each kind. */
+/** `node test/released/write-files.ts CHECKOUT FOLDER`: lets the built checkout of the newest release write one file of each kind. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { secret, values, writtenAt } from "./contents.ts";
 import { writeDataDirectory } from "./write-data-directory.ts";
 import { writeExtendedQueues } from "./write-extended-queues.ts";
-import { writeFolders } from "./write-folders.ts";
 import { writeQueue } from "./write-queue.ts";
 import { writeRetired } from "./write-retired.ts";
 import { writeService } from "./write-service.ts";
+import { writeShop } from "./write-shop.ts";
 import { writeVoters } from "./write-voters.ts";
 
 const [checkout, folder] = process.argv.slice(2) as [string, string];
 mkdirSync(folder, { recursive: true });
 // A failed job keeps its stack, which would name the paths of the writer's machine.
 Error.stackTraceLimit = 0;
+// A file's lock names its host.
+os.hostname = () => "writer";
+syncBuiltinESMExports();
 Date.now = () => Math.floor(writtenAt + performance.now());
 const hearsay: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
 const { createPeer } = hearsay;
 const sim: typeof import("../../src/sim/index.ts") = await import(resolve(checkout, "lib/sim/index.js"));
 
-for (const [name, security] of Object.entries({ plain: {}, signed: { secret } })) {
+for (const [name, security] of Object.entries({ plain: { insecure: true }, signed: { secret } })) {
   const options = { ...security, network: "hearsay", listen: { host: "127.0.0.1" } };
   const keeper = await createPeer({ ...options, identity: join(folder, "identity.pem") });
   const other = await createPeer({ ...options, peers: [keeper.address] });
@@ -39,20 +44,20 @@ for (const [name, security] of Object.entries({ plain: {}, signed: { secret } })
   writeFileSync(join(folder, "id.txt"), keeper.id);
 }
 
-const queues = resolve(checkout, "lib/queue/index.js");
-if (existsSync(queues)) await writeQueue(hearsay, await import(queues), join(folder, "mail.queue"));
-if (existsSync(resolve(checkout, "lib/bullmq"))) await writeExtendedQueues(checkout, folder);
-if (existsSync(resolve(checkout, "lib/bullmq/register"))) await writeDataDirectory(checkout, join(folder, "data"));
-if (existsSync(queues) && "recoverQueue" in (await import(queues))) await writeVoters(checkout, join(folder, "voters"));
-if (existsSync(queues) && "deleteQueue" in (await import(queues)))
-  await writeService(checkout, join(folder, "service"));
-if (existsSync(queues) && "retireDirectory" in (await import(queues)))
-  await writeRetired(checkout, join(folder, "retired"));
-if (
-  existsSync(resolve(checkout, "src/queue/factory/dormant-copies.ts")) ||
-  existsSync(resolve(checkout, "src/queue/host/dormant-copies.ts"))
-)
-  await writeFolders(checkout, join(folder, "folders"));
+await writeQueue(hearsay, await import(resolve(checkout, "lib/queue/index.js")), join(folder, "mail.queue"));
+await writeExtendedQueues(checkout, folder);
+await writeDataDirectory(checkout, join(folder, "data"));
+await writeVoters(checkout, join(folder, "voters"));
+await writeService(checkout, join(folder, "service"));
+await writeRetired(checkout, join(folder, "retired"));
+await writeShop(checkout, join(folder, "shop-alone"), ["a"]);
+await writeShop(checkout, join(folder, "shop-of-three"), ["a", "b", "c"]);
+
+// Only the unbundled module can be given a folder. The package would use the real secret of the writer's user.
+const { userSecret }: typeof import("../../src/peer/storage/user-secret.ts") = await import(
+  resolve(checkout, "dist/peer/storage/user-secret.js")
+);
+await userSecret(undefined, () => resolve(folder, "user"));
 
 const scenario = sim.scenario({
   peers: 4,

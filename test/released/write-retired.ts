@@ -1,4 +1,4 @@
-/** Lets a release write a retiring data directory with a tombstone. `write-files.ts` calls this from release 1.0 on. */
+/** Lets a release write a retiring data directory with a tombstone. `write-files.ts` calls this. */
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";

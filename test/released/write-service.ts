@@ -1,4 +1,4 @@
-/** Lets a release write the data directory of a named service. `write-files.ts` calls this from release 0.9 on. */
+/** Lets a release write the data directory of a named service. `write-files.ts` calls this. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";

@@ -9,7 +9,7 @@ import { chunkPlaces, chunksOf, engineErrors, mutatedBytes, mutatedJson } from "
 import { releasedFiles } from "../../support/released-files.ts";
 
 const samples = [1, 2].map((version) => readFileSync(`test/operate/cli/queue-export-${version}.jsonl`));
-samples.push(...releasedFiles(/\.jsonl$/));
+samples.push(...releasedFiles(/(?:mail|orders|reports)\.jsonl$/));
 const linesOf = (bytes: Buffer) => String(bytes).trim().split("\n");
 const header = linesOf(samples[1]!)[0];
 
