@@ -230,10 +230,10 @@ test("doctor reports a service that is alone, a taken port, and an address that 
 });
 
 test.each([
-  ["4.0.0", "problem"],
-  ["3.0.0", "warning"],
-  ["1.2.0", "warning"],
-  ["1.1.0", "problem"],
+  ["5.0.0", "problem"],
+  ["4.0.0", "warning"],
+  ["2.0.0", "warning"],
+  ["1.2.0", "problem"],
 ])("doctor compares a peer's clock with its own, and reports version %s as a %s", async (version, level) => {
   const peer = await startPeer({});
   const preload = join(workshop.folder, "elsewhere.mjs");

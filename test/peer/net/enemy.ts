@@ -4,6 +4,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.ts";
 import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.ts";
 import {
+  alarmCapability,
   type Hello,
   heartbeatCapability,
   type Message,
@@ -79,7 +80,7 @@ export class Enemy {
       type: "hello",
       version: 1,
       network: environment.network,
-      capabilities: sessionCapability | heartbeatCapability | topicsCapability,
+      capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
       self,
       epoch: 1,
     };

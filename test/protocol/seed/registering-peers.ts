@@ -4,7 +4,12 @@ import type { DownReason, Effects, LinkId } from "../../../src/protocol/core/eff
 import type { HelloSelf } from "../../../src/protocol/core/links/hello.ts";
 import { Registration, type RegistrationEvent } from "../../../src/protocol/core/membership/registration.ts";
 import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
-import { heartbeatCapability, type Message, sessionCapability } from "../../../src/protocol/core/model/message.ts";
+import {
+  alarmCapability,
+  heartbeatCapability,
+  type Message,
+  sessionCapability,
+} from "../../../src/protocol/core/model/message.ts";
 import type { Random } from "../../../src/protocol/core/random.ts";
 import type { AnyMessage } from "../../../src/sim/virtual-peer.ts";
 import { ToyCore } from "../../support/core/toy-cores.ts";
@@ -89,7 +94,14 @@ export function helloOf(
 ): Message[] {
   const self = { id: idOf(index), address };
   return [
-    { type: "hello", version: 1, network, capabilities: sessionCapability | heartbeatCapability, self, epoch },
+    {
+      type: "hello",
+      version: 1,
+      network,
+      capabilities: sessionCapability | heartbeatCapability | alarmCapability,
+      self,
+      epoch,
+    },
     ...more,
   ];
 }

@@ -8,8 +8,8 @@
 import { type HelloSelf, helloOf } from "../../../protocol/core/links/hello.ts";
 import { type Address, joinAddress } from "../../../protocol/core/model/address.ts";
 import {
+  alarmCapability,
   type Hello,
-  heartbeatCapability,
   relayCapability,
   seedCapability,
   straightCapability,
@@ -22,11 +22,14 @@ export const toolAddress: Address = joinAddress("0.0.0.0", 1)!;
 export const dialTestCapabilities: number = straightCapability | relayCapability;
 
 /** What to do about an outdated peer. */
-export const upgradeStep = "stop every process that is older than 1.2, and start the new release on the same files";
+export const upgradeStep = "stop every process that is older than 2.0, and start the new release on the same files";
 
-/** Whether a hello is that of an outdated peer. Seeds and diagnostic tools exchange only frames that never changed. */
+/**
+ * Whether a hello is that of a peer from before 2.0, the first release whose peers all take loss alarms. Seeds and
+ * diagnostic tools exchange only frames that never changed.
+ */
 export function isOutdatedPeer({ capabilities, self }: Hello): boolean {
-  if ((capabilities & (heartbeatCapability | seedCapability)) !== 0) return false;
+  if ((capabilities & (alarmCapability | seedCapability)) !== 0) return false;
   return self.address !== toolAddress && capabilities !== dialTestCapabilities;
 }
 

@@ -6,6 +6,7 @@ import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
 import { SendQueue } from "../../../../src/protocol/core/links/send-queue.ts";
 import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
 import {
+  alarmCapability,
   heartbeatCapability,
   sessionCapability,
   topicsCapability,
@@ -64,7 +65,7 @@ function side() {
 }
 
 function linked() {
-  const capabilities = sessionCapability | heartbeatCapability | topicsCapability;
+  const capabilities = sessionCapability | heartbeatCapability | alarmCapability | topicsCapability;
   const [sender, reader] = [side(), side()];
   const carry = (from, to, stepBytes = 70_000) => {
     const bytes = Buffer.concat(from.written.splice(0));

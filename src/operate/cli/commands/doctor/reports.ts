@@ -66,7 +66,7 @@ async function sampleOf(peer: Peer, { id, address }: PeerState, timeoutMs: numbe
 }
 
 /** The oldest release that is tested in one network with this one. */
-const oldestCompatible = { major: 1, minor: 2 };
+const oldestCompatible = { major: 2, minor: 0 };
 
 function checkVersions(samples: readonly Sample[], findings: Findings): void {
   const others = new Set(samples.map((sample) => sample.version).filter((theirs) => theirs !== version));
