@@ -1,5 +1,5 @@
 /**
- * Five folders of `src/` only group their parts into layers. The package and release 1.2 have the same parts without
+ * Five folders of `src/` only group their parts into layers. The package has the same parts without
  * those folders, so tools translate between the two kinds of path.
  */
 import { existsSync } from "node:fs";
@@ -19,13 +19,11 @@ export function withLayer(folder: string, path: string): string {
 }
 
 /**
- * The source file in a checkout of any release that an import of `src/` names. Undefined for any other import.
+ * The source file in another checkout that an import of `src/` names. Undefined for any other import.
  *
  * @param id - such as `../../src/peer/api/peer.ts`
  */
 export function sourceIn(checkout: string, id: string): string | undefined {
   const path = /^(?:\.\.\/)+src\/(.*\.ts)$/.exec(id)?.[1];
-  if (path === undefined) return undefined;
-  const sources = join(checkout, "src");
-  return join(sources, withLayer(sources, withoutLayer(path)));
+  return path && join(checkout, "src", path);
 }

@@ -2,14 +2,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { openShards } from "../../../src/durable/shards/index.ts";
+import { createTestNetwork } from "../../../src/index.ts";
 import { hasRelease, lastRelease } from "../../../tools/build/release.ts";
 import { bundleRelease } from "../../../tools/checker/machines/release-library.ts";
 import { addPeerOf, type ShardRelease } from "../../../tools/checker/shards/releases.ts";
 import { type AddCandidate, runsAfterHealedClaim } from "../../peer/api/membership/healed-claim.ts";
 import { Runs } from "../../peer/api/membership/runs.ts";
 import { type Host, type HostPlan, loadsOf, Rooms } from "./rooms.ts";
-import { callAll, networkOf, serve } from "./served.ts";
 
 describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.version}`, () => {
   let release: ShardRelease;
@@ -19,8 +20,7 @@ describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.v
     return () => rmSync(folder, { recursive: true });
   }, 120_000);
 
-  /** A host whose shards have a state to hand over. */
-  const old = (): HostPlan => ({ release, open: () => ({ answer: () => "1", save: () => "state" }) as never });
+  const old = (): HostPlan => ({ release });
 
   test.each([1, 2])(
     "an upgrade and its rollback fail no call and no drain, and keep one leader, with atLeast %i",
@@ -66,28 +66,27 @@ describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.v
     },
   );
 
-  test("a rolling restart from save to serve fails no call and no drain", async () => {
-    const network = await networkOf("a", "b", "c");
-    const olds = [0, 1].map(() => addPeerOf(release, network));
-    const sets = olds.map((peer) => release.openShards(peer, "rooms", { count: 12 }));
-    for (const set of sets) set.host(old().open!);
-    await network.advance(5_000);
-    const rooms = release.openShards(addPeerOf(release, network), "rooms", { count: 12 });
-    for (const [index, peer] of olds.entries()) {
-      serve(network.peers[index]!, (call) => {
-        call.state = 1;
-        return "1";
+  test("an upgrade and its rollback keep the state of each key, and fail no call and no drain", async () => {
+    const network = await createTestNetwork({ peers: 0, dataDir: ["a", "b", "c"] });
+    onTestFinished(() => network.close());
+    function start(dataDir: string, isOld: boolean) {
+      const peer = isOld ? addPeerOf(release, network, { dataDir }) : network.addPeer({ dataDir });
+      const rooms = (isOld ? release.openShards : openShards)(peer, "rooms", { count: 12 });
+      rooms.serve<number>((call) => {
+        call.state = (call.state ?? 0) + 1;
+        return String(call.state);
       });
-      expect(await callAll(network, { rooms })).toEqual([1]);
-      await network.until(peer.drain(), { limitMs: 2_000 });
-      expect(await callAll(network, { rooms })).toEqual([1]);
+      return { dataDir, peer, rooms };
     }
-  });
-
-  test("they take the shards of a host that still has save, and so stands back", async () => {
-    const rooms = await Rooms.start({ count: 4 });
-    const released = await rooms.host(old());
-    await rooms.host({ open: old().open! });
-    expect([released.running.size, await rooms.countAll(released.shards)]).toEqual([4, [1]]);
+    const hosts = [..."abc"].map((dataDir) => start(dataDir, true));
+    const keys = Array.from({ length: 24 }, (_key, at) => `room-${at}`);
+    for (let step = 1; step <= 6; step++) {
+      await network.advance(10_000);
+      const { peer, dataDir } = hosts.shift()!;
+      const calls = Promise.all(keys.map(async (key) => (await hosts[0]!.rooms.request(key)).text()));
+      await network.until(peer.drain());
+      hosts.push(start(dataDir, step > 3));
+      expect(await network.until(calls)).toEqual(keys.map(() => String(step)));
+    }
   });
 });

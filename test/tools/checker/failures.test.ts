@@ -43,9 +43,9 @@ test("a failure of the swarm is shrunk, and saved as a scenario that the simulat
 test("a real run is saved with its history, is not shrunk, and is repeated with the same versions", async () => {
   const out = tempFolder();
   const failed = { ...run, violations: [news], history: { lines: [{ event: "spawned" }] } };
-  await reportFailure({ out, real: true, upgradeFrom: "1.2" }, failed, () => expect.unreachable());
+  await reportFailure({ out, real: true, upgradeFrom: "2.0" }, failed, () => expect.unreachable());
   expect(readFileSync(join(out, "queues-1.ndjson"), "utf8")).toBe('{"event":"spawned"}\n');
   expect(savedFailures(out)[0].reproduce).toMatch(
-    /^npm run check -- --real --upgrade-from 1\.2 --plan .*queues-1\.json/,
+    /^npm run check -- --real --upgrade-from 2\.0 --plan .*queues-1\.json/,
   );
 });

@@ -31,7 +31,7 @@ const files: Readonly<Record<Exclude<keyof LibraryWithQueues, "release">, string
  */
 export async function bundleRelease(folder: string): Promise<string> {
   const exports = Object.entries(files).map(([name, file]) => (file === undefined ? name : { name, file }));
-  exports.push("DirectoryStorage", "VirtualDirectory", "recoverQueue", "deleteQueue", "openShards");
+  exports.push("DirectoryStorage", "VirtualDirectory", "recoverQueue", "deleteQueue", "openKeys", "openShards");
   const script = join(folder, "release.mjs");
   writeFileSync(script, await bundleCommit(resolveCommit(lastRelease.version).hash, exports));
   return pathToFileURL(script).href;

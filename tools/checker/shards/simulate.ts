@@ -46,8 +46,6 @@ export async function simulateShards(
   release?: ShardRelease,
 ): Promise<Pick<Outcome, "violations" | "calls"> & { readonly lines: readonly object[] }> {
   const { randomSeed, seeds, latencyMaxMs } = plan;
-  // The last release takes no locks, so nothing is promised beside it.
-  if (plan.shards.directories !== undefined) release = undefined;
   const network = await createTestNetwork({ peers: 1, seeds, randomSeed, latencyMs: [1, latencyMaxMs] });
   const run = new Run(plan, network, release);
   await run.play();

@@ -10,11 +10,11 @@ export class Story {
   readonly #lines: Line[] = [];
   #count = 0;
 
-  constructor(slots: readonly Partial<Slot>[], plan: Partial<Plan> = {}, release?: string) {
+  constructor(slots: readonly Partial<Slot>[], plan: Partial<Plan> = {}) {
     const full = slots.map((slot) => ({ concurrency: 1, maxPauseMs: 0, ...slot }));
     this.#plan = { randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: full, steps: [], ...plan };
     for (const slot of slots.keys()) {
-      this.add(0, slot + 1, { event: "spawned", slot, release });
+      this.add(0, slot + 1, { event: "spawned", slot, release: undefined });
       this.add(0, slot + 1, { event: "started", name: `p${slot + 1}`, address: "" });
       this.add(0, slot + 1, { event: "ready" });
       for (const other of slots.keys())

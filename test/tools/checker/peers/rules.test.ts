@@ -413,19 +413,12 @@ describe("detection", () => {
   });
 
   test.each([
-    ["a frozen worker", {}, freeze(3, 60_000), undefined, 35_000],
-    [
-      "a suspended worker behind NAT",
-      { isBehindNat: true },
-      { ...freeze(3, 60_000), do: "suspend" as const },
-      undefined,
-      35_000,
-    ],
-    ["a cut-off worker", {}, partition(3, [0, 1, 2], 60_000), undefined, 5_000],
-    ["a frozen process without a worker", { concurrency: 0 }, freeze(3, 60_000), undefined, 5_000],
-    ["a frozen worker of 1.2", {}, freeze(3, 60_000), "1.2", 5_000],
-  ])("of %s has a bound of its own without the option maxPauseMs", (_name, slot, outage, release, dueMs) => {
-    const story = () => new Story([{}, {}, {}, { maxPauseMs: undefined, ...slot }], {}, release).outage(20_000, outage);
+    ["a frozen worker", {}, freeze(3, 60_000), 35_000],
+    ["a suspended worker behind NAT", { isBehindNat: true }, { ...freeze(3, 60_000), do: "suspend" as const }, 35_000],
+    ["a cut-off worker", {}, partition(3, [0, 1, 2], 60_000), 5_000],
+    ["a frozen process without a worker", { concurrency: 0 }, freeze(3, 60_000), 5_000],
+  ])("of %s has a bound of its own without the option maxPauseMs", (_name, slot, outage, dueMs) => {
+    const story = () => new Story([{}, {}, {}, { maxPauseMs: undefined, ...slot }]).outage(20_000, outage);
     const reports = (afterMs: number) => isLate(story(), afterMs, [1, 2, 3], [4]);
     expect([reports(dueMs), reports(dueMs + 10_000)]).toEqual([false, true]);
   });

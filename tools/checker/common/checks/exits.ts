@@ -12,8 +12,6 @@ export function* exitsLoseNothing(history: History): Iterable<Violation> {
   if (plan.incident !== "exodus") return;
   const end = phases.shutdown ?? last;
   const leavers = processes.filter(({ ending }) => isBefore(ending, end));
-  // A process of the last release hands nothing over, not even what it has inherited.
-  if (leavers.some(({ spawned }) => spawned.release !== undefined)) return;
   for (const { number, ending, closed = last } of leavers) {
     if (ending!.how !== "close" || closed.at - ending!.at <= closeMs) continue;
     yield violation("graceful shutdown", `peer ${number} took ${closed.at - ending!.at} ms to close`, ending!, closed);

@@ -2,7 +2,6 @@
 
 import { peerConfig } from "../../../../src/protocol/core/config.ts";
 import { unretainedSeqMin } from "../../../../src/protocol/core/model/batch.ts";
-import { smallNetworkMax } from "../../../../src/protocol/core/model/members.ts";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.ts";
 import { isKind, isSubscribed, tuningOf } from "../plan.ts";
 import { detectionMs, gossipMs, listedSince } from "./conditions.ts";
@@ -74,7 +73,7 @@ function isLeftBehind(
   gap: LineOf<"gap">,
 ): boolean {
   if (!mayHaveSlowLink(history, reader, publisher)) return false;
-  if (gap.first < unretainedSeqMin && mayLackTreeBackpressure(history, reader, publisher, lost.at, gap.at)) return true;
+  if (gap.first < unretainedSeqMin && mayLackTreeBackpressure(history, publisher, lost.at, gap.at)) return true;
   const wanted = publisher.calls.filter(({ plan, called }) => isSubscribed(reader.slot, plan) && isBefore(called, gap));
   const wantedBytes = wanted.reduce((sum, call) => sum + bytesOf(call), 0);
   return followsSince(reader, publisher) > lost.at || 2 * wantedBytes > waitAtBytes;
@@ -87,23 +86,10 @@ function mayHaveSlowLink({ plan }: History, reader: ProcessRecord, publisher: Pr
   return [reader.slot, ...relays].some(({ bytesPerS }) => bytesPerS !== undefined);
 }
 
-/**
- * Whether the messages may have taken a tree on which the publisher does not wait. It waits up to 256 peers, if neither
- * side runs release 1.2. Bulk data takes a tree in a large network, and any retained message does while a peer is
- * unreachable.
- */
-function mayLackTreeBackpressure(
-  history: History,
-  reader: ProcessRecord,
-  publisher: ProcessRecord,
-  fromMs: number,
-  toMs: number,
-): boolean {
+/** Whether the messages may have taken a tree on which the publisher does not wait. It waits up to 256 peers. */
+function mayLackTreeBackpressure(history: History, publisher: ProcessRecord, fromMs: number, toMs: number): boolean {
   const others = runningDuring(history, fromMs - detectionMs, toMs).filter((one) => one !== publisher);
-  if ([reader, publisher].every(({ spawned }) => spawned.release !== "1.2")) return others.length >= waitingPeersMax;
-  return (
-    others.length >= smallNetworkMax || others.some((one) => wasDisconnected(history, publisher, one, fromMs, toMs))
-  );
+  return others.length >= waitingPeersMax;
 }
 
 function isRetained({ plan }: CallRecord): boolean {

@@ -12,12 +12,12 @@ const concurrentMs = 20;
 
 /**
  * No process of this workload has a disk, so a flush resolves only if another process runs. A write that another one's
- * has replaced needs no confirmation, and the last release promises none.
+ * has replaced needs no confirmation.
  */
 export function* flushesAreShared(history: History): Iterable<Violation> {
   const writes = [...history.calls.values()].filter(({ plan }) => isKind(plan, "set", "delete"));
   for (const { name, plan, caller, called, settled } of writes) {
-    if (settled?.code !== "resolved" || caller.spawned.release !== undefined) continue;
+    if (settled?.code !== "resolved") continue;
     if (runningDuring(history, called.at, settled.at).some((one) => one !== caller)) continue;
     if (writes.some((other) => other.caller !== caller && other.plan.key === plan.key)) continue;
     yield violation("result or stated error", `${name} was flushed into the memory of one process`, called, settled);

@@ -6,9 +6,9 @@ const workPauseMs = 30_000;
 
 /** The pause that a process had declared at this line. 0 if it had none. */
 export function pauseMsOf({ plan }: History, process: ProcessRecord, line: LineOf): number {
-  const { slot, spawned, started, ready } = process;
+  const { slot, started, ready } = process;
   if (slot.maxPauseMs !== undefined) return slot.maxPauseMs;
-  if (slot.concurrency === 0 || spawned.release === "1.2") return 0;
+  if (slot.concurrency === 0) return 0;
   // An application starts its worker right before this line. That of a queue must first open the queue.
   return isBefore(plan.queue === undefined ? started : ready, line) ? workPauseMs : 0;
 }
