@@ -15,10 +15,7 @@ export function DeleteButton({
   const isInUse = status !== undefined && status.workers + status.counts.running > 0;
   const onClick = async (): Promise<void> => {
     const { counts, completedJobs, doubtfulJobs } = status!;
-    const jobs = counted(
-      counts.waiting + counts.delayed + counts.failed + (completedJobs ?? 0) + (doubtfulJobs ?? 0),
-      "job",
-    );
+    const jobs = counted(counts.waiting + counts.delayed + counts.failed + completedJobs + doubtfulJobs, "job");
     if (
       !confirm(
         `Delete the queue ${printableText(queue)} with ${jobs}, its schedules and its settings? This can’t be undone.`,

@@ -44,7 +44,7 @@ export function JobList(props: ListProps) {
 }
 
 function countOf({ counts, completedJobs, doubtfulJobs }: QueueStatusAnswer, state: State): number {
-  return { ...counts, completed: completedJobs, doubtful: doubtfulJobs }[state] ?? 0;
+  return { ...counts, completed: completedJobs, doubtful: doubtfulJobs }[state];
 }
 
 function Jobs({ state, status, ...props }: ListProps & { readonly state: State }) {

@@ -19,7 +19,7 @@ interface FailureProps {
 }
 
 /** Whether some of a queue's delayed jobs may be waiting for another attempt. */
-export function isRetrying({ counts, hasRetried = false }: QueueStatusAnswer): boolean {
+export function isRetrying({ counts, hasRetried }: QueueStatusAnswer): boolean {
   return hasRetried && counts.delayed > 0;
 }
 

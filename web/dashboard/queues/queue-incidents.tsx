@@ -33,7 +33,7 @@ export function QueueIncidents({ endpoint }: { readonly endpoint: Endpoint }) {
       )}
       <JobCount list="failed" countOf={({ counts }) => counts.failed} />
       <LatestFailures queues={queues.all.value} endpoint={endpoint} />
-      <JobCount list="doubtful" countOf={({ doubtfulJobs }) => doubtfulJobs ?? 0} />
+      <JobCount list="doubtful" countOf={({ doubtfulJobs }) => doubtfulJobs} />
       <Troubles among={queues.troubles.value} />
     </div>
   );

@@ -44,17 +44,17 @@ const votingSchema = z.object({
 /** A queue as its leader sees it. */
 export const queueStatusSchema = z
   .object({
-    format: count.optional().describe("the newest format that all replicas know"),
+    format: count.describe("the newest format that all replicas know"),
     isPaused: z.boolean(),
     counts: z.object({ waiting: count, delayed: count, running: count, failed: count }),
-    completedJobs: count.nullable().describe("retained completed jobs"),
-    doubtfulJobs: count.nullable().describe("jobs that may already have run"),
+    completedJobs: count.describe("retained completed jobs"),
+    doubtfulJobs: count.describe("jobs that may already have run"),
     oldestWaitingMs: milliseconds.describe("how long the oldest waiting job has been due; 0 if none is waiting"),
     addedPerS: perS.describe("since the previous round; null after a minute without one, or a change of leader"),
     completedPerS: perS,
     retriedPerS: perS.describe("failed attempts of jobs that had attempts left"),
     failedPerS: perS.describe("jobs whose last attempt failed"),
-    hasRetried: z.boolean().optional().describe("an attempt has failed under this leader, and was to be repeated"),
+    hasRetried: z.boolean().describe("an attempt has failed under this leader, and was to be repeated"),
     bytes: count,
     usage: z.number().min(0).describe("the share of the capacity that no eviction can free"),
     copies: count.describe("replicas that must have a write before it is confirmed"),
