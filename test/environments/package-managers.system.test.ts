@@ -87,9 +87,18 @@ describe.skipIf(hasNoOthers)("with the package managers in HEARSAY_RUNTIMES", ()
   }
 
   /** A Git repository with our manifest. The real build needs the development dependencies, so it has a stand-in. */
-  async function cloneWith(run: ReturnType<typeof shellWith>, build = "mkdir -p lib/cli && touch lib/cli/main.js") {
+  async function cloneWith(run: ReturnType<typeof shellWith>, build = "node build.ts") {
+    // Like the real one, it is TypeScript, which Node.js would refuse if a package manager ran it below node_modules.
+    const program = `import fs from "node:fs";
+      const folder: string = "lib/cli";
+      fs.mkdirSync(folder, { recursive: true });
+      fs.writeFileSync(folder + "/main.js", "");`;
     const scripts = { ...manifest.scripts, build, "build:changed": build };
-    const clone = folderWith({ "package.json": { ...manifest, scripts, devDependencies: {} }, ".gitignore": "lib" });
+    const clone = folderWith({
+      "package.json": { ...manifest, scripts, devDependencies: {} },
+      "build.ts": program,
+      ".gitignore": "lib",
+    });
     await run(clone, "IS_LOCKING=1 npm install --package-lock-only && rm -rf lib && git init -q && git add .");
     await run(clone, "git -c user.name=test -c user.email=test@example.com commit -qm test");
     return clone;
