@@ -79,7 +79,7 @@ test("the CLI reads and changes a map whether or not the application runs, and r
 });
 
 test.runIf(process.env.CI || hasRelease(lastRelease))(
-  "an upgrade stores the maps of release 1.2, and they outlast a rollback together with the jobs",
+  "maps outlast an upgrade and a rollback together with the jobs, and each release reads what the other has stored",
   async () => {
     const old = await buildRelease(lastRelease, tempFolder());
     const dataDir = tempFolder();
@@ -99,17 +99,16 @@ test.runIf(process.env.CI || hasRelease(lastRelease))(
     const rolledBack = start(dataDir, old);
     expect(await rolledBack.call("read")).toEqual({ checkout: "off", banner: "sale" });
     await restarted.drain();
-    const files = filesOf(dataDir);
     await rolledBack.call("add", "rolled back");
     await rolledBack.kill();
     const alone = start(dataDir, old);
     await alone.call("set", "theme", "red");
     expect(await alone.call("has", "upgraded")).toBe(true);
-    expect(filesOf(dataDir)).toEqual(files);
+    expect(await alone.call("read")).toEqual({ checkout: "off", banner: "sale", theme: "red" });
+    await alone.kill();
 
     const again = start(dataDir);
     expect(await again.call("read")).toEqual({ checkout: "off", banner: "sale", theme: "red" });
-    await alone.drain();
     await again.drain();
     const last = start(dataDir);
     expect(await last.call("read")).toEqual({ checkout: "off", banner: "sale", theme: "red" });

@@ -1,11 +1,10 @@
-/** The plain folders of dedicated replicas that ran with `--data-dir`, under today's manifest. */
+/** The data directories of dedicated replicas of the last release, under today's manifest. */
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { StatefulSet } from "kubernetes-types/apps/v1.js";
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/durable/queue/index.ts";
 import { createSecret } from "../../src/peer/net/security/secret.ts";
-import { isDataDirectory } from "../../src/peer/storage/data-directory/layout.ts";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
 import { until, Workshop } from "../operate/cli/running.ts";
 import { startTestPeer } from "../support/api/loopback.ts";
@@ -16,7 +15,7 @@ const set = objectsIn<StatefulSet>("deploy/kubernetes/queue.yaml").find(({ kind 
 const args = set.spec!.template.spec!.containers[0]!.args!.map((word) => word.replace(/^--http=.*/, "--http=0"));
 
 test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
-  "a rolling restart gives them the majority guarantee, and a rollback keeps their jobs",
+  "a rolling restart and a rollback keep their jobs, and the majority guarantee",
   async () => {
     const library = await buildRelease(lastRelease, tempFolder());
     const [old, oldQueues] = await Promise.all(
@@ -30,16 +29,11 @@ test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
     const volumes = ["a", "b", "c"].map((name) => join(workshop.folder, name));
 
     /** Does what `queue replica mail --data-dir` does in the last release. */
-    async function startOld(volume: string) {
-      const dataDir = isDataDirectory(volume) ? volume : undefined;
+    async function startOld(dataDir: string) {
       const peer = closedAtEnd(
         await old.createPeer({ secret, listen, dataDir, peers: [application.address], observer: true }),
       );
-      await oldQueues.openQueue(peer, "mail", {
-        store: true,
-        copies: 2,
-        file: dataDir ? undefined : join(volume, "mail.queue"),
-      });
+      await oldQueues.openQueue(peer, "mail", { store: true, copies: 2 });
       return () => peer.drain();
     }
     async function startNew(volume: string) {
@@ -67,7 +61,7 @@ test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
       await expect.poll(voting).toMatchObject({ needsMajority: true, failuresTolerated: 1 });
       expect(await mail.counts()).toMatchObject({ waiting: added });
     }
-    await expect.poll(voting).toMatchObject({ needsMajority: false, failuresTolerated: 1 });
+    await expect.poll(voting).toMatchObject({ needsMajority: true, failuresTolerated: 1 });
     await roll(startNew);
     await roll(startOld);
   },

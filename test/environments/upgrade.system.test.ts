@@ -16,7 +16,7 @@ describe.runIf(process.env.CI || hasRelease(lastRelease))(`release ${lastRelease
   test("stay one network if peers without a secret get one with insecure, and then drop insecure, and back", async () => {
     const old: typeof today = await import(pathToFileURL(await buildRelease(lastRelease, tempFolder())).href);
     const encrypted = { listen: { host: "127.0.0.1" }, secret: createSecret() };
-    const startPlain = (peers: string[]) => old.createPeer({ peers });
+    const startPlain = (peers: string[]) => old.createPeer({ listen: encrypted.listen, insecure: true, peers });
     const startLenient = (peers: string[]) => today.createPeer({ ...encrypted, insecure: true, peers });
     const startStrict = (peers: string[]) => today.createPeer({ ...encrypted, peers });
     const peers: today.Peer[] = [];

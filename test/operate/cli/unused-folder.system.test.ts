@@ -79,8 +79,6 @@ test.runIf(canRunRelease)("the placeholder delays the join of a script of the la
   expect(await Promise.race([starting.then(() => "joined"), sleep(500, "waiting")])).toBe("waiting");
   subscriber.child.kill("SIGCONT");
   const script = await starting;
-  // That release waits only until its dial times out, which a busy host can exceed.
-  await until(() => script.neighbors().length > 0, "its link", subscriber);
   await script.publish("news", "tea");
   await expectMessage(subscriber);
 });
