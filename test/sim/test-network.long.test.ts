@@ -7,7 +7,7 @@ import { createTestNetwork, type TestNetwork } from "../../src/sim/test-network.
 import { seededRuns } from "../support/seeded.ts";
 
 /** Subscribes each peer, and collects the messages that it receives as strings. */
-function listen(peers: readonly Peer[], topic?: string, options?: SubscribeOptions): string[][] {
+function listen(peers: readonly Peer[], topic = "*", options?: SubscribeOptions): string[][] {
   return peers.map((peer) => {
     const heard: string[] = [];
     void (async () => {

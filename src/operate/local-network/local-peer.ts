@@ -214,7 +214,7 @@ async function readMessages(
 ): Promise<void> {
   const limits = { bufferMax: Number.POSITIVE_INFINITY, bufferMaxBytes: Number.POSITIVE_INFINITY };
   arrivalsByPeer.set(peer.id, arrivals);
-  for await (const message of peer.subscribe(undefined, { order: "any", ...limits })) {
+  for await (const message of peer.subscribe("*", { order: "any", ...limits })) {
     const body = textOf(message) ?? "";
     const id = idOf(message);
     const name = keyOf(message);

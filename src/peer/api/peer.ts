@@ -34,7 +34,7 @@ import { spreadOverZones } from "./membership/zones.ts";
 import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.ts";
 import { PayloadCopies } from "./messages/payload.ts";
 import { checkedCount, limit, timeLimit } from "./options/limits.ts";
-import { checkNarrowing } from "./options/narrowing.ts";
+import { checkNarrowing, missingValueError } from "./options/narrowing.ts";
 import { checkNames, checkPlainNames, choice } from "./options/option-names.ts";
 import {
   type AskOptions,
@@ -665,15 +665,17 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * Receives messages. The subscription first gets the messages that the network still remembers, unless `history` is
    * `none`. A peer also receives its own messages.
    *
-   * @param topic - 1 to 255 bytes of UTF-8. `config/*` means all topics that begin with `config/`. Default: all topics
+   * @param topic - 1 to 255 bytes of UTF-8. `config/*` means all topics that begin with `config/`. For all topics, pass
+   *   `*`, or no arguments. An explicit `undefined` is refused
    * @throws HearsayError `bad-topic`, `bad-option`, `closed`
    */
   subscribe<Name extends TopicOrPattern<Topics> = "*">(
-    topic?: Name,
-    options?: SubscribeOptions,
+    ...args: [] | [topic: Name, options?: SubscribeOptions | undefined]
   ): Subscription<ReadValue<Topics, Name>>;
-  subscribe(topic?: string, options: SubscribeOptions = {}): Subscription {
-    if (topic !== undefined) checkTopic(topic);
+  subscribe(...args: [topic?: string, options?: SubscribeOptions | undefined]): Subscription {
+    const [topic, options = {}] = args;
+    if (topic !== undefined && topic !== null) checkTopic(topic);
+    else if (args.length > 0) throw missingValueError("the topic", topic, 'pass "*" for all topics', "bad-topic");
     if (typeof options === "function") {
       throw new HearsayError(
         "bad-option",

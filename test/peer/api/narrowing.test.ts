@@ -23,6 +23,8 @@ const filtered: Record<string, (peer: Peer, options: object) => unknown> = {
 };
 
 const rows: Row[] = [
+  ["subscribe", ({ peer }, topic) => peer.subscribe(topic), /pass "\*" for all topics/, "bad-topic"],
+  ["subscribe with options", ({ peer }, topic) => peer.subscribe(topic, {}), /pass "\*"/, "bad-topic"],
   ["listen", ({ peer }, topic) => peer.listen(topic, noop), /must be a string/, "bad-topic"],
   ["listen to a list", ({ peer }, topic) => peer.listen(["a", topic], noop), /must be a string/, "bad-topic"],
   ["answer", ({ peer }, topic) => peer.answer(topic, () => ""), /must be a string/, "bad-topic"],
@@ -37,6 +39,8 @@ const rows: Row[] = [
   ["enqueue: to", ({ peer }, to) => peer.enqueue("a", "", { to }), leaveOut("to")],
   ["ask: to", ({ peer }, to) => peer.ask("a", "", { to }), leaveOut("to")],
   ["ask: a list in to", ({ peer }, to) => peer.ask("a", "", { to: [to] }), /no peer/, "gone"],
+  ["request: key", ({ peer }, key) => peer.request("a", "", { key }), leaveOut("key")],
+  ["requestStream: key", ({ peer }, key) => peer.requestStream("a", "", { key }).next(), leaveOut("key")],
   ...["subscribes", "answers", "works"].map(
     (name): Row => [`findPeers: ${name}`, ({ peer }, topic) => peer.findPeers({ [name]: topic }), leaveOut(name)],
   ),
@@ -92,14 +96,4 @@ test("a call that leaves the selection out applies to all, and undefined still p
   const queue = await network.until(openQueue(peer, "mail"));
   await network.until(queue.add("", { ...waiting, key: undefined, dedupeKey: undefined, delayMs: undefined }));
   expect(await network.until(queue.purge("waiting", { waitMs: undefined }))).toBe(1);
-});
-
-test("the types refuse a selection that may be undefined", async () => {
-  await using network = await createTestNetwork({ peers: 1 });
-  const peer = network.peers[0]!;
-  const user: { readonly inbox?: string; readonly isSelf?: boolean } = {};
-  // @ts-expect-error
-  expect(() => peer.peers({ where: { isSelf: user.isSelf } })).toThrow("undefined");
-  // @ts-expect-error
-  await expect(peer.findPeers({ subscribes: user.inbox })).rejects.toThrow("undefined");
 });

@@ -66,7 +66,7 @@ function callCommand(name: string, what: string): Command {
 function runRequest(topic: string, text: string | undefined, options: RequestCommandOptions): Promise<number> {
   const { key, retry, timeout: timeoutMs } = options;
   return call(text, { timeout: joinDefaultMs, ...options }, "the answer", (peer, payload) =>
-    peer.request(topic, payload, { key, retry, timeoutMs }),
+    peer.request(topic, payload, { ...(key !== undefined && { key }), retry, timeoutMs }),
   );
 }
 

@@ -64,12 +64,12 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
     onEvent: (event) => output.event(event.type, eventFields(event)),
     onWarning: (line) => output.warning(line),
   });
-  const wanted = topics.length === 0 ? [undefined] : [...new Set(topics)];
+  const wanted = topics.length === 0 ? ["*"] : [...new Set(topics)];
   const { count } = options;
   const enough = Promise.withResolvers<void>();
   let printed = 0;
   // Prints as fast as stdout accepts. If too many messages wait, the subscription drops the oldest, and warns.
-  const printAll = async (topic: string | undefined) => {
+  const printAll = async (topic: string) => {
     for await (const message of peer.subscribe(topic, { overflow: "drop-oldest" })) {
       if (printed === count) return;
       print(message, output);

@@ -39,7 +39,7 @@ export interface RequestOptions extends NoteOptions {
    * and rejects with `busy` at its timeout, or once this process outpaces the responder. An explicit `undefined` is
    * refused. Default: none, so the caller prefers a responder that is nearby and not busy.
    */
-  readonly key?: string | undefined;
+  readonly key?: string;
   /**
    * Whether the request goes to another responder if the first dies or leaves. It may then run twice. Default: false.
    */
@@ -184,7 +184,7 @@ export const optionsOf = {
 /** The options that narrow each method, for `checkNarrowing`. */
 export const narrowingOf = {
   enqueue: { to: "all peers" } satisfies Narrowing<EnqueueOptions>,
-  request: { where: "any responder" } satisfies Narrowing<RequestOptions>,
+  request: { key: "any responder", where: "any responder" } satisfies Narrowing<RequestOptions>,
   ask: { to: "all peers", where: "all peers" } satisfies Narrowing<AskOptions>,
   findPeers: {
     subscribes: "all peers",

@@ -24,7 +24,7 @@ async function busyOwner() {
     return void task.refuse();
   });
   onTestFinished(() => spy.mockRestore());
-  return { world, owner, ask, runs, load };
+  return { world, caller, owner, ask, runs, load };
 }
 
 test("a burst waits for its owner without multiplying its load, and runs there once", async () => {
@@ -76,11 +76,11 @@ test("requests that were aborted while they waited don't hold up a later one", a
 });
 
 test("a request without a key still moves on from a busy responder", async () => {
-  const { world, owner, ask, runs, load } = await busyOwner();
+  const { world, caller, owner, ask, runs, load } = await busyOwner();
   void codeOf(ask());
   await world.until(world.sleep(200));
   const { refusals } = load;
-  await world.until(Promise.all(Array.from({ length: 30 }, () => ask({ key: undefined, timeoutMs: 500 }))));
+  await world.until(Promise.all(Array.from({ length: 30 }, () => caller.request("t", "", { timeoutMs: 500 }))));
   expect(load.refusals).toBeGreaterThan(refusals + 3);
   expect(runs).toHaveLength(30);
   expect(runs).not.toContain(owner.id);

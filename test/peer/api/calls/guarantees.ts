@@ -48,8 +48,8 @@ export function testCallGuarantees(count: number): void {
       }
     };
     const restarting = restart();
-    const key = (id: number) => (id % 2 === 0 ? `${id}` : undefined);
-    const calls = callAll(count, peers.slice(0, 2), 4, (caller, id) => caller.request("t", `${id}`, { key: key(id) }));
+    const options = (id: number) => (id % 2 === 0 ? { key: `${id}` } : {});
+    const calls = callAll(count, peers.slice(0, 2), 4, (caller, id) => caller.request("t", `${id}`, options(id)));
     const outcomes = await world.until(calls);
     isOver = true;
     await world.until(restarting);

@@ -104,7 +104,7 @@ describe("a subscription", () => {
     const on = (first: number) => topics.map((topic, index) => envelopeOf(first + index, { topic }));
     hear(...on(1));
     const wanted = ["config/*", "config*", "*", undefined, "config/web", "config"] as const;
-    const subscriptions = wanted.map((topic) => peer.subscribe(topic));
+    const subscriptions = wanted.map((topic) => (topic === undefined ? peer.subscribe() : peer.subscribe(topic)));
     hear(...on(6));
     const heard = [];
     for (const subscription of subscriptions) {
@@ -260,7 +260,7 @@ describe("a slow subscriber", () => {
     const told = peer.once("overflow");
     const subscription = peer.subscribe("*", { bufferMax: 2, overflow });
     hear(...envelopes(1, 4));
-    expect(await told).toEqual({ type: "overflow", topic: undefined, dropped: 2 });
+    expect(await told).toEqual({ type: "overflow", topic: "*", dropped: 2 });
     const first = await read(subscription, 2);
     hear(envelopeOf(5));
     await peer.close();

@@ -46,7 +46,7 @@ test.each([
   ["cache/a", {}],
   ["cache/*", {}],
   ["c?che/[ab]", { match: "glob" }],
-  [undefined, { order: "any", history: "none" }],
+  ["*", { order: "any", history: "none" }],
 ] as const)("subscribe(%s, %o) gets waiting messages once, with their headers", async (topic, options) => {
   const { network, sender, receiver, reports, send } = await pair();
   await send("cache/a", "one", { headers: { version: "2" } });
