@@ -5,6 +5,8 @@ import type { Peer } from "../../index.ts";
 import { clearsCache, type GapRecovery } from "./qified/gap-recovery.ts";
 import { HearsayMessageProvider, type HearsayMessageProviderOptions } from "./qified.ts";
 
+export type { HearsayMessageProviderOptions } from "./qified.ts";
+
 /**
  * Creates a cache that shares each `set` and `delete` with the caches of the same `namespace` at other peers. After a
  * `gap`, it clears its primary store, because the lost messages may have changed any key. A secondary store is kept.
