@@ -6,8 +6,9 @@ import { applyEdits, type Edit } from "./edits.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const watcher = fileURLToPath(new URL("rate-limits.ts", import.meta.url));
-/** The name that a rate limit is assigned to, and its construction. */
-const rateLimit = /(\w+)((?: =|:) (?:[^=:\n]*\?\? )?)(new (?:TokenBucket|Throttle)\([^()]*\))/g;
+/** The name that a rate limit is assigned to, and its construction, which may be the default of a map's entry. */
+const rateLimit =
+  /(\w+)((?: =|:) (?:\S+\.getOrInsertComputed\([^()]*\(\) => )?(?:[^=:\n]*\?\? )?)(new (?:TokenBucket|Throttle)\([^()]*\))/g;
 
 /**
  * Writes one module with all that the entry imports. Each rate limit of the core in it reports its exhaustion.
