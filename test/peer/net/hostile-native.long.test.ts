@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
 import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
 import {
+  alarmCapability,
   heartbeatCapability,
   type Message,
   sessionCapability,
@@ -123,7 +124,7 @@ describe("a peer that speaks the native protocol", () => {
         type: "hello",
         version: 1,
         network: environment.network,
-        capabilities: sessionCapability | heartbeatCapability | topicsCapability,
+        capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
         self: { id: "ab".repeat(16) as PeerId, address: deadAddress(1) },
         epoch: 1,
       },

@@ -12,6 +12,7 @@ import { Security } from "../../../../src/peer/net/security/security.ts";
 import type { TlsOptions } from "../../../../src/peer/net/security/security-options.ts";
 import type { Address } from "../../../../src/protocol/core/model/address.ts";
 import {
+  alarmCapability,
   type Hello,
   heartbeatCapability,
   type Message,
@@ -48,7 +49,7 @@ function hello({ id }: { readonly id: string }, more: object = {}): Message {
     type: "hello",
     version: 1,
     network: "n",
-    capabilities: sessionCapability | heartbeatCapability | topicsCapability,
+    capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
     self,
     epoch: 1,
     ...more,

@@ -11,6 +11,7 @@ import { isProven, signaturesOf } from "../../../../src/peer/net/security/signat
 import { type Batch, type BatchHead, NewBatch } from "../../../../src/protocol/core/model/batch.ts";
 import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
 import {
+  alarmCapability,
   heartbeatCapability,
   type Message,
   type News,
@@ -52,7 +53,7 @@ async function isCutFor(message: Message): Promise<boolean> {
     type: "hello",
     version: 1,
     network: environment.network,
-    capabilities: sessionCapability | heartbeatCapability | topicsCapability,
+    capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
     self,
     epoch: 1,
   } as const;

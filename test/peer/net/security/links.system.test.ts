@@ -13,6 +13,7 @@ import { trustSecrets } from "../../../../src/peer/net/security/secret-trust.ts"
 import { Security } from "../../../../src/peer/net/security/security.ts";
 import type { Address } from "../../../../src/protocol/core/model/address.ts";
 import {
+  alarmCapability,
   heartbeatCapability,
   sessionCapability,
   topicsCapability,
@@ -38,7 +39,7 @@ function hello(id: string) {
     type: "hello",
     version: 1,
     network: "n",
-    capabilities: sessionCapability | heartbeatCapability | topicsCapability,
+    capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
     self,
     epoch: 1,
   } as never;
