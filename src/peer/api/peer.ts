@@ -204,8 +204,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Adds a message to the send buffer, with backpressure: it resolves once less than 16 MiB are ahead of the message.
    * So a loop that awaits each call runs as fast as the network allows. The message is published with `allowAlone`, or
-   * sent to the peer `to`. If it fails later, or the peer closes without ever having reached its seeds or peers, the
-   * peer emits `unsent`.
+   * sent to the peer `to`. If it fails later, or the peer closes while it can reach no other, the peer emits `unsent`,
+   * and a drain can reject.
    *
    * `drain` and `close` flush the buffer, but a crash loses it. The method has nothing to do with job queues.
    *
@@ -901,11 +901,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Stops accepting requests and jobs, finishes the accepted ones, and closes. Other peers send new calls elsewhere, so
-   * no call fails. The drain also waits for this peer's own requests and jobs, and for the handlers of `listen`. Until
-   * then the peer stays usable. Further calls return the same promise.
+   * no call fails. The drain also waits for this peer's own requests and jobs, for held locks, and for the handlers of
+   * `listen`, `on` and `follow`. Until then the peer stays usable. Further calls return the same promise.
    *
    * @throws HearsayError as a rejection: `timeout` if work was still unfinished, in which case the peer is closed
-   *   anyway; `storage` if jobs or their results could not be saved; `bad-option`, in which case it stays open
+   *   anyway; `alone` or `timeout` if messages of {@link enqueue} have reached no peer;
+   *   `storage` if jobs or their results could not be saved; `bad-option`, in which case it stays open
    */
   drain(options: DrainOptions = {}): Promise<void> {
     try {
