@@ -48,7 +48,7 @@ export class KeysApp implements Application {
   readonly #seen = new Map<string, number>();
   /** By the id of their calls. */
   readonly #held = new Map<string, Lock>();
-  /** A drain waits for each `lock` that has no result, so the application ends those. */
+  /** A drain waits while the store does not answer a `lock` call, so the application ends those calls. */
   readonly #shutdown = new AbortController();
   #count = 0;
 
@@ -157,6 +157,9 @@ export class KeysApp implements Application {
     await this.#started;
     this.#shutdown.abort();
     const outcome = await this.#peer[how]().then(() => ({ code: "resolved" }), rejectionOf);
+    const isCutOff = ({ signal }: Lock): boolean => signal.reason?.code === "closed";
+    if (how === "drain" && outcome.code === "resolved" && this.#held.values().some(isCutOff))
+      this.#host.record({ event: "failure", text: "a drain has resolved, and has freed a lock that was still in use" });
     this.#host.record({ event: "closed", ...outcome });
     this.#host.exit();
   }
