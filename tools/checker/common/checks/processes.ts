@@ -20,7 +20,10 @@ export function* recordedFailures({ failures, processes }: History): Iterable<Vi
   }
 }
 
-/** A `drain` that resolves has finished all handlers, requests and jobs. A drain that times out needs a cause. */
+/**
+ * A `drain` that resolves has finished all handlers, requests and jobs. A drain that times out needs a cause, and one
+ * that rejects with `alone` needs enqueued messages and a peer that was lost.
+ */
 export function* gracefulShutdown(history: History): Iterable<Violation> {
   for (const process of history.processes) {
     const { number, ending, closed, runs, calls } = process;
@@ -38,6 +41,23 @@ export function* gracefulShutdown(history: History): Iterable<Violation> {
           "graceful shutdown",
           `peer ${number} drained before the end of ${unfinished.name}`,
           unfinished.called,
+          closed,
+        );
+      continue;
+    }
+    if (closed.code === "alone") {
+      const hasLostPeer = history.processes.some(
+        (other) =>
+          other !== process &&
+          (isBefore(other.killed, closed) ||
+            wasDisconnected(history, process, other, 0, closed.at) ||
+            blockedMs(history, [process, other], 0, closed.at) > 0),
+      );
+      if (!hasLostPeer || !calls.some(({ plan }) => isKind(plan, "enqueue")))
+        yield violation(
+          "graceful shutdown",
+          `peer ${number} reported messages as lost without a cause`,
+          ending,
           closed,
         );
       continue;
