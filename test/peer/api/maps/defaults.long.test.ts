@@ -155,3 +155,18 @@ test("a deleted key stays deleted weeks later", async () => {
   second.setDefault("limit", "500");
   expect(second.get("limit")).toBeUndefined();
 });
+
+test("a default returns although the process that replaced it has come and gone behind a partition", async () => {
+  await using network = await createTestNetwork({ peers: 1, seeds: 1 });
+  const old = release(network, "100");
+  await network.advance(5_000);
+  network.partition([old]);
+  const canary = release(network, "500");
+  await network.advance(5_000);
+  await network.until(canary.close());
+  // The member lists forget the canary.
+  await network.advance(1_200_000);
+  network.heal();
+  await network.advance(240_000);
+  expect([old, network.peers[0]!].map(limitAt)).toEqual(["100", "100"]);
+});
