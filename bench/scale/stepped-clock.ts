@@ -27,7 +27,7 @@ class SteppedTimer {
   refresh(): this {
     this.close();
     this.#at = now + this.#afterMs;
-    due.set(this.#at, (due.get(this.#at) ?? new Set()).add(this));
+    due.getOrInsertComputed(this.#at, () => new Set()).add(this);
     return this;
   }
 

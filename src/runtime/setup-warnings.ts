@@ -27,7 +27,7 @@ const logged = new WeakMap<Logger, Set<string>>();
 export function warn(message: string, logger: Logger | undefined): void {
   if (typeof logger?.warn !== "function") warnOnce(printable(message));
   else if (!logged.get(logger)?.has(message)) {
-    logged.set(logger, (logged.get(logger) ?? new Set<string>()).add(message));
+    logged.getOrInsertComputed(logger, () => new Set<string>()).add(message);
     logWarning(logger, message);
   }
 }

@@ -111,7 +111,7 @@ export function isLate({ loopDelayMs, processorWaitShare }: OverviewReport): boo
 export function groupingTags(peers: readonly OverviewPeer[]): string[] {
   const values = new Map<string, Set<string>>();
   for (const { tags } of peers) {
-    for (const [name, value] of Object.entries(tags)) values.set(name, (values.get(name) ?? new Set()).add(value));
+    for (const [name, value] of Object.entries(tags)) values.getOrInsertComputed(name, () => new Set()).add(value);
   }
   const isOfUse = (count: number) => count <= groupsMax && count < peers.length;
   return [...values]

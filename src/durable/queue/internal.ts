@@ -41,7 +41,6 @@ export { DiskFolder } from "./file/disk-folder.ts";
 export type { FileBytes } from "./file/file-bytes.ts";
 export { whyForeign } from "./file/format.ts";
 export { recordsInPage } from "./file/load.ts";
-export { isLocked } from "./file/lock.ts";
 export type { QueueFolder } from "./file/queue-folder.ts";
 export { readHead } from "./file/read-head.ts";
 export { readOnlyFile } from "./file/read-only-file.ts";

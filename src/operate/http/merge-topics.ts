@@ -37,9 +37,7 @@ const slowMin = 100;
 export function mergeTopics(reporters: readonly TopicReporter[]): Pick<TopicsAnswer, "topics" | "isCut"> {
   const byTopic = new Map<string, Use[]>();
   for (const use of reporters.flatMap(usesOf)) {
-    const uses = byTopic.get(use.state.topic);
-    if (uses === undefined) byTopic.set(use.state.topic, [use]);
-    else uses.push(use);
+    byTopic.getOrInsertComputed(use.state.topic, () => []).push(use);
   }
   const ranked = [...byTopic].map(([topic, uses]) => ({ topic, uses, weight: weightOf(uses) }));
   const kept = ranked.sort((a, b) => b.weight - a.weight).slice(0, topicsMax);

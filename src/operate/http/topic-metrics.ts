@@ -75,8 +75,7 @@ export class TopicMetrics {
     const { topic, answers, works, requested, handled, running, waitingJobs } = state;
     if (!answers && !works && requested + handled + running + waitingJobs === 0) return;
     const label = this.#rows.has(topic) || this.#rows.size < labelsMax ? topic : otherLabel;
-    const row = this.#rows.get(label) ?? noCounts(label);
-    this.#rows.set(label, row);
+    const row = this.#rows.getOrInsertComputed(label, () => noCounts(label));
     for (const name of totals) row[name] += growth(name);
     row.running += running;
     row.waitingJobs += waitingJobs;

@@ -73,8 +73,7 @@ class TypeWalk {
     for (const name of discriminants) {
       const values = members.find(([member]) => member === name)?.[1] ?? [];
       if (values.length === 0) continue;
-      const rest = this.#variants.get(type) ?? members.filter(([member]) => member !== name);
-      this.#variants.set(type, rest);
+      const rest = this.#variants.getOrInsertComputed(type, () => members.filter(([member]) => member !== name));
       return values.map(([value]) => [`${name}=${value}`, rest]);
     }
     return members;

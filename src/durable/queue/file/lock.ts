@@ -67,14 +67,6 @@ function isOfThisHost(file: string): boolean {
   return hostName() !== "" && contentOf(file)?.host === hostName();
 }
 
-/** Whether a process has the file open. For one in another container, only a recent renewal shows that. */
-export function isLocked(file: string): boolean {
-  const path = `${file}.lock`;
-  if (isOfThisHost(file)) return runningOwnerOf(path) !== undefined;
-  const renewedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs;
-  return renewedAt !== undefined && Date.now() - renewedAt <= abandonedMs;
-}
-
 function runningOwnerOf(path: string): number | undefined {
   try {
     const { pid, host, start, lockedAt, descriptor } = JSON.parse(readFileSync(path, "utf8"));

@@ -227,10 +227,6 @@ const shortMs = 1_000;
 
 /** Returns the promise's result. Prints `text` on stderr if that takes longer than a second. */
 export async function withProgress<T>(output: Output, text: string, promise: Promise<T>): Promise<T> {
-  const timer = setTimeout(() => output.note(`${text} …`), shortMs);
-  try {
-    return await promise;
-  } finally {
-    clearTimeout(timer);
-  }
+  using _timer = setTimeout(() => output.note(`${text} …`), shortMs);
+  return await promise;
 }

@@ -94,8 +94,8 @@ export class GlobIndex<Value> {
     const matches = globMatcher(this.#bytesOf(pattern));
     const entry: Entry<Value> = { literal, matches, values: new Set(), order: this.#added++ };
     const { text, place } = literal;
-    const byText = this.#tables[place].get(text.length) ?? new Map<string, Set<Entry<Value>>>();
-    this.#tables[place].set(text.length, byText.set(text, (byText.get(text) ?? new Set()).add(entry)));
+    const byText = this.#tables[place].getOrInsertComputed(text.length, () => new Map<string, Set<Entry<Value>>>());
+    byText.getOrInsertComputed(text, () => new Set()).add(entry);
     this.#entries.set(pattern, entry);
     return entry;
   }

@@ -61,7 +61,7 @@ export class SubscriptionIndex {
     this.all.add(reader);
     for (const { length } of reader.filter.prefixes) this.#prefixLengths.add(length);
     for (const glob of reader.filter.globs) this.#globs.add(glob, reader);
-    for (const [table, key] of this.#keysOf(reader)) table.set(key, (table.get(key) ?? new Set()).add(reader));
+    for (const [table, key] of this.#keysOf(reader)) table.getOrInsertComputed(key, () => new Set()).add(reader);
   }
 
   remove(reader: Reader): void {
@@ -160,9 +160,7 @@ function deliverShares(
   const shares = new Map<Reader, Envelope[]>();
   for (const message of messages) {
     for (const reader of readersByTopic.get(message.topic)!) {
-      const share = shares.get(reader);
-      if (share === undefined) shares.set(reader, [message]);
-      else share.push(message);
+      shares.getOrInsertComputed(reader, () => []).push(message);
     }
   }
   const copies = new Map<Reader, ReceivedMessage[]>();

@@ -48,8 +48,7 @@ export class VerificationQueue {
   add(arrival: Arrival): void {
     if (this.#bytes > (arrival.isEarly ? allMaxBytes : newsMaxBytes)) return;
     const name = `${arrival.entry.kind} ${arrival.entry.map}`;
-    const queue = this.#queues.get(name) ?? { name, arrivals: new Queue(), early: 0 };
-    this.#queues.set(name, queue);
+    const queue = this.#queues.getOrInsertComputed(name, () => ({ name, arrivals: new Queue(), early: 0 }));
     queue.arrivals.push(arrival);
     this.#tally(queue, arrival, 1);
   }

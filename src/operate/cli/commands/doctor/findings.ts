@@ -1,6 +1,7 @@
 /** What `hearsay doctor` finds, and how it prints that. */
-import pc from "picocolors";
+
 import { counted, printable } from "../../../../peer/observe/format.ts";
+import { type Colors, createColors } from "../../terminal/colors.ts";
 import { type Output, type OutputOptions, wantsColor } from "../../terminal/output.ts";
 
 /** The subjects of findings, in the order of the output. */
@@ -126,12 +127,12 @@ const checkColumns = 10;
 /** Prints each finding at once, and counts them. */
 export class Findings {
   readonly #output: Output;
-  readonly #colors: ReturnType<typeof pc.createColors>;
+  readonly #colors: Colors;
   readonly #counts: Record<Status, number> = { ok: 0, skipped: 0, warning: 0, problem: 0 };
 
   constructor(output: Output, options: OutputOptions) {
     this.#output = output;
-    this.#colors = pc.createColors(wantsColor(process.stdout, options));
+    this.#colors = createColors(wantsColor(process.stdout, options));
   }
 
   get hasProblem(): boolean {

@@ -20,7 +20,7 @@ export async function checkIdentities(
   findings: Findings,
 ): Promise<void> {
   const addressesById = new Map<PeerId, Set<Address>>();
-  for (const { id, address } of sightings) addressesById.set(id, (addressesById.get(id) ?? new Set()).add(address));
+  for (const { id, address } of sightings) addressesById.getOrInsertComputed(id, () => new Set()).add(address);
   const doubtful = [...addressesById].filter(([id, { size }]) => size > 1 || id === service.id);
   for (const [id, addresses] of doubtful.slice(0, dialedMax)) {
     const [first, ...others] = await processesOf(id, [...addresses].slice(0, dialedMax), service);

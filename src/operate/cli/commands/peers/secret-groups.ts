@@ -27,9 +27,7 @@ export function secretGroups(entries: readonly DirectoryEntry[]): SecretGroup[] 
   const holders = new Map<string, DirectoryEntry[]>();
   for (const entry of present) {
     const key = entry.secrets.join();
-    const others = holders.get(key);
-    if (others === undefined) holders.set(key, [entry]);
-    else others.push(entry);
+    holders.getOrInsertComputed(key, () => []).push(entry);
   }
   return [...holders.values()]
     .sort((a, b) => b.length - a.length)

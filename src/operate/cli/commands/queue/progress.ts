@@ -10,14 +10,10 @@ export async function withProgressReports<Result>(
   work: Promise<Result>,
 ): Promise<Result> {
   let last = "";
-  const timer = setInterval(() => {
+  using _timer = setInterval(() => {
     const text = describe();
     if (text !== last) output.note(`${text} …`);
     last = text;
   }, pauseMs).unref();
-  try {
-    return await work;
-  } finally {
-    clearInterval(timer);
-  }
+  return await work;
 }
