@@ -59,14 +59,6 @@ export function isShared(file: string): boolean {
   return contentOf(file)?.kind === "shared";
 }
 
-/**
- * Whether the lock's owner is on this host. False if the runtime hides the host name, in which case only renewals show
- * whether the owner is alive.
- */
-function isOfThisHost(file: string): boolean {
-  return hostName() !== "" && contentOf(file)?.host === hostName();
-}
-
 function runningOwnerOf(path: string): number | undefined {
   try {
     const { pid, host, start, lockedAt, descriptor } = JSON.parse(readFileSync(path, "utf8"));
