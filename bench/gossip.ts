@@ -2,7 +2,8 @@
  * Compares the gossip with Serf and js-libp2p's gossipsub: its cost, its failure detection, and its deliveries under
  * packet loss and after a partition. The figures are for docs/performance.md.
  *
- * Each process has a network namespace, on one bridge without added delay. All systems are encrypted, and otherwise
+ * Each process has a network namespace, on one bridge. `--round-trip-ms` puts a relay in its place, which
+ * delays each packet, and has no Ethernet headers to count. All systems are encrypted, and otherwise
  * have their default options. The processes take turns to publish four messages per second, and each message makes a
  * *delivery* at every other process. A message has 200 bytes of random text, because Serf compresses its packets.
  * `gossip/parts.ts` has the scenes, and `gossip/faults.ts` the bad networks. The systems take turns, and each figure is
@@ -11,7 +12,8 @@
  * - Bytes and packets are those that a host's device sends, with all headers from Ethernet up, TCP's acknowledgements
  *   and ARP. The cost of a delivery includes the upkeep of all processes. CPU and memory come from `/proc`.
  * - The hosts belong to three zones in turn. Only the system `zones` is told so.
- * - Only Hearsay makes requests, 25 per second. Each goes to a random other process, which echoes its 200 bytes.
+ * - `messages` measures processes that have run for 10 s, and `warm` the same after a minute at five times the rate.
+ * - Only Hearsay publishes without retention, and makes requests, 25 per second. Each goes to a random other process, which echoes its 200 bytes.
  * - The parts of a turn share their processes, so only its first fault with loss finds them unprepared.
  * - With `--peers 64`, each process publishes so rarely that Hearsay uses its broadcast trees.
  * - In the system `working`, each process blocks its event loop for 7 ms in every 20, without using a core.
@@ -35,6 +37,8 @@ export interface GossipOptions extends Programs {
   readonly parts: readonly GossipPart[];
   readonly script: Script;
   readonly rounds: number;
+  /** The delay that is added to each round trip. */
+  readonly roundTripMs: number;
   /** Whether the systems run at the same time, instead of in turns. */
   readonly together?: boolean | undefined;
   /** The limit for the whole run. */
@@ -63,7 +67,7 @@ export function benchGossip(options: GossipOptions): Promise<GossipRow[]> {
     async function open(system: GossipSystem, stop: AbortSignal): Promise<Stage> {
       const startMember = await prepareSystem(system, { ...options, release: folder }, progress);
       // New hosts have none of the earlier stage's sockets, which the kernel would keep retransmitting from.
-      const hosts = await Hosts.create(peers);
+      const hosts = await Hosts.create(peers, options.roundTripMs);
       const cluster = new Cluster(hosts, startMember, stop, progress);
       return {
         async play(part) {

@@ -110,6 +110,7 @@ program
   .option("--parts <list>", "the scenes to play", someOf("Parts", gossipParts), [...gossipParts])
   .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 100), 3)
   .option("--seconds <n>", "the length of `messages`, and of each fault after its onset (default: 30)", integer(1, 600))
+  .option("--round-trip-ms <n>", "delay that is added to each round trip", integer(0, 1_000), 0)
   .option("--together", "run the systems at the same time, which suits bytes and late deliveries, but not times")
   .option("--minutes <n>", "limit for the whole run", integer(1, 600), 240)
   .option("--quick", "play each scene for a few seconds only, to see whether everything runs")

@@ -46,6 +46,11 @@ export class Cluster {
     this.#signal = AbortSignal.any([signal, this.#failure.signal]);
   }
 
+  /** Whether the system can publish without retention. */
+  get hasUnretained(): boolean {
+    return this.#members.values().every(({ publishUnretained }) => publishUnretained !== undefined);
+  }
+
   /** Removes all losses, starts a member on each host that has none, and waits until all know each other. */
   async restore(): Promise<void> {
     await this.hosts.drop(() => undefined);
@@ -75,13 +80,14 @@ export class Cluster {
   }
 
   /** Lets the members take turns to publish, at a steady rate. */
-  async publishFor(forMs: number, messagesPerS = usualMessagesPerS): Promise<Published[]> {
+  async publishFor(forMs: number, messagesPerS = usualMessagesPerS, isUnretained = false): Promise<Published[]> {
     const publishIntervalMs = 1_000 / messagesPerS;
     const messages: Published[] = [];
     const startedAt = performance.now();
     while (messages.length * publishIntervalMs < forMs) {
       const message = this.seen.onPublish(this.#published++ % this.#members.size, performance.now());
-      this.#members.get(message.from)!.publish(message.id, fillerFor(message.id));
+      const member = this.#members.get(message.from)!;
+      (isUnretained ? member.publishUnretained! : member.publish)(message.id, fillerFor(message.id));
       messages.push(message);
       await this.pause(startedAt + messages.length * publishIntervalMs - performance.now());
     }

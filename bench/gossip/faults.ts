@@ -13,6 +13,8 @@ export interface Fault {
   readonly uplinkBytesPerS?: number;
   /** Replaces the usual rate of messages. */
   readonly messagesPerS?: number;
+  /** Whether the messages are published with `retain: false`. */
+  readonly isUnretained?: boolean;
   /** Whether each member is stopped for 100 to 300 ms at a time, and for two thirds of the time. */
   readonly isStarved?: boolean;
 }
@@ -36,6 +38,8 @@ export const faults = {
   "loss-5": everywhere(5),
   "loss-20": everywhere(20),
   "loss-30": everywhere(30),
+  "unretained-30": { ...everywhere(30), title: "Unretained, 30% loss", isUnretained: true },
+  bursts: { title: "10% loss in bursts of five", lossOf: () => ({ percent: 10, burst: 5 }) },
   "lossy-peer": {
     title: "One host loses 50%",
     lossOf: (place, hosts) => (place === middleOf(hosts) ? { percent: 50 } : undefined),
@@ -56,7 +60,11 @@ export type FaultName = keyof typeof faults;
 export const faultNames = Object.keys(faults) as FaultName[];
 
 /** The faults under which the members make requests instead, by the name of their part. */
-export const requestFaults = { "requests-5": everywhere(5), "requests-20": everywhere(20) } as const;
+export const requestFaults = {
+  "requests-5": everywhere(5),
+  "requests-20": everywhere(20),
+  "requests-30": everywhere(30),
+} as const;
 
 /** Runs a scene while a fault lasts. */
 export async function during<Result>(cluster: Cluster, fault: Fault, scene: () => Promise<Result>): Promise<Result> {

@@ -30,6 +30,7 @@ peer.answer(`echo.${place}`, (request) => request.text());
 
 async function carryOut(order) {
   if (typeof order === "string") await peer.publish(topic, order);
+  else if (order.to === undefined) await peer.publish(topic, order.text, { retain: false });
   else process.send({ answered: (await peer.request(`echo.${order.to}`, order.text)).text().split(" ")[0] });
 }
 

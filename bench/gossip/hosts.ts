@@ -1,6 +1,10 @@
-/** The hosts of the gossip benchmark: a network namespace each, on one bridge, with no route to anywhere else. */
-import { execFile, spawnSync } from "node:child_process";
+/**
+ * The hosts of the gossip benchmark: a network namespace each, with no route to anywhere else. A bridge connects them,
+ * or a relay that delays each packet.
+ */
+import { type ChildProcess, execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { firstOutput, startRelay } from "../harness/delay/namespaces.ts";
 import { runAfterExit } from "../harness/watchdog.ts";
 import { BenchError } from "../harness/workspace.ts";
 import { sum } from "../statistics.ts";
@@ -16,6 +20,8 @@ const ethernetHeaderBytes = 14;
 export interface Loss {
   readonly percent: number;
   readonly from?: readonly number[];
+  /** Drops this many packets in a row at regular intervals, instead of random ones. */
+  readonly burst?: number;
 }
 
 /** What a host has sent, including the headers of Ethernet, IP and TCP or UDP. */
@@ -55,6 +61,7 @@ export class Hosts {
   readonly #prefix = `hg${process.pid}-${++Hosts.#created}`;
   readonly #bridge = `${this.#prefix}-bridge`;
   readonly #watchdogs: (() => void)[];
+  #relay: ChildProcess | undefined;
 
   private constructor(count: number) {
     this.places = Array.from({ length: count }, (_, place) => place);
@@ -62,10 +69,10 @@ export class Hosts {
   }
 
   /** @throws BenchError if this machine can't provide the hosts */
-  static async create(count: number): Promise<Hosts> {
+  static async create(count: number, roundTripMs = 0): Promise<Hosts> {
     const hosts = new Hosts(count);
     try {
-      await hosts.#connect();
+      await hosts.#connect(roundTripMs);
       await hosts.#countBytesBetweenZones();
       return hosts;
     } catch (error) {
@@ -108,6 +115,7 @@ export class Hosts {
   }
 
   close(): void {
+    this.#relay?.stdin?.destroy();
     for (const name of this.#namespaces) spawnSync("ip", ["netns", "del", name]);
     for (const cancel of this.#watchdogs) cancel();
   }
@@ -120,18 +128,29 @@ export class Hosts {
     return `${this.#prefix}-${place}`;
   }
 
-  async #connect(): Promise<void> {
+  async #connect(roundTripMs: number): Promise<void> {
     // Without an IPv6 address, a device sends no neighbor discovery, which would count as the system's traffic.
     const start = (name: string): string[] => [`link set ${name} addrgenmode none`, `link set ${name} up`];
     await feed(
       ["ip", "-batch", "-"],
       this.#namespaces.map((name) => `netns add ${name}`),
     );
-    const ports = this.places.flatMap((place) => [
-      `link add port${place} master hub type veth peer name ${device} netns ${this.#nameOf(place)}`,
-      ...start(`port${place}`),
-    ]);
-    await feed(["ip", "-n", this.#bridge, "-batch", "-"], ["link add hub type bridge", ...start("hub"), ...ports]);
+    if (roundTripMs > 0) {
+      // The relay creates its devices in this namespace, where their names must be unique.
+      const names = this.places.map((place) => this.#nameOf(place));
+      this.#relay = startRelay(roundTripMs / 2, names);
+      await firstOutput(this.#relay);
+      await feed(
+        ["ip", "-batch", "-"],
+        names.map((name) => `link set ${name} netns ${name} name ${device}`),
+      );
+    } else {
+      const ports = this.places.flatMap((place) => [
+        `link add port${place} master hub type veth peer name ${device} netns ${this.#nameOf(place)}`,
+        ...start(`port${place}`),
+      ]);
+      await feed(["ip", "-n", this.#bridge, "-batch", "-"], ["link add hub type bridge", ...start("hub"), ...ports]);
+    }
     for (const place of this.places) {
       const steps = [`addr add ${ipOf(place)}/24 dev ${device}`, ...start(device), "link set lo up"];
       await feed(["ip", "-n", this.#nameOf(place), "-batch", "-"], steps);
@@ -158,7 +177,9 @@ function rulesOf(loss: Loss | undefined): string[] {
   ];
   if (loss === undefined) return rules;
   const source = loss.from === undefined ? "" : `ip saddr { ${loss.from.map(ipOf).join(", ")} }`;
-  const share = loss.percent === 100 ? "" : `numgen random mod 100 < ${loss.percent}`;
+  const { percent, burst } = loss;
+  const draw = burst === undefined ? `random mod 100 < ${percent}` : `inc mod ${(100 * burst) / percent} < ${burst}`;
+  const share = percent === 100 ? "" : `numgen ${draw}`;
   return [...rules, `add rule ip loss arrival iifname ${device} ${source} ${share} drop`];
 }
 

@@ -9,9 +9,11 @@ import { lateMs, type Reading, type Readings } from "./rows.ts";
 export const gossipParts = [
   "idle",
   "messages",
+  "warm",
   ...faultNames,
   "requests-5",
   "requests-20",
+  "requests-30",
   "kill",
   "freeze",
   "partition",
@@ -26,8 +28,10 @@ export interface Script {
   readonly settleMs: number;
   /** The second period of `idle`. The slowest upkeep of a settled Hearsay repeats every 40 s. */
   readonly settledMs: number;
-  /** Messages after a member's start, before anything is measured. Hearsay notices no loss in its first 10 s. */
+  /** Messages after a member's start, before anything is measured. */
   readonly warmUpMs: number;
+  /** The busier period before `warm`, in which a JavaScript engine compiles the code that messages run. */
+  readonly heatMs: number;
   /** The beginning of a fault, which counts toward late and slowest deliveries, but not toward p99 and cost. */
   readonly onsetMs: number;
   /** The length of `messages`, and of each fault after its onset. */
@@ -44,6 +48,7 @@ export const fullScript: Script = {
   settleMs: 60_000,
   settledMs: 40_000,
   warmUpMs: 10_000,
+  heatMs: 60_000,
   onsetMs: 3_000,
   measureMs: 30_000,
   partitionMs: 30_000,
@@ -56,6 +61,7 @@ export const quickScript: Script = {
   settleMs: 2_000,
   settledMs: 2_000,
   warmUpMs: 1_000,
+  heatMs: 1_000,
   onsetMs: 1_000,
   measureMs: 3_000,
   partitionMs: 5_000,
@@ -68,6 +74,8 @@ const faultPauseMs = 1_000;
 
 /** How long a fault outlasts its last message. Its end would otherwise shorten the slowest deliveries. */
 const tailMs = 5_000;
+
+const heatMessagesPerS = 20;
 
 type Scene = (cluster: Cluster, script: Script) => Promise<Readings>;
 
@@ -117,6 +125,12 @@ export const play: Readonly<Record<GossipPart, Scene>> = {
     };
   },
 
+  async warm(cluster, script) {
+    await cluster.publishFor(script.heatMs, heatMessagesPerS);
+    const { cpuMsPerDelivery } = await play.messages(cluster, script);
+    return { warmCpuMsPerDelivery: cpuMsPerDelivery! };
+  },
+
   async kill(cluster, script) {
     const fail = (place: number) => {
       cluster.kill(place);
@@ -132,6 +146,8 @@ export const play: Readonly<Record<GossipPart, Scene>> = {
   "requests-5": (cluster, script) => requestUnder(cluster, script, "requests-5"),
 
   "requests-20": (cluster, script) => requestUnder(cluster, script, "requests-20"),
+
+  "requests-30": (cluster, script) => requestUnder(cluster, script, "requests-30"),
 
   async partition(cluster, { partitionMs, catchUpLimitMs }) {
     const { hosts, seen } = cluster;
@@ -165,12 +181,13 @@ async function timeToNotice(
 async function publishUnder(cluster: Cluster, script: Script, name: FaultName): Promise<Readings> {
   const { seen } = cluster;
   const fault: Fault = faults[name];
+  if (fault.isUnretained && !cluster.hasUnretained) return {};
   await cluster.warmUp(script.warmUpMs);
   const deathsBefore = seen.deaths;
   const { all, lasting, before, after } = await during(cluster, fault, async () => {
-    const onset = await cluster.publishFor(script.onsetMs, fault.messagesPerS);
+    const onset = await cluster.publishFor(script.onsetMs, fault.messagesPerS, fault.isUnretained);
     const before = cluster.cost();
-    const lasting = await cluster.publishFor(script.measureMs, fault.messagesPerS);
+    const lasting = await cluster.publishFor(script.measureMs, fault.messagesPerS, fault.isUnretained);
     const after = cluster.cost();
     const all = [...onset, ...lasting];
     await timeUntilDelivered(cluster, all, tailMs);

@@ -35,6 +35,7 @@ const formats = {
   bytesPerDelivery: ["Bytes per delivery", 0],
   zoneBytesPerMessage: ["Bytes between three zones, per message", 0],
   cpuMsPerDelivery: ["CPU per delivery (ms)", 2],
+  warmCpuMsPerDelivery: ["The same in warm processes", 2],
   firstMinuteBytes: ["Idle peer in its first minute: bytes per second", 0],
   firstMinutePackets: ["The same: packets per second", 1],
   idleBytes: ["Idle peer after that: bytes per second", 0],
@@ -46,6 +47,7 @@ const formats = {
   ...formatsOfFaults,
   "requests-5.p99Ms": [`${requestFaults["requests-5"].title}: p99 of requests (ms)`, 0],
   "requests-20.p99Ms": [`${requestFaults["requests-20"].title}: p99 of requests (ms)`, 0],
+  "requests-30.p99Ms": [`${requestFaults["requests-30"].title}: p99 of requests (ms)`, 0],
   partitionDelivered: ["Partition: delivered in the end (%)", 2],
   partitionCaughtUpS: ["The same: caught up after it ends (s)", 1],
 } as const;

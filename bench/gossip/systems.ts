@@ -62,6 +62,8 @@ export interface Member {
   readonly process: ChildProcess;
   /** Broadcasts a message that consists of both texts. */
   publish(id: string, filler: string): void;
+  /** The same with `retain: false`. Undefined if the system has no such choice. */
+  readonly publishUnretained?: ((id: string, filler: string) => void) | undefined;
   /** Sends both texts to another member, which echoes them. Undefined if the system has no requests. */
   readonly request?: ((to: number, id: string, filler: string) => void) | undefined;
 }
@@ -140,6 +142,7 @@ function onNode(system: GossipSystem, script: string, options: object): StartMem
     return {
       process: child,
       publish: (id, filler) => send(`${id} ${filler}`),
+      publishUnretained: isRival(system) ? undefined : (id, filler) => send({ text: `${id} ${filler}` }),
       request: isRival(system) ? undefined : (to, id, filler) => send({ to, text: `${id} ${filler}` }),
     };
   };

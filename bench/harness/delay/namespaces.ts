@@ -43,7 +43,8 @@ export async function delayedNetwork(members: number, delayMs: number): Promise<
   };
   try {
     for (const name of names) ip("netns", "add", name);
-    const relaying = start("perl", relay, String(delayMs), ...names);
+    const relaying = startRelay(delayMs, names);
+    children.push(relaying);
     relaying.once("exit", (code, cause) => failure.abort(new BenchError(`the relay has ended with ${code ?? cause}`)));
     await firstOutput(relaying);
     for (const [index, name] of names.entries()) {
@@ -69,7 +70,13 @@ export async function delayedNetwork(members: number, delayMs: number): Promise<
   };
 }
 
-function firstOutput(child: ChildProcess): Promise<unknown> {
+/** Creates a device for each name, and delays the packets between them until its standard input closes. */
+export function startRelay(delayMs: number, devices: readonly string[]): ChildProcess {
+  return spawn("perl", [relay, String(delayMs), ...devices]);
+}
+
+/** Resolves when a program has started, and rejects with its stderr if it fails to. */
+export function firstOutput(child: ChildProcess): Promise<unknown> {
   return new Promise((resolve, reject) => {
     let stderr = "";
     const fail = (): void => reject(new Error(stderr || `no output from ${child.spawnargs.join(" ")}`));
