@@ -31,6 +31,7 @@ services:
   peer:
     <<: *hearsay
     command: [peer, --port=7946, --subscribe=news, --http=8080]
+    expose: [7946/tcp, 7946/udp]
     environment:
       <<: *environment
       # Empty, so that a program with a default directory stores no jobs in its container.

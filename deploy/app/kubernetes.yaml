@@ -13,6 +13,7 @@ spec:
   selector: { app: shop }
   ports:
     - { name: hearsay, port: 7946 }
+    - { name: hearsay-udp, port: 7946, protocol: UDP }
 ---
 # For the application's clients, who must reach only ready pods.
 apiVersion: v1
@@ -93,6 +94,7 @@ spec:
           ports:
             - { name: api, containerPort: 3000 }
             - { name: hearsay, containerPort: 7946 }
+            - { name: hearsay-udp, containerPort: 7946, protocol: UDP }
             - { name: http, containerPort: 8080 }
           # Reading a large backlog may take longer than the liveness probe allows. This waits for up to ten minutes.
           startupProbe:

@@ -58,6 +58,7 @@ spec:
                 secretKeyRef: { name: hearsay, key: metrics-token, optional: true }
           ports:
             - { name: hearsay, containerPort: 7946 }
+            - { name: hearsay-udp, containerPort: 7946, protocol: UDP }
             - { name: http, containerPort: 8080 }
           livenessProbe:
             httpGet: { path: /healthz, port: http }

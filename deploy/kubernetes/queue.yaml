@@ -12,6 +12,7 @@ spec:
   selector: { app: hearsay-queue }
   ports:
     - { name: hearsay, port: 7946 }
+    - { name: hearsay-udp, port: 7946, protocol: UDP }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -87,6 +88,7 @@ spec:
                 secretKeyRef: { name: hearsay, key: metrics-token, optional: true }
           ports:
             - { name: hearsay, containerPort: 7946 }
+            - { name: hearsay-udp, containerPort: 7946, protocol: UDP }
             - { name: http, containerPort: 8080 }
           # Reading a large file may take longer than the liveness probe allows. This waits for up to ten minutes.
           # Not /healthz: that passes before the replica has begun to read.

@@ -10,6 +10,7 @@
 # A program's `ports` and `networks` belong to that container too.
 x-pod: &pod
   image: hearsay:3.0.0
+  expose: [7946/tcp, 7946/udp]
   entrypoint: [sleep, infinity]
   init: true
   restart: unless-stopped

@@ -56,6 +56,7 @@ spec:
                 secretKeyRef: { name: hearsay, key: metrics-token, optional: true }
           ports:
             - { name: hearsay, containerPort: 7946 }
+            - { name: hearsay-udp, containerPort: 7946, protocol: UDP }
             - { name: hearsay-http, containerPort: 7947 }
           # The program starts when the Redis port is open. Its commands wait there until the peer has joined.
           # Not /readyz: that needs another peer, so the first pod would never start.

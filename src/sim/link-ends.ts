@@ -1,6 +1,8 @@
 /** The kernel's state of each side of a link, and the events in the kernel's queue. */
 
 import type { ByteCounter, Dialect, DownReason, LinkId } from "../protocol/core/effects.ts";
+import type { LossWatch } from "../protocol/core/links/loss-watch.ts";
+import type { Datagram } from "../protocol/core/links/stream-repair.ts";
 import type { Address } from "../protocol/core/model/address.ts";
 import type { AckTiming } from "../protocol/core/timing/ack-delay.ts";
 import type { Pipe, PipeItem } from "./pipe.ts";
@@ -18,6 +20,8 @@ export type EventKind =
   | "wake"
   | "drain"
   | "datagram"
+  | "repair"
+  | "repair-timeout"
   | "congested"
   | "eased"
   | "syn"
@@ -45,6 +49,10 @@ export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   process = 0;
   /** Set for `fragment-ack`. */
   timing: AckTiming | undefined = undefined;
+  /** On a link with repair, the offset after this event in the stream. 0 if the repair does not know the event. */
+  streamEnd = 0;
+  /** Set for `repair`. */
+  packet: { readonly number: number; readonly datagram: Datagram } | undefined = undefined;
   readonly kind: EventKind;
   readonly owner: Endpoint<Message>;
   /** The affected side of a link. Undefined for `wake`, `drain` and `datagram`. */
@@ -75,6 +83,8 @@ export interface Endpoint<Message> {
   readonly ip: string;
   /** The links that the core has not seen close yet, oldest first. Only the kernel changes the list. */
   readonly links: LinkEnd<Message>[];
+  /** Undefined if the process takes no datagrams for repairs. */
+  readonly lossWatch: LossWatch | undefined;
   /** Whether the listen backlog has capacity for another connection. */
   readonly isAccepting: boolean;
   /** Whether the process can't send. Its output then goes to {@link postpone}. */
@@ -87,6 +97,15 @@ export interface Endpoint<Message> {
   input(event: SimEvent<Message>): void;
   freeze(): void;
   thaw(): void;
+}
+
+/** Repairs the lost packets of one side of a link: see `repaired-link.ts`. */
+export interface LinkRepair<Message> {
+  /** This side has sent an event of this size. */
+  wrote(event: SimEvent<Message>, bytes: number): void;
+  /** Takes a `repair`, a `repair-timeout`, or data from TCP. Yields the data that the core gets now. */
+  take(event: SimEvent<Message>): Iterable<SimEvent<Message>>;
+  close(): void;
 }
 
 /** Sent data that the other side has not acknowledged. */
@@ -123,6 +142,9 @@ export class LinkEnd<Message> {
   /** Arrival time of the last packet from here. Later packets may not overtake it. */
   lastArrival = 0;
   unacknowledged: Unacknowledged<Message> | undefined = undefined;
+  repair: LinkRepair<Message> | undefined = undefined;
+  /** When the last data arrives that was sent before the link had a repair. No datagram may overtake it. */
+  repairedFrom = 0;
   /** Number of events in the current retransmission. They are exempt from random loss. */
   sureLeft = 0;
   /** Whether the FIN of the other side has arrived. */

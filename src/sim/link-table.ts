@@ -42,6 +42,7 @@ export class LinkTable<Message> {
     if (page === undefined || page.ends[end.id & pageMask] !== end) return;
     page.ends[end.id & pageMask] = undefined;
     if (--page.count === 0) this.#pages[number] = undefined;
+    end.repair?.close();
     const { links } = end.owner;
     links.splice(links.indexOf(end), 1);
   }

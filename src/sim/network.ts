@@ -54,7 +54,7 @@ export interface VirtualNetworkOptions<Message> {
   readonly hasFastRetransmit?: boolean | undefined;
   /** Called for each sent message, and returns the one to deliver. Lets tests cover the wire format. */
   readonly recheck?: ((message: Message) => Message) | undefined;
-  /** Size of a message on the wire. Called only if bandwidth is limited, or CPU time is simulated. Default: 0 bytes. */
+  /** Size of a message on the wire. Called only with limited bandwidth or packet loss, or if CPU time is simulated. Default: 0 bytes. */
   readonly measure?: (message: Message) => number;
   /** Simulates CPU time; see `processors/`. Default: work takes no time. */
   readonly processors?: ProcessorModel | undefined;
@@ -81,6 +81,8 @@ export interface NetworkCounters {
   readonly messages: number;
   /** Packets that TCP has sent again. */
   readonly retransmissions: number;
+  /** Datagrams that peers have sent to repair lost packets, including acks. */
+  readonly datagrams: number;
 }
 
 /** Many processes and the network between them, in one thread, in virtual time. */
@@ -145,8 +147,8 @@ export class VirtualNetwork<Message> {
 
   /** The counts so far, as a snapshot. */
   get counters(): NetworkCounters {
-    const { dials, messages, retransmissions } = this.#tcp;
-    return { events: this.#events, inputs: this.#trace.inputs, dials, messages, retransmissions };
+    const { dials, messages, retransmissions, datagrams } = this.#tcp;
+    return { events: this.#events, inputs: this.#trace.inputs, dials, messages, retransmissions, datagrams };
   }
 
   /**

@@ -146,6 +146,12 @@ export class Paths {
     );
   }
 
+  /** Whether any packets are lost at random. */
+  get hasLoss(): boolean {
+    const incoming = this.#incomingLossBelow;
+    return this.#lossBelow > 0 || (incoming.size > 0 && incoming.values().some((below) => below < certain));
+  }
+
   /** Arrival time of a packet that leaves now, if {@link arePlain}. */
   plainArrival(now: number): number {
     return now + this.#drawPlainLatency();

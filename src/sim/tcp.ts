@@ -17,6 +17,7 @@ import { type CloseMode, type Endpoint, LinkEnd, SimEvent, type Unacknowledged }
 import { LinkTable } from "./link-table.ts";
 import type { Paths } from "./paths.ts";
 import { EventQueue } from "./queue.ts";
+import { RepairedEnd } from "./repaired-link.ts";
 import { giveUpMs, keepAliveMs, lossesMax, retransmitFirstMs, synAfter } from "./tcp-times.ts";
 import { queueHardMaxBytes, queueMaxBytes, Uplinks } from "./uplink.ts";
 
@@ -38,6 +39,8 @@ export class Tcp<Message> {
   /** Messages that cores sent on open links. */
   messages = 0;
   retransmissions = 0;
+  /** Datagrams that the repairs of links have sent. */
+  datagrams = 0;
   /** Whether a later packet can reveal a loss: see {@link #revealLoss}. Otherwise every loss waits for a timeout. */
   hasFastRetransmit = false;
   /** Data that waits for bandwidth. */
@@ -95,8 +98,13 @@ export class Tcp<Message> {
     const event = new SimEvent("message", end.there!, end.other, message);
     event.frameBytes = frameBytes;
     this.sentAt?.set(event, this.queue.now);
+    // Without loss, a repair would only cost time.
+    if (end.repair === undefined && this.#paths.hasLoss) RepairedEnd.attach(end, this);
     if (this.uplinks.isOn) this.#sendBytes(end, event, frameBytes || this.#measure(message));
-    else this.#transmit(end, event);
+    else {
+      this.#transmit(end, event);
+      end.repair?.wrote(event, frameBytes || this.#measure(message) || frameHeadBytes);
+    }
   }
 
   /** Sends a part of a message, as `FragmentEffects.send` describes. The message arrives with its last part. */
@@ -126,6 +134,15 @@ export class Tcp<Message> {
     this.#count(end, event);
     for (const slice of this.uplinks.takeSlices(end, event)) this.#transmit(end, slice);
     this.#transmit(end, event);
+    end.repair?.wrote(event, bytes || frameHeadBytes);
+  }
+
+  /** Sends a datagram of a link's repair. It shares the link's bandwidth. */
+  sendDatagram(end: LinkEnd<Message>, event: SimEvent<Message>): void {
+    this.datagrams++;
+    if (end.owner.blocked) end.owner.postpone(() => this.#launch(end, event));
+    else if (this.uplinks.isOn) this.uplinks.send(end, event);
+    else this.#launch(end, event);
   }
 
   /** Sends a flight of a TLS handshake. */
@@ -225,6 +242,8 @@ export class Tcp<Message> {
       case "eased":
       case "drain":
       case "datagram":
+      case "repair":
+      case "repair-timeout":
         event.owner.input(event);
         break;
       case "wake":
@@ -358,6 +377,12 @@ export class Tcp<Message> {
 
   /** Sends an event now. If it is lost or the path is closed, it is kept for {@link #retransmit}. */
   #launch(end: LinkEnd<Message>, event: SimEvent<Message>): void {
+    if (event.kind === "repair") {
+      const [here, { now }] = [end.owner.address, this.queue];
+      if (this.#getsThrough(here, end.to))
+        this.queue.schedule(event, Math.max(end.repairedFrom, this.#paths.arrival(now, here, end.to)));
+      return;
+    }
     if (this.#paths.arePlain && event.bytes === 0 && end.sureLeft === 0) {
       this.#depart(end, event);
       return;
@@ -374,7 +399,11 @@ export class Tcp<Message> {
       waiting.held.push(event);
       waiting.lossesInARow = isOpen ? 1 : 0;
       end.sureLeft = 0;
-      if (this.uplinks.isOn) waiting.held.push(...this.uplinks.takeBack(end));
+      if (!this.uplinks.isOn) return;
+      for (const later of this.uplinks.takeBack(end)) {
+        if (later.kind === "repair") this.uplinks.send(end, later);
+        else waiting.held.push(later);
+      }
     }
   }
 

@@ -16,9 +16,9 @@ import type { Proof } from "../../src/peer/net/security/security.ts";
 import type { SecurityOptions } from "../../src/peer/net/security/security-options.ts";
 import { splitAddress } from "../../src/protocol/core/model/address.ts";
 import {
-  alarmCapability,
   type Hello,
   heartbeatCapability,
+  release3Bit,
   sessionCapability,
   topicsCapability,
 } from "../../src/protocol/core/model/message.ts";
@@ -79,7 +79,7 @@ async function answerTo(options: SecurityOptions, address: string): Promise<Buff
     type: "hello",
     version: 1,
     network: environment.network,
-    capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
+    capabilities: sessionCapability | heartbeatCapability | release3Bit | topicsCapability,
     self,
     epoch: 1,
   } as Hello;

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Driver } from "../../src/peer/net/driver/driver.ts";
 import { type Address, joinAddress } from "../../src/protocol/core/model/address.ts";
 import type { Hello, Message } from "../../src/protocol/core/model/message.ts";
-import { alarmCapability, heartbeatCapability, sessionCapability } from "../../src/protocol/core/model/message.ts";
+import { heartbeatCapability, release3Bit, sessionCapability } from "../../src/protocol/core/model/message.ts";
 import { seededRandom } from "../../src/protocol/core/random.ts";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/protocol/wire/native.ts";
 import { createSeed } from "../../src/runtime/create-seed.ts";
@@ -27,7 +27,7 @@ async function registering(index: number, seeds: readonly Address[]) {
         contact,
         epoch: 1,
         network: environment.network,
-        capabilities: sessionCapability | heartbeatCapability | alarmCapability,
+        capabilities: sessionCapability | heartbeatCapability | release3Bit,
       };
       return new RegisteringCore(self, seededRandom(index), effects);
     },

@@ -228,7 +228,7 @@ export interface PeerCounters {
   readonly delivered: number;
   /** Messages that this peer has published. */
   readonly published: number;
-  /** Batches that arrived again. While packets are being lost, peers send such copies on purpose. */
+  /** Batches that arrived again. */
   readonly duplicates: number;
   /** Messages that were given up. */
   readonly gaps: number;
@@ -236,7 +236,7 @@ export interface PeerCounters {
   readonly dials: number;
   /** Health checks of other peers that were started. Probes of neighbors do not count. */
   readonly checks: number;
-  /** Repair frames received: batches that this peer had to fetch, and copies while packets are being lost. */
+  /** Repair frames received: batches that this peer had to fetch. */
   readonly repairs: number;
   /**
    * Bytes sent to peers that name another zone, without the headers of TLS and TCP. Missing if this peer has no zone.

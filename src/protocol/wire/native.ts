@@ -13,6 +13,7 @@ import type { AckTiming } from "../core/timing/ack-delay.ts";
 import { batchFrameMaxBytes, encodeBatch } from "./native/batch.ts";
 import { ByteReader } from "./native/byte-reader.ts";
 import { ByteWriter, frameHeadBytes } from "./native/byte-writer.ts";
+import { datagramOfferCode, offerBytes } from "./native/datagrams.ts";
 import { fragmentAckBody, fragmentAckCode, fragmentCode, fragmentMaxBytes } from "./native/fragments.ts";
 import { rawMemory, recycle } from "./native/memory.ts";
 import { type Codec, codecs, firstSkippable } from "./native/messages.ts";
@@ -156,10 +157,12 @@ export interface NativeReaderOptions {
   readonly maxPayloadBytes?: number | undefined;
   /** Callbacks for each complete fragment and each fragment ack. Without them, both kinds of frame are skipped. */
   readonly fragments?: { received(): void; acked(timing: AckTiming): void };
+  /** Gets each offer to take datagrams, as a view that it must not keep. Without it, that frame is skipped. */
+  readonly onOffer?: ((offer: Uint8Array) => void) | undefined;
 }
 
 /** What comes next in the stream. `skip`: the body of a frame of unknown type. */
-type Part = "preamble" | "head" | "body" | "skip" | "fragment" | "fragment-ack";
+type Part = "preamble" | "head" | "body" | "skip" | "fragment" | "fragment-ack" | "offer";
 
 const codecByCode: readonly (Codec<Message> | undefined)[] = codecTable();
 const nothing = new Uint8Array(0);
@@ -176,6 +179,7 @@ export class NativeReader {
   readonly #batchFrameMaxBytes: number;
   readonly #from: ByteReader;
   readonly #fragments: NativeReaderOptions["fragments"];
+  readonly #onOffer: NativeReaderOptions["onOffer"];
   /** The reader for the bodies of fragments, created when the first one arrives. */
   #inner: NativeReader | undefined;
   #part: Part = "preamble";
@@ -190,6 +194,7 @@ export class NativeReader {
     this.#batchFrameMaxBytes = batchFrameMaxBytes(maxPayloadBytes);
     this.#from = new ByteReader(maxPayloadBytes);
     this.#fragments = options.fragments;
+    this.#onOffer = options.onOffer;
   }
 
   /** Takes the next bytes, and reads all complete frames. The caller may reuse the bytes afterwards. */
@@ -218,6 +223,7 @@ export class NativeReader {
         }
         if (this.#part === "body") messages.push(this.#readBody(part, start, isAlone));
         else if (this.#part === "fragment-ack") this.#readFragmentAck(part, start);
+        else if (this.#part === "offer") this.#onOffer?.(part.subarray(start, start + offerBytes));
         else if (this.#part === "preamble") checkPreamble(part, start);
         this.#part = "head";
         this.#wanted = frameHeadBytes;
@@ -260,6 +266,7 @@ export class NativeReader {
     this.#wanted = length;
     if (isFragment) this.#part = "fragment";
     else if (code === fragmentAckCode && this.#fragments !== undefined) this.#part = "fragment-ack";
+    else if (code === datagramOfferCode && length >= offerBytes) this.#part = "offer";
   }
 
   /** Bytes after the known fields are ignored, so that a later release can add more. */

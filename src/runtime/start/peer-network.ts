@@ -77,6 +77,7 @@ export class PeerNetwork {
         reroute: open && ((address) => routeTo(address, open)),
         host: settings.host,
         dialects: isBridge(setup) ? ["native", "classic"] : ["native"],
+        takesDatagrams: true,
         security,
         acceptsPlain: insecure,
         isConfined: isConfined(options),

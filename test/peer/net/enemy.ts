@@ -4,10 +4,10 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { type Address, parseAddress, splitAddress } from "../../../src/protocol/core/model/address.ts";
 import { type Contact, type PeerId, parsePeerId } from "../../../src/protocol/core/model/identity.ts";
 import {
-  alarmCapability,
   type Hello,
   heartbeatCapability,
   type Message,
+  release3Bit,
   sessionCapability,
   topicsCapability,
 } from "../../../src/protocol/core/model/message.ts";
@@ -80,7 +80,7 @@ export class Enemy {
       type: "hello",
       version: 1,
       network: environment.network,
-      capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
+      capabilities: sessionCapability | heartbeatCapability | release3Bit | topicsCapability,
       self,
       epoch: 1,
     };

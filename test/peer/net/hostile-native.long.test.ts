@@ -3,9 +3,9 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { NewBatch } from "../../../src/protocol/core/model/batch.ts";
 import type { PeerId } from "../../../src/protocol/core/model/identity.ts";
 import {
-  alarmCapability,
   heartbeatCapability,
   type Message,
+  release3Bit,
   sessionCapability,
   topicsCapability,
 } from "../../../src/protocol/core/model/message.ts";
@@ -124,7 +124,7 @@ describe("a peer that speaks the native protocol", () => {
         type: "hello",
         version: 1,
         network: environment.network,
-        capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
+        capabilities: sessionCapability | heartbeatCapability | release3Bit | topicsCapability,
         self: { id: "ab".repeat(16) as PeerId, address: deadAddress(1) },
         epoch: 1,
       },

@@ -5,9 +5,9 @@ import type { HelloSelf } from "../../../src/protocol/core/links/hello.ts";
 import { Registration, type RegistrationEvent } from "../../../src/protocol/core/membership/registration.ts";
 import { type Address, parseAddress } from "../../../src/protocol/core/model/address.ts";
 import {
-  alarmCapability,
   heartbeatCapability,
   type Message,
+  release3Bit,
   sessionCapability,
 } from "../../../src/protocol/core/model/message.ts";
 import type { Random } from "../../../src/protocol/core/random.ts";
@@ -98,7 +98,7 @@ export function helloOf(
       type: "hello",
       version: 1,
       network,
-      capabilities: sessionCapability | heartbeatCapability | alarmCapability,
+      capabilities: sessionCapability | heartbeatCapability | release3Bit,
       self,
       epoch,
     },

@@ -253,10 +253,6 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
       ),
     )
     .map(([straight, forward, ofZones]) => ({ ...straight, ...(forward !== null && { forward }), ...ofZones })),
-  "loss-alarm": fc.record({ type: fc.constant("loss-alarm" as const), hopsLeft: number }),
-  "uplink-probe": fc.record({ type: fc.constant("uplink-probe" as const), nonce: number }),
-  padding: fc.record({ type: fc.constant("padding" as const), bytes: fc.nat(300) }),
-  "uplink-ack": fc.record({ type: fc.constant("uplink-ack" as const), nonce: number }),
   "ack-request": fc.record({ type: fc.constant("ack-request" as const), number }),
   "pass-failed": fc.record({ type: fc.constant("pass-failed" as const), process: fc.nat(0xffff_ffff) }),
   "straight-receipt": fc.record({
@@ -280,7 +276,6 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     sentAt: fc.maxSafeNat(),
     delayMs: fc.maxSafeNat(),
   }),
-  late: fc.constant({ type: "late" as const }),
   progress: fc.constant({ type: "progress" as const }),
   spread: fc.record({ type: fc.constant("spread" as const), seq: number, count: number }),
   "dial-request": fc.record({ type: fc.constant("dial-request" as const), address }),

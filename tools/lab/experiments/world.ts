@@ -11,6 +11,7 @@ import type { PeerEvent } from "../../../src/protocol/core/peer-events.ts";
 import { type Random, seededRandom } from "../../../src/protocol/core/random.ts";
 import { SeedCore, type SeedEvent, seedDefaults } from "../../../src/protocol/seed/seed-core.ts";
 import { virtualClassicSide } from "../../../src/sim/classic-side.ts";
+import { messageBytes } from "../../../src/sim/message-bytes.ts";
 import { VirtualNetwork } from "../../../src/sim/network.ts";
 import type { VirtualProcess } from "../../../src/sim/process.ts";
 
@@ -105,7 +106,12 @@ export class ExperimentWorld {
     this.#told = told;
     this.#onSent = sent;
     this.random = seededRandom(randomSeed ^ 0x5eed);
-    this.network = new VirtualNetwork({ randomSeed, lossRate, recheck: (message) => this.#count(message) });
+    this.network = new VirtualNetwork({
+      randomSeed,
+      lossRate,
+      measure: messageBytes,
+      recheck: (message) => this.#count(message),
+    });
     for (let i = 0; i < seeds; i++) this.#startSeed(i);
   }
 
@@ -146,6 +152,7 @@ export class ExperimentWorld {
       },
       told && ((event, now) => told(index, event, now)),
     );
+    process.takeDatagrams();
     const entrances = this.peers.length === 0 || this.#seeds.length > 0 ? [] : [this.any().process.address];
     process.call((core, now) => core.start(now, { seeds: this.#seeds, peers: entrances }));
     const peer = { index, process, had };

@@ -8,9 +8,10 @@
 import { type HelloSelf, helloOf } from "../../../protocol/core/links/hello.ts";
 import { type Address, joinAddress } from "../../../protocol/core/model/address.ts";
 import {
-  alarmCapability,
   type Hello,
   relayCapability,
+  release2Bit,
+  release3Bit,
   seedCapability,
   straightCapability,
 } from "../../../protocol/core/model/message.ts";
@@ -25,11 +26,11 @@ export const dialTestCapabilities: number = straightCapability | relayCapability
 export const upgradeStep = "stop every process that is older than 2.0, and start the new release on the same files";
 
 /**
- * Whether a hello is that of a peer from before 2.0, the first release whose peers all take loss alarms. Seeds and
- * diagnostic tools exchange only frames that never changed.
+ * Whether a hello is that of a peer from before 2.0. Seeds and diagnostic tools exchange
+ * only frames that never changed.
  */
 export function isOutdatedPeer({ capabilities, self }: Hello): boolean {
-  if ((capabilities & (alarmCapability | seedCapability)) !== 0) return false;
+  if ((capabilities & (release2Bit | release3Bit | seedCapability)) !== 0) return false;
   return self.address !== toolAddress && capabilities !== dialTestCapabilities;
 }
 

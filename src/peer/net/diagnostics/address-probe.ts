@@ -113,9 +113,28 @@ export async function askToDial(
   options: ProbeOptions,
 ): Promise<DialOutcome | undefined> {
   const result = await attempt(tester, options.timeoutMs + reportMs, (socket, end) =>
-    greet(socket, options, end, address),
+    greet(socket, options, end, { toDial: address }),
   );
   return result.type === "report" ? result.outcome : undefined;
+}
+
+/** What a probe adds to the hellos. */
+export interface Conversation {
+  /** Sent right after this side's hello. */
+  readonly frames: readonly Uint8Array[];
+  onOffer(offer: Uint8Array): void;
+  /** Runs once the other side's hello is verified, and must not reject. The connection stays open meanwhile. */
+  afterHello(): Promise<void>;
+}
+
+/** Exchanges hellos, and resolves when the conversation has ended, or could not begin. */
+export async function converse(address: Address, options: ProbeOptions, conversation: Conversation): Promise<void> {
+  let running: Promise<void> | undefined;
+  const afterHello = (): Promise<void> => (running = conversation.afterHello());
+  await attempt(address, options.timeoutMs + reportMs, (socket, end) =>
+    greet(socket, options, end, { conversation: { ...conversation, afterHello } }),
+  );
+  await running;
 }
 
 /** Dials, and lets `talk` use the connection until it ends the attempt. */
@@ -153,23 +172,25 @@ function attempt(
   });
 }
 
-/** @param toDial - if set, the other side is asked to dial this address after the hellos */
+/** If `toDial` is set, the other side is asked to dial that address after the hellos. */
 function greet(
   tcp: Socket,
   { network, security }: ProbeOptions,
   end: (result: Attempt) => void,
-  toDial?: Address,
+  { toDial, conversation }: { readonly toDial?: Address; readonly conversation?: Conversation } = {},
 ): void {
   const localIp = canonicalIp(tcp.localAddress?.replace(/%.*$/, "") ?? "") ?? "";
   const socket = security?.dial({ socket: tcp }) ?? tcp;
-  const reader = new NativeReader();
+  const reader = new NativeReader({ onOffer: conversation?.onOffer });
   let proof: Proof | undefined;
   const sayHello = (): void => {
     const capabilities = toDial === undefined ? 0 : dialTestCapabilities;
     const client = clientHello(network, security?.id);
     // A peer dials only the address that the hello names.
     const own = { ...client, capabilities, self: { ...client.self, address: toDial ?? client.self.address } };
-    socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(own) ?? own)]));
+    socket.write(
+      Buffer.concat([nativePreamble(), encodeNative(proof?.sign(own) ?? own), ...(conversation?.frames ?? [])]),
+    );
   };
   if (security === undefined) sayHello();
   socket.once("secureConnect", () => {
@@ -189,6 +210,7 @@ function greet(
     else if (message.type !== "hello" || proof?.confirms(message) === false)
       end({ type: "foreign", sample: "no valid hello" });
     else if (isOutdatedPeer(message)) end({ type: "outdated" });
+    else if (conversation !== undefined) void conversation.afterHello().then(() => end({ type: "closed" }));
     else if (toDial === undefined || (message.capabilities & seedCapability) !== 0)
       end({ type: "hello", hello: message, localIp });
     else socket.write(encodeNative({ type: "dial-request", address: toDial }));

@@ -25,6 +25,8 @@ export interface DialectOptions extends DriverOptions {
   readonly dialects?: readonly Dialect[];
   /** Encrypts all native links. Default: no encryption. */
   readonly security?: Security | undefined;
+  /** Whether native links to other machines repair lost packets over UDP. Default: false. */
+  readonly takesDatagrams?: boolean | undefined;
   /** With `security`: whether to accept peers without a secret too. */
   readonly acceptsPlain?: boolean | undefined;
   /** Whether to dial this machine only, because no other can have the generated secret. */

@@ -6,8 +6,8 @@ import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
 import { SendQueue } from "../../../../src/protocol/core/links/send-queue.ts";
 import { NewBatch } from "../../../../src/protocol/core/model/batch.ts";
 import {
-  alarmCapability,
   heartbeatCapability,
+  release3Bit,
   sessionCapability,
   topicsCapability,
 } from "../../../../src/protocol/core/model/message.ts";
@@ -65,7 +65,7 @@ function side() {
 }
 
 function linked() {
-  const capabilities = sessionCapability | heartbeatCapability | alarmCapability | topicsCapability;
+  const capabilities = sessionCapability | heartbeatCapability | release3Bit | topicsCapability;
   const [sender, reader] = [side(), side()];
   const carry = (from, to, stepBytes = 70_000) => {
     const bytes = Buffer.concat(from.written.splice(0));

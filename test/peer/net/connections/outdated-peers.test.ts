@@ -13,7 +13,7 @@ import { ProcessList } from "../../../../src/peer/storage/data-directory/process
 import { helloOf } from "../../../../src/protocol/core/links/hello.ts";
 import { joinAddress } from "../../../../src/protocol/core/model/address.ts";
 import type { Contact } from "../../../../src/protocol/core/model/identity.ts";
-import { alarmCapability, peerCapabilities } from "../../../../src/protocol/core/model/message.ts";
+import { peerCapabilities, release3Bit } from "../../../../src/protocol/core/model/message.ts";
 import { encodeNative, nativePreamble } from "../../../../src/protocol/wire/native.ts";
 import { environment } from "../../../../src/runtime/environment.ts";
 import { plain, startTestPeer } from "../../../support/api/loopback.ts";
@@ -24,9 +24,9 @@ import { Enemy, strangeId } from "../enemy.ts";
 
 const step = "stop every process that is older than 2.0";
 /** The capabilities of release 1.2. */
-const withoutAlarms = peerCapabilities & ~alarmCapability;
+const outdatedBits = peerCapabilities & ~release3Bit;
 
-test.each([withoutAlarms, 0])("a peer with the capabilities %i is told to stop, and never joins", async (bits) => {
+test.each([outdatedBits, 0])("a peer with the capabilities %i is told to stop, and never joins", async (bits) => {
   const peer = await startTestPeer(plain);
   const old = await Enemy.dial(peer.address);
   old.sayHello({ capabilities: bits }).say({ type: "neighbor-request", priority: "high" });
@@ -41,7 +41,7 @@ async function outdatedPeer(): Promise<Contact> {
   const server = createServer((socket) => {
     socket.on("error", () => {}).resume();
     socket.write(nativePreamble());
-    socket.write(encodeNative(helloOf({ contact, epoch: 1, network, capabilities: withoutAlarms })));
+    socket.write(encodeNative(helloOf({ contact, epoch: 1, network, capabilities: outdatedBits })));
   });
   const contact: Contact = { id: strangeId(), address: joinAddress("127.0.0.1", await serve(server))! };
   return contact;

@@ -12,10 +12,10 @@ import { Security } from "../../../../src/peer/net/security/security.ts";
 import type { TlsOptions } from "../../../../src/peer/net/security/security-options.ts";
 import type { Address } from "../../../../src/protocol/core/model/address.ts";
 import {
-  alarmCapability,
   type Hello,
   heartbeatCapability,
   type Message,
+  release3Bit,
   sessionCapability,
   topicsCapability,
 } from "../../../../src/protocol/core/model/message.ts";
@@ -49,7 +49,7 @@ function hello({ id }: { readonly id: string }, more: object = {}): Message {
     type: "hello",
     version: 1,
     network: "n",
-    capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
+    capabilities: sessionCapability | heartbeatCapability | release3Bit | topicsCapability,
     self,
     epoch: 1,
     ...more,

@@ -11,10 +11,10 @@ import { isProven, signaturesOf } from "../../../../src/peer/net/security/signat
 import { type Batch, type BatchHead, NewBatch } from "../../../../src/protocol/core/model/batch.ts";
 import type { PeerId } from "../../../../src/protocol/core/model/identity.ts";
 import {
-  alarmCapability,
   heartbeatCapability,
   type Message,
   type News,
+  release3Bit,
   sessionCapability,
   topicsCapability,
 } from "../../../../src/protocol/core/model/message.ts";
@@ -53,7 +53,7 @@ async function isCutFor(message: Message): Promise<boolean> {
     type: "hello",
     version: 1,
     network: environment.network,
-    capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
+    capabilities: sessionCapability | heartbeatCapability | release3Bit | topicsCapability,
     self,
     epoch: 1,
   } as const;

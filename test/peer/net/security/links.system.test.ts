@@ -13,8 +13,8 @@ import { trustSecrets } from "../../../../src/peer/net/security/secret-trust.ts"
 import { Security } from "../../../../src/peer/net/security/security.ts";
 import type { Address } from "../../../../src/protocol/core/model/address.ts";
 import {
-  alarmCapability,
   heartbeatCapability,
+  release3Bit,
   sessionCapability,
   topicsCapability,
 } from "../../../../src/protocol/core/model/message.ts";
@@ -39,7 +39,7 @@ function hello(id: string) {
     type: "hello",
     version: 1,
     network: "n",
-    capabilities: sessionCapability | heartbeatCapability | alarmCapability | topicsCapability,
+    capabilities: sessionCapability | heartbeatCapability | release3Bit | topicsCapability,
     self,
     epoch: 1,
   } as never;

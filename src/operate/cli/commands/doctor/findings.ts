@@ -6,7 +6,17 @@ import { type Output, type OutputOptions, wantsColor } from "../../terminal/outp
 
 /** The subjects of findings, in the order of the output. */
 export type Check =
-  "settings" | "security" | "identity" | "reach" | "service" | "members" | "way-back" | "version" | "clock" | "queues";
+  | "settings"
+  | "security"
+  | "identity"
+  | "reach"
+  | "service"
+  | "members"
+  | "datagrams"
+  | "way-back"
+  | "version"
+  | "clock"
+  | "queues";
 
 /** The causes of problems and warnings, for programs. `docs/cli/README.md` lists them too. */
 export type Cause =
@@ -87,6 +97,8 @@ export type Cause =
    * fixed port, and a warning otherwise.
    */
   | "undialable"
+  /** A peer answers over TCP, but not over UDP, so lost packets are repaired slowly (warning). */
+  | "udp-blocked"
   /** Clock skew exceeds 1 s (warning) or 5 s (problem). */
   | "clock-off"
   /** A queue has too few replicas to run its jobs. */

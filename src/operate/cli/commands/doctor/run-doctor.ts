@@ -16,6 +16,7 @@ import { Failure } from "../../failure.ts";
 import { secretOf } from "../../options/security.ts";
 import { takeTerminal } from "../../terminal/shutdown-signal.ts";
 import { checkDirectory, examinedServices } from "./data-directory.ts";
+import { checkDatagrams } from "./datagrams.ts";
 import { Findings } from "./findings.ts";
 import { checkIdentities } from "./identities.ts";
 import { advertisedHost, checkAdvertised, checkInbound } from "./inbound.ts";
@@ -78,6 +79,7 @@ async function examineNetwork(
   for (const member of views.flatMap(({ living }) => living)) sightings.push(member);
   const others = views.filter(({ hello }) => !ownIds.includes(hello.self.id));
   await checkJoined(running, others, service, findings);
+  await checkDatagrams(others, service, findings);
   const isFar = ({ address }: Answer) => !isLocalAddress(address);
   const far = others.find(isFar);
   const mayWork = await checkAdvertised(running, far ?? contacts.find(isFar), service, findings);
