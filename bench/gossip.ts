@@ -12,7 +12,7 @@
  * - Bytes and packets are those that a host's device sends, with all headers from Ethernet up, TCP's acknowledgements
  *   and ARP. The cost of a delivery includes the upkeep of all processes. CPU and memory come from `/proc`.
  * - The hosts belong to three zones in turn. Only the system `zones` is told so.
- * - `messages` measures processes that have run for 10 s, and `warm` the same after a minute at five times the rate.
+ * - `messages` measures processes that have run for 10 s, and `warm` the same after another minute.
  * - Only Hearsay publishes without retention, and makes requests, 25 per second. Each goes to a random other process, which echoes its 200 bytes.
  * - The parts of a turn share their processes, so only its first fault with loss finds them unprepared.
  * - With `--peers 64`, each process publishes so rarely that Hearsay uses its broadcast trees.

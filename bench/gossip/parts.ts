@@ -30,7 +30,7 @@ export interface Script {
   readonly settledMs: number;
   /** Messages after a member's start, before anything is measured. */
   readonly warmUpMs: number;
-  /** The busier period before `warm`, in which a JavaScript engine compiles the code that messages run. */
+  /** Messages before `warm`, while a JavaScript engine compiles their code. A higher rate would leave Serf a backlog. */
   readonly heatMs: number;
   /** The beginning of a fault, which counts toward late and slowest deliveries, but not toward p99 and cost. */
   readonly onsetMs: number;
@@ -74,8 +74,6 @@ const faultPauseMs = 1_000;
 
 /** How long a fault outlasts its last message. Its end would otherwise shorten the slowest deliveries. */
 const tailMs = 5_000;
-
-const heatMessagesPerS = 20;
 
 type Scene = (cluster: Cluster, script: Script) => Promise<Readings>;
 
@@ -126,7 +124,7 @@ export const play: Readonly<Record<GossipPart, Scene>> = {
   },
 
   async warm(cluster, script) {
-    await cluster.publishFor(script.heatMs, heatMessagesPerS);
+    await cluster.publishFor(script.heatMs);
     const { cpuMsPerDelivery } = await play.messages(cluster, script);
     return { warmCpuMsPerDelivery: cpuMsPerDelivery! };
   },
