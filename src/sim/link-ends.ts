@@ -113,10 +113,6 @@ export interface Unacknowledged<Message> {
   readonly since: number;
   timeoutMs: number;
   lossesInARow: number;
-  /** Whether a later packet has caused a fast retransmit. */
-  isRevealed: boolean;
-  /** The event of the next retransmission. */
-  timer: SimEvent<Message>;
   /** Data to send again, in order. Empty if only the acknowledgement is missing. */
   held: SimEvent<Message>[];
 }

@@ -50,11 +50,9 @@ export interface VirtualNetworkOptions<Message> {
   readonly latencyMs?: LatencyRange;
   /** Probability, 0 to 1, that a packet is lost. TCP sends it again, so it is late. Default: 0. */
   readonly lossRate?: number;
-  /** Whether TCP repeats a lost packet as soon as a later one arrives, instead of after its timeout. Default: false. */
-  readonly hasFastRetransmit?: boolean | undefined;
   /** Called for each sent message, and returns the one to deliver. Lets tests cover the wire format. */
   readonly recheck?: ((message: Message) => Message) | undefined;
-  /** Size of a message on the wire. Called only with limited bandwidth or packet loss, or if CPU time is simulated. Default: 0 bytes. */
+  /** Size of a message on the wire. Called only with limited bandwidth, loss or simulated CPU time. Default: 0 bytes. */
   readonly measure?: (message: Message) => number;
   /** Simulates CPU time; see `processors/`. Default: work takes no time. */
   readonly processors?: ProcessorModel | undefined;
@@ -111,7 +109,6 @@ export class VirtualNetwork<Message> {
     this.#paths.setLatency(latencyMs);
     this.#paths.setLoss(lossRate);
     this.#tcp = new Tcp(this.#paths, measure);
-    this.#tcp.hasFastRetransmit = options.hasFastRetransmit ?? false;
     const heard = (event: SimEvent<Message>, sentAt: number) => {
       const { owner, end, message } = event;
       const from = end!.other!.owner.address;

@@ -4,7 +4,8 @@
  *
  * Data of one side arrives in order, including its end or reset. A link without traffic survives any partition, because
  * keep-alive is simulated only for relayed connections. The methods below say what happens to dials, losses, ends and
- * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
+ * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`, and the datagrams that
+ * repair a loss in `repaired-link.ts`.
  */
 
 import type { Dialect, LinkId } from "../protocol/core/effects.ts";
@@ -41,8 +42,6 @@ export class Tcp<Message> {
   retransmissions = 0;
   /** Datagrams that the repairs of links have sent. */
   datagrams = 0;
-  /** Whether a later packet can reveal a loss: see {@link #revealLoss}. Otherwise every loss waits for a timeout. */
-  hasFastRetransmit = false;
   /** Data that waits for bandwidth. */
   readonly uplinks = new Uplinks<Message>(this.queue, (end, event) => this.#launch(end, event));
   /** When each message was sent. Set only if a caller needs it. */
@@ -53,8 +52,6 @@ export class Tcp<Message> {
   runMachine: ((number: number) => void) | undefined;
   readonly #paths: Paths;
   readonly #measure: (message: Message) => number;
-  /** Retransmission timers that a fast retransmit has replaced. */
-  readonly #superseded = new WeakSet<SimEvent<Message>>();
   #lastLink = 0;
 
   /** @param measure - size of a message in bytes. Called only if bandwidth is limited, or bytes are counted */
@@ -256,7 +253,7 @@ export class Tcp<Message> {
         this.#sendSyn(event.end!);
         break;
       case "retransmit":
-        if (!this.#superseded.has(event)) this.#retransmit(event.end!);
+        this.#retransmit(event.end!);
         break;
       case "through":
         this.uplinks.dispatch(event);
@@ -353,26 +350,8 @@ export class Tcp<Message> {
   #transmit(end: LinkEnd<Message>, event: SimEvent<Message>): void {
     if (end.unacknowledged !== undefined && end.unacknowledged.held.length > 0) {
       end.unacknowledged.held.push(event);
-      if (this.hasFastRetransmit) this.#revealLoss(end, end.unacknowledged);
     } else if (this.uplinks.isOn) this.uplinks.send(end, event);
     else this.#launch(end, event);
-  }
-
-  /**
-   * A packet follows a lost one. If it and its selective acknowledgement get through, the held data is sent again after
-   * that round trip. This works once: after a second loss, the congestion window is closed until the timeout.
-   */
-  #revealLoss(end: LinkEnd<Message>, waiting: Unacknowledged<Message>): void {
-    const [here, there, { now }] = [end.owner.address, end.to, this.queue];
-    // Data of the same millisecond shares the lost packet.
-    if (waiting.since === now || waiting.lossesInARow !== 1 || waiting.isRevealed) return;
-    if (!this.#getsThrough(here, there) || !this.#getsThrough(there, here)) return;
-    waiting.isRevealed = true;
-    this.#superseded.add(waiting.timer);
-    waiting.timer = new SimEvent("retransmit", end.owner, end);
-    // The next timeout is twice this, and so the first one.
-    waiting.timeoutMs /= 2;
-    this.queue.schedule(waiting.timer, this.#paths.arrival(this.#paths.arrival(now, here, there), there, here));
   }
 
   /** Sends an event now. If it is lost or the path is closed, it is kept for {@link #retransmit}. */
@@ -491,16 +470,8 @@ export class Tcp<Message> {
   #awaitAcknowledgement(end: LinkEnd<Message>): Unacknowledged<Message> {
     if (end.unacknowledged !== undefined) return end.unacknowledged;
     const { now } = this.queue;
-    const timer = new SimEvent<Message>("retransmit", end.owner, end);
-    end.unacknowledged = {
-      since: now,
-      timeoutMs: retransmitFirstMs,
-      lossesInARow: 0,
-      isRevealed: false,
-      timer,
-      held: [],
-    };
-    this.queue.schedule(timer, now + retransmitFirstMs);
+    end.unacknowledged = { since: now, timeoutMs: retransmitFirstMs, lossesInARow: 0, held: [] };
+    this.queue.schedule(new SimEvent("retransmit", end.owner, end), now + retransmitFirstMs);
     return end.unacknowledged;
   }
 
@@ -543,8 +514,7 @@ export class Tcp<Message> {
     }
     waiting.timeoutMs *= 2;
     const at = Math.min(now + waiting.timeoutMs, waiting.since + giveUpMs);
-    waiting.timer = new SimEvent("retransmit", end.owner, end);
-    this.queue.schedule(waiting.timer, at);
+    this.queue.schedule(new SimEvent("retransmit", end.owner, end), at);
   }
 
   /** Retransmits data through the bandwidth limits, without further random loss. */

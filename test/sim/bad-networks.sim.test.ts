@@ -17,7 +17,7 @@ interface Scene {
 /** The peers take turns to publish for a minute of loss. @returns the share of late deliveries, and of repeated messages */
 async function played(scene: Scene) {
   const { randomSeed, peers = 12, loss, latencyMs = [1, 2], messagesPerS = 4, uplinkBytesPerS, retain = true } = scene;
-  const world = new ApiWorld({ randomSeed, latencyMs, hasFastRetransmit: true, isSettlingByItself: false });
+  const world = new ApiWorld({ randomSeed, latencyMs, isSettlingByItself: false });
   const delaysMs: number[] = [];
   let countsFrom = Number.POSITIVE_INFINITY;
   function onMessage({ publishedAt }): void {
@@ -89,7 +89,7 @@ for (const uplinkBytesPerS of [20_000, 30_000]) {
 }
 
 seededRuns("if 30% of the packets are lost, 99 of 100 requests take under 100 ms", 3, async (randomSeed) => {
-  const world = new ApiWorld({ randomSeed, latencyMs: [1, 2], hasFastRetransmit: true, isSettlingByItself: false });
+  const world = new ApiWorld({ randomSeed, latencyMs: [1, 2], isSettlingByItself: false });
   const peers = Array.from({ length: 12 }, () => world.add());
   for (const [place, peer] of peers.entries()) peer.answer(`echo.${place}`, (request) => request.text());
   let turn = 0;

@@ -31,8 +31,6 @@ export interface ApiWorldOptions {
   readonly latencyMs?: LatencyRange;
   /** Default: 50 MB a second on each link, so that queues can fill. */
   readonly bandwidth?: Bandwidth | "unlimited";
-  /** Whether a later packet makes TCP repeat a lost one. Default: false. */
-  readonly hasFastRetransmit?: boolean;
   /** Whether `await peer.close()` lets time pass by itself. No application runs meanwhile. Default: true. */
   readonly isSettlingByItself?: boolean;
   /** Changes frames on their way, from the first hello on. Default: none. */
@@ -71,7 +69,6 @@ export class ApiWorld {
     this.network = new VirtualNetwork<AnyMessage>({
       randomSeed,
       latencyMs,
-      hasFastRetransmit: options.hasFastRetransmit,
       measure: messageBytes,
       recheck: (message) => this.alter(message),
       departed: (frame) => this.frames.push(frame),

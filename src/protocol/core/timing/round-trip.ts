@@ -19,8 +19,6 @@ export class RoundTrip {
   readonly rttvarMs: number;
   /** The round trip without queueing. */
   readonly baseMs: number;
-  /** The shortest round trip ever. Unlike {@link baseMs}, it does not rise while packets are lost or queued. */
-  readonly minMs: number;
   readonly lastMs: number;
   /** The sample before the last. */
   readonly previousMs: number;
@@ -29,7 +27,7 @@ export class RoundTrip {
   readonly probedAt: number | undefined = undefined;
 
   constructor(now: number, firstMs: number) {
-    this.srttMs = this.baseMs = this.minMs = this.lastMs = this.previousMs = firstMs;
+    this.srttMs = this.baseMs = this.lastMs = this.previousMs = firstMs;
     this.rttvarMs = firstMs / 2;
     this.measuredAt = now;
   }
@@ -45,7 +43,6 @@ export class RoundTrip {
       this.#writable.srttMs += alpha * (rttMs - this.srttMs);
     }
     this.#writable.baseMs = Math.min(rttMs, this.baseMs + baseGain * (rttMs - this.baseMs));
-    this.#writable.minMs = Math.min(rttMs, this.minMs);
     this.#writable.previousMs = this.lastMs;
     this.#writable.lastMs = rttMs;
     this.#writable.probedAt = undefined;
