@@ -63,7 +63,14 @@ describe("a virtual network", () => {
     const { a, toB } = stage.pair();
     say(a, toB, "1", "2");
     stage.network.run(100);
-    expect(stage.network.counters).toEqual({ events: 4, inputs: 6, dials: 1, messages: 2, retransmissions: 0 });
+    expect(stage.network.counters).toEqual({
+      events: 4,
+      inputs: 6,
+      dials: 1,
+      messages: 2,
+      retransmissions: 0,
+      datagrams: 0,
+    });
   });
 
   test("refuses options out of their range", () => {

@@ -95,7 +95,7 @@ test("listed seeds are used only if all are local and free, and otherwise the re
     obstacle: `${path} names 10.0.0.1:5001, which is not on 127.0.0.1`,
   });
   expect(await withList(`127.0.0.1:${taken}`)).toEqual({ obstacle: `${path}: 127.0.0.1:${taken} is taken` });
-  expect((await withList("nonsense")).obstacle).toContain("config.txt:2");
+  await expect(withList("nonsense")).rejects.toThrow("config.txt:2");
 });
 
 test("a seed whose listed port is taken at the last moment uses a free one", async () => {

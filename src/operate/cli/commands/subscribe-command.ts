@@ -7,7 +7,7 @@ import { counted, textOf } from "../../../peer/observe/format.ts";
 import { action } from "../action.ts";
 import { exitFailed, exitFine, exitTimeout } from "../exit-codes.ts";
 import { Failure } from "../failure.ts";
-import { type ContactOptions, contactsText } from "../options/contacts.ts";
+import type { ContactOptions } from "../options/contacts.ts";
 import { contactOptions, day, historyOption, messagesMax, portOption } from "../options/flags.ts";
 import type { NativeOptions } from "../options/native-start.ts";
 import { countValue, durationValue, topicValues } from "../options/values.ts";
@@ -47,9 +47,10 @@ export function subscribeCommand(): Command {
  *   HearsayError `wrong-network`
  */
 async function runSubscribe(topics: readonly string[], options: SubscribeCommandOptions): Promise<number> {
-  const [{ eventFields, startNative }, { journalOf }] = await Promise.all([
+  const [{ eventFields, startNative }, { journalOf }, { contactsText }] = await Promise.all([
     import("../options/native-start.ts"),
     import("../../../peer/observe/peer-journal.ts"),
+    import("../options/contacts.ts"),
   ]);
   const { output, shutdown } = takeTerminal(options);
   const { readVisitorContacts } = await import("../options/visitor-contacts.ts");

@@ -5,6 +5,7 @@ import type { RemoteInfo, Socket } from "node:dgram";
 import { type AddressInfo, isIPv4 } from "node:net";
 import { LossWatch } from "../../../protocol/core/links/loss-watch.ts";
 import { offerBytes } from "../../../protocol/wire/native/datagrams.ts";
+import { netDenial } from "../platform/permissions.ts";
 import { connectionIdOf, isPlausible } from "./cipher.ts";
 
 /** Takes the packets that name its connection ID. Nothing else about them has been checked but their size. */
@@ -63,7 +64,9 @@ export class DatagramSocket {
   }
 
   send(packet: Buffer, ip: string, port: number): void {
-    this.#socket?.send(packet, port, this.#isIpv6 && isIPv4(ip) ? `::ffff:${ip}` : ip);
+    const to = this.#isIpv6 && isIPv4(ip) ? `::ffff:${ip}` : ip;
+    // Deno would prompt for an address that it was not allowed, or throw where nothing can catch it.
+    if (netDenial(to, port, "optional") === undefined) this.#socket?.send(packet, port, to);
   }
 
   close(): void {

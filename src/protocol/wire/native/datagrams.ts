@@ -3,14 +3,16 @@ import { type Datagram, datagramKinds, repeatMaxBytes } from "../../core/links/s
 
 /** The frame type with which a side offers to take datagrams. */
 export const datagramOfferCode = 194;
-/** An offer is a connection ID, followed by a key for AES-128-GCM. */
+/** The size of a connection ID, with which an offer and a datagram begin. */
 export const connectionIdBytes = 4;
+/** An offer is a connection ID, followed by a key for AES-128-GCM. */
 export const offerBytes: number = connectionIdBytes + 16;
 
 /** The size of the content without its repeated bytes: the kind, the offset and the time. */
 export const fieldBytes = 13;
-/** What surrounds the content: the connection ID and the packet number before it, and the tag after it. */
+/** What precedes the content: the connection ID and the packet number. */
 export const headerBytes: number = connectionIdBytes + 4;
+/** The authentication tag that follows the content. */
 export const tagBytes = 16;
 
 const hasSeenLossBit = 0x80;

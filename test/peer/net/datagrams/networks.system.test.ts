@@ -165,6 +165,15 @@ describe.skipIf(skipsNat())("peers work over TCP alone, without a warning, and d
     expect([one, other].map(sentDatagrams)).toEqual([0, 0]);
   });
 
+  test.runIf(others.Deno)("if Deno may not send to the other peer", async () => {
+    const [one, other] = twoMachines();
+    const flags = ["--allow-read", "--allow-env", "--allow-sys", `--allow-net=${contact}`];
+    await start(one, { listen: contact }, [others.Deno![0], "run", ...flags]);
+    const caller = await start(other, { peers: [contact] });
+    for (const word of ["one", "two", "three"]) await caller.asks(word);
+    expect(sentDatagrams(one)).toBe(0);
+  });
+
   test.each(["127.0.0.1", "10.78.0.1"])("if both are on one machine, at %s", async (ip) => {
     const [one] = twoMachines();
     await start(one, {});
