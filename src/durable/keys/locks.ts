@@ -3,11 +3,13 @@
 import { abortError, HearsayError } from "../../peer/api/errors.ts";
 import { checkNames } from "../../peer/api/options/option-names.ts";
 import type { Peer } from "../../peer/api/peer.ts";
-import { onAbort } from "../../peer/api/scheduling/waiting.ts";
+import { abortable, onAbort } from "../../peer/api/scheduling/waiting.ts";
 import {
+  afterElapsed,
   badOption,
   checkedKey,
   durationMaxMs,
+  errorOf,
   integer,
   type LockUser,
   lockPollMs,
@@ -26,6 +28,11 @@ const ttlMinMs = 1_000;
 /** How long one request waits for the store: like any call, unless `waitMs` leaves less, but at least for a moment. */
 const requestMaxMs = 30_000;
 const requestMinMs = 1_000;
+/** How long a drain waits for the answer to a request that is sent meanwhile. */
+const drainAnswerMs = 2_000;
+
+/** The store's answer to a request for a lock. */
+type LockAnswer = NonNullable<ResultOf<"takeLock">["value"]>;
 
 /** One call of `lock`, until it has the lock. */
 interface Attempt extends Claim {
@@ -56,13 +63,13 @@ export class Locks implements LockUser {
   /** The releases that the store has not answered yet. */
   readonly #withdrawals = new Set<Promise<void>>();
   readonly #cleanUps: (() => void)[] = [];
-  readonly #holdsDrain: boolean;
-  #isEnded = false;
+  readonly #drainedPeer: Peer | undefined;
+  readonly #ended = new AbortController();
 
   /** @param drainedPeer - the peer whose drain waits for these locks, if any */
   constructor(client: StoreClient, drainedPeer: Peer | undefined) {
     this.#client = client;
-    this.#holdsDrain = drainedPeer !== undefined;
+    this.#drainedPeer = drainedPeer;
     client.endpoint.lockUsers.add(this);
     if (drainedPeer !== undefined) {
       this.#cleanUps.push(
@@ -102,7 +109,7 @@ export class Locks implements LockUser {
 
   async releaseAll(): Promise<void> {
     const { endpoint, queue } = this.#client;
-    this.#isEnded = true;
+    this.#ended.abort();
     for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
     for (const line of this.#lines.values()) for (const attempt of line) attempt.wake?.();
     for (const lock of this.#held) void lock.end(queueClosedError(queue.name));
@@ -120,7 +127,7 @@ export class Locks implements LockUser {
     if (typeof waitMs !== "number" || !(waitMs >= 0)) throw badOption("waitMs", "a number from 0", waitMs);
     const ttlMs = integer("ttlMs", options.ttlMs, ttlMinMs, durationMaxMs) ?? defaultTtlMs;
     checkedKey("the name of the lock", name);
-    if (this.#isEnded) throw queueClosedError(group.queue);
+    if (this.#ended.signal.aborted) throw queueClosedError(group.queue);
     const endsAt = group.schedule.now + waitMs;
     const claim = group.newSession();
     return { name, claim, ttlMs, signal, waitMs, endsAt, wake: undefined, hasNews: false, hasAsked: false };
@@ -150,19 +157,48 @@ export class Locks implements LockUser {
     }
   }
 
-  /** Sends one request for the lock. */
-  async #ask(attempt: Attempt): Promise<NonNullable<ResultOf<"takeLock">["value"]>> {
+  /**
+   * Sends one request for the lock. It goes straight to its lane, because a drain fails if a call is unanswered at its
+   * timeout. When all machines stop, the last one would otherwise wait in vain for the answer to a standby.
+   */
+  #ask(attempt: Attempt): Promise<LockAnswer> {
+    const { client, group } = this.#client.endpoint;
     const { name, claim, ttlMs, signal, waitMs } = attempt;
-    const requestMs = Math.min(requestMaxMs, Math.max(requestMinMs, this.#leftMs(attempt)));
-    const call = { waitMs: waitMs === 0 ? requestMaxMs : requestMs, signal };
+    const limitMs = waitMs === 0 ? requestMaxMs : Math.min(requestMaxMs, Math.max(requestMinMs, this.#leftMs(attempt)));
     attempt.hasNews = false;
     attempt.hasAsked = true;
-    try {
-      return (await this.#client.send("takeLock", { name, claim, ttlMs, waits: waitMs > 0 }, call)).value!;
-    } catch (error) {
-      if (!(error instanceof HearsayError) || error.code !== "timeout") throw error;
-      throw new HearsayError("timeout", error.message, { detail: { code: "unavailable" } });
-    }
+    const request = abortable<LockAnswer>(signal, ({ resolve, reject }) => {
+      const onEnd = (): void => reject(queueClosedError(group.queue));
+      return [
+        client.lanes.change.push("takeLock", { name, claim, ttlMs, waits: waitMs > 0 }, undefined, {
+          onEnd,
+          onResult(result) {
+            const error = errorOf(group.queue, result);
+            if (error === undefined) resolve(result.value as LockAnswer);
+            else reject(error);
+          },
+        }),
+        afterElapsed(group.schedule, limitMs, () => {
+          const message = `lock on ${titleOf(group.queue)} timed out after ${limitMs} ms: ${client.explain()}`;
+          reject(new HearsayError("timeout", message, { detail: { code: "unavailable" } }));
+        }),
+        onAbort(this.#ended.signal, onEnd),
+      ];
+    });
+    if (this.#isDraining) this.#drainedPeer!.onDrain(() => this.#awaitBriefly(request));
+    return request;
+  }
+
+  /** Never rejects. */
+  #awaitBriefly(request: Promise<LockAnswer>): Promise<void> {
+    return abortable(undefined, ({ resolve }) => {
+      void Promise.allSettled([request]).then(() => resolve());
+      return this.#client.endpoint.group.schedule.after(drainAnswerMs, resolve);
+    });
+  }
+
+  get #isDraining(): boolean {
+    return this.#drainedPeer !== undefined && this.#client.endpoint.group.hooks.hasDrainBegun;
   }
 
   #heldError({ name, waitMs }: Attempt): HearsayError {
@@ -173,19 +209,18 @@ export class Locks implements LockUser {
 
   #hold({ name, claim, ttlMs }: Claim, token: number, sentAt: number): HeldLock {
     const { group, lockUsers } = this.#client.endpoint;
-    const isDraining = (): boolean => this.#holdsDrain && group.hooks.hasDrainBegun;
     const held = { name, claim, ttlMs };
     const lock: HeldLock = new HeldLock(this.#client, held, token, sentAt, () => {
       this.#held.delete(lock);
       const withdrawal = this.#withdraw(held);
       // The drain could end before the leader has woken this process's next caller, but it waits for a request.
-      if (isDraining()) for (const user of lockUsers) user.wake();
+      if (this.#isDraining) for (const user of lockUsers) user.wake();
       return withdrawal;
     });
-    if (this.#holdsDrain) lock.holdDrain();
+    if (this.#drainedPeer !== undefined) lock.holdDrain();
     this.#held.add(lock);
     // A signal that has already aborted calls no listener, so the caller first gets a turn to add its own.
-    if (isDraining()) group.schedule.after(0, () => lock.beginClosing());
+    if (this.#isDraining) group.schedule.after(0, () => lock.beginClosing());
     return lock;
   }
 
@@ -214,7 +249,7 @@ export class Locks implements LockUser {
 
   #mustGoOn({ signal }: Attempt): void {
     if (signal?.aborted) throw abortError(signal);
-    if (this.#isEnded) throw queueClosedError(this.#client.queue.name);
+    if (this.#ended.signal.aborted) throw queueClosedError(this.#client.queue.name);
   }
 }
 

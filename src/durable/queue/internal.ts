@@ -6,8 +6,8 @@
  */
 
 export { firstReaching } from "../../protocol/core/collections/binary-search.ts";
-export { type CommandOptions, callNameOf } from "./client/client.ts";
-export { queueClosedError } from "./client/errors.ts";
+export { afterElapsed, type CommandOptions, callNameOf } from "./client/client.ts";
+export { errorOf, queueClosedError } from "./client/errors.ts";
 export { runInJobContext } from "./client/job-context.ts";
 export {
   countSchedules,

@@ -134,6 +134,25 @@ test.each([0, 500, 5_000])(
   },
 );
 
+test.each([
+  ["before", 2_000],
+  ["during", 0],
+])(
+  "a standby does not fail the drain of the last machine, if it asks in vain %s that drain",
+  async (_when, pauseMs) => {
+    const { peers, open, until, network } = await deployment(threeMachines);
+    await until((await open(peers[0]!)).lock("leader"));
+    const outcome = (await open(peers[2]!)).lock("leader").catch(({ code }) => code);
+    await network.advance(500);
+    for (const peer of peers.slice(0, 2)) network.crash(peer);
+    await network.advance(pauseMs);
+    const startedAt = network.now;
+    await until(peers[2]!.drain());
+    expect(await outcome).toBe("closed");
+    expect(network.now - startedAt).toBeLessThan(15_000);
+  },
+);
+
 test("a lock outlasts the crash of the store's leader", async () => {
   const { peers, open, until, network, leader } = await deployment(threeMachines);
   await until((await open(peers[0]!)).get("ready"));
