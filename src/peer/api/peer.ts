@@ -540,7 +540,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Calls the listener with the owner of a key: now, and at each change. See {@link owner}.
+   * Calls the listener with the owner of a key: now, and at each change. See {@link owner}. {@link drain} waits for the
+   * promise of an async listener.
    *
    * @returns a function that removes the listener
    * @throws HearsayError `bad-option`, `closed`
@@ -732,6 +733,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Calls the listener for each event of this kind. An error in a listener becomes an unhandled rejection.
+   * {@link drain} waits for the promise of an async listener.
    *
    * {@link close} first delivers the queued events. Once the peer refuses calls, events about the member list and about
    * ownership end, so their listeners can always call the peer. Events about links and lost data still follow.

@@ -58,6 +58,12 @@ export class ListenerTasks implements DrainTasks {
     return this.#open;
   }
 
+  /** What ends the wait, for the warning of a drain that has given up. Undefined if no listener is open. */
+  get advice(): string | undefined {
+    if (this.#open.size === 0) return undefined;
+    return "In a listener, don't await or return work that lasts as long as the peer, or a shutdown that other code has begun";
+  }
+
   onAwait(): void {
     const task = storage?.getStore();
     if (task !== undefined) this.#open.delete(task);

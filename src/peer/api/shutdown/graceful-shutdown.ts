@@ -111,7 +111,9 @@ export class GracefulShutdown {
       // Unfinished tasks only cause a warning. Running calls may belong to them, so recount only if no task is left.
       if (!hasTasks()) unfinished = Math.max(unfinished, running());
       else if (!schedule.isEnded) {
-        this.#services.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
+        const { advice } = this.#services.listenerTasks;
+        const what = `drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`;
+        this.#services.warn(advice === undefined ? what : `${what}. ${advice}`);
       }
     }
     const advice = new Set(drainHooks.holds.values().map((hold) => `. ${hold.advice}`));

@@ -12,6 +12,7 @@ import { createBackendFactory } from "../../../../src/integrations/bullmq/index.
 import { deployment } from "../../../durable/keys/support.ts";
 import { sleep } from "../../../durable/queue/support/world.ts";
 import { atEnd } from "../../../support/cleanup.ts";
+import { peerWithWarnings } from "../membership/warnings.ts";
 
 /** Longer than a lock's lease, and than any wait of a drain that is not for running work. */
 const workMs = 9_000;
@@ -229,6 +230,15 @@ describe.each(layouts)("the drain of %s", (_name, layout, index) => {
     await until(drained.promise);
     expect(network.now - startedAt).toBeLessThan(workMs);
   });
+});
+
+test("a drain that gives up on a listener resolves, and its warning names the remedy", async () => {
+  const { until, network } = await deployment({ peers: 1 });
+  const [own, warnings] = peerWithWarnings(network);
+  own.follow("key", () => Array.fromAsync(own.latest("settings").changes()));
+  await network.advance(1_000);
+  await until(own.drain({ timeoutMs: 2_000 }));
+  expect(warnings).toEqual([expect.stringMatching(/a listener of follow.*In a listener, don't await/)]);
 });
 
 describe("the drain of a caller", () => {
