@@ -6,6 +6,8 @@ import type { Reporter } from "./reporter.ts";
 import type { Runtime } from "./runtime.ts";
 import type { ShardQuestion } from "./types.ts";
 
+const advice = "don't return a promise that nothing should wait for";
+
 /**
  * The functions of one call of `serve`. Their callers already have a confirmation, so nobody would repeat a function
  * that a shutdown cuts off. A move does not wait for them: it cuts nothing off, and they may call the shard that moves.
@@ -34,7 +36,8 @@ export class Effects {
       const message = `the handler of ${this.#shards} has failed in whenStored: ${reasonOf(cause)}`;
       this.#reporter.report(new HearsayError("failed", message, { cause }));
     });
-    if (this.#running.size === 0) this.#stopExplaining = this.#runtime.explainDrain(() => this.#describe());
+    if (this.#running.size === 0)
+      this.#stopExplaining = this.#runtime.explainDrain(() => `${this.#describe()}: ${advice}`);
     this.#running.add(running);
     inbound(call).followUp(running);
   }
@@ -48,7 +51,9 @@ export class Effects {
     const isInTime = await runtime.within(timeoutMs, Promise.race([Promise.all(this.#running), ended.promise]));
     stopWatching();
     if (!isInTime)
-      this.#reporter.report(new HearsayError("timeout", `${this.#describe()} have not ended within ${timeoutMs} ms`));
+      this.#reporter.report(
+        new HearsayError("timeout", `${this.#describe()} have not ended within ${timeoutMs} ms: ${advice}`),
+      );
   }
 
   #describe(): string {

@@ -73,7 +73,7 @@ test("a drain that a function outlasts rejects, and names it", async () => {
   await network.until(rooms.request("room", "announce"));
   await expect(network.until(peer.drain({ timeoutMs: 2_000 }))).rejects.toMatchObject({
     code: "timeout",
-    message: expect.stringContaining('functions of whenStored of the shards "rooms" (1)'),
+    message: expect.stringContaining(`functions of whenStored of the shards "rooms" (1): don't return a promise`),
   });
 });
 
