@@ -96,6 +96,8 @@ export class StreamRepair {
   /** The timeouts since an ack last made progress, and since any datagram last came. */
   #timeouts = 0;
   #unanswered = 0;
+  /** Whether TCP has delivered anything since the last timeout. */
+  #hasStreamed = false;
   /** Where the last repeat began. */
   #repeatedFrom = 0;
   /** When the write or probe left that is being timed. */
@@ -155,6 +157,7 @@ export class StreamRepair {
   read(now: number, length: number): void {
     const from = this.#streamed;
     this.#streamed += length;
+    this.#hasStreamed = true;
     // A datagram can overtake TCP on another route, so a short lead shows no loss.
     if (now - this.#aheadSince >= jitterMs) this.#watch.onLoss(now);
     if (this.#streamed >= this.taken) this.#aheadSince = never;
@@ -193,7 +196,9 @@ export class StreamRepair {
     this.#sampleEnd = undefined;
     this.#timedOutAt = now;
     this.#timeouts++;
-    this.#unanswered++;
+    // If TCP is silent too, the whole path is out, and repairs will be needed when it returns.
+    if (this.#hasStreamed) this.#unanswered++;
+    this.#hasStreamed = false;
     const goesOn = this.#timeouts < unansweredMax && this.#watch.isAlert(now);
     this.#timeoutAt = goesOn ? now + this.#timeoutMs(now) : never;
   }

@@ -21,7 +21,11 @@ const contact = "10.78.0.1:7946";
 async function start(machine: Machine, options: object, runtime: readonly string[] = [process.execPath]) {
   const all = { library: pathToFileURL(resolve("lib/index.js")).href, secret, listen: "7946", ...options };
   const [program, ...words] = [...machine.prefix, ...runtime, resolve(import.meta.dirname, "member.mjs")];
-  const child = killedAtEnd(spawn(program!, [...words, JSON.stringify(all)], { stdio: ["pipe", "pipe", "inherit"] }));
+  // Deno's check for updates would send datagrams of its own, to look up a name.
+  const env = { ...process.env, DENO_NO_UPDATE_CHECK: "1" };
+  const child = killedAtEnd(
+    spawn(program!, [...words, JSON.stringify(all)], { stdio: ["pipe", "pipe", "inherit"], env }),
+  );
   const lines = createInterface(child.stdout!)[Symbol.asyncIterator]();
   expect((await lines.next()).value).toBe("started");
   return {

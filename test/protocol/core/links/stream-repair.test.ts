@@ -208,11 +208,23 @@ describe("after a loss", () => {
 test("where UDP is blocked, a sender soon probes only once a minute, and resumes when it is answered", () => {
   const wire = new Wire();
   wire.delaysOf = () => [];
-  wire.traffic(600, 2_048, 1_000);
+  for (let second = 0; second < 600; second++) {
+    wire.sender.read(wire.now, 1);
+    wire.traffic(1, 2_048, 1_000);
+  }
   expect(wire.sent.filter(({ isAck }) => !isAck)).toHaveLength(16 + 9);
   wire.delaysOf = () => [1];
   wire.traffic(1, 2_048, 1_000);
   expect(wire.lose(2_048)).toBeLessThan(110);
+});
+
+test("after an outage of TCP and UDP alike, repairs resume at once", () => {
+  const wire = lossyWire();
+  wire.delaysOf = () => [];
+  wire.write(300, 20_000);
+  wire.run(20_500);
+  wire.delaysOf = () => [1];
+  expect(wire.lose(300)).toBeLessThan(200);
 });
 
 test("whatever happens to packets, the stream only continues, repeats stay within the tail, and all falls silent", () => {
