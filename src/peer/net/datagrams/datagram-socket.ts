@@ -65,7 +65,7 @@ export class DatagramSocket {
 
   send(packet: Buffer, ip: string, port: number): void {
     const to = this.#isIpv6 && isIPv4(ip) ? `::ffff:${ip}` : ip;
-    // Deno would prompt for an address that it was not allowed, or throw where nothing can catch it.
+    // At a terminal, Deno would stop the process to ask for an address that it was not allowed.
     if (netDenial(to, port, "optional") === undefined) this.#socket?.send(packet, port, to);
   }
 
