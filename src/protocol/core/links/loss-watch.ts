@@ -11,6 +11,13 @@ const reportLastsMs = 10_000;
 const scoreMax = 8;
 const scoreMin = -2;
 const spuriousCost = 2;
+/**
+ * Acks that are this late on average show a queue. Bytes that TCP holds back for a full uplink look lost, and repeating
+ * them all would fill it further. So repeats then get only a share of what was written, and can save up little of it.
+ */
+const queueMs = 50;
+const queuedShare = 0.2;
+const creditMaxBytes = 8_192;
 /** The least time that an ack may take beyond the round trip. */
 const marginMs = 2;
 /** The same until an ack has been timed. */
@@ -51,6 +58,7 @@ export class LossWatch {
   #reportedAt = longAgo;
   #announcedAt = longAgo;
   #score = 0;
+  #creditBytes = creditMaxBytes;
 
   /** Whether this peer has lately seen a loss itself. Only that is reported, so that reports can't sustain each other. */
   hasSeenLoss(now: number): boolean {
@@ -63,6 +71,18 @@ export class LossWatch {
 
   isLossy(now: number): boolean {
     return this.#score > 0 && this.hasSeenLoss(now);
+  }
+
+  onWrite(length: number): void {
+    this.#creditBytes = Math.min(creditMaxBytes, this.#creditBytes + queuedShare * length);
+  }
+
+  /** Whether this many bytes may be repeated. If so, they count against the limit. */
+  takeCredit(length: number): boolean {
+    if ((this.lateness.meanMs ?? 0) < queueMs) return true;
+    if (length > this.#creditBytes) return false;
+    this.#creditBytes -= length;
+    return true;
   }
 
   /** A packet was lost, in either direction. */

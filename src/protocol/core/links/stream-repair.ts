@@ -100,7 +100,8 @@ export class StreamRepair {
   #hasStreamed = false;
   /** Where the last repeat began. */
   #repeatedFrom = 0;
-  /** When the write or probe left that is being timed. */
+  /** Whether the current wait is yet to be timed, and when its write left if it began with one. */
+  #isTiming = false;
   #timedAt: number | undefined;
   #minRttMs: number | undefined;
   readonly #lateness = new Lateness();
@@ -139,17 +140,19 @@ export class StreamRepair {
   wrote(now: number, length: number): void {
     const from = this.#written;
     this.#written += length;
+    this.#watch.onWrite(length);
     if (this.#timeoutAt !== never || !this.#isUsable(now)) return;
     if (this.#deservesAck(now, length)) {
       // All earlier bytes are acknowledged, or were written while this peer was quiet. An ack will say if any lack.
       this.#acked = Math.max(this.#acked, from);
       this.#awaitAck(now);
-      if (length <= tailMaxBytes && this.#isWorthCopying(now)) this.#repeat(now, from, this.#written);
+      if (length <= tailMaxBytes && this.#isWorthCopying(now)) this.#repeatTail(now, from);
     } else if (this.#isSampled(from, this.#written) && now - this.#ackedAt >= samplePauseMs) {
       this.#acked = Math.max(this.#acked, from);
       this.#sampleEnd = this.#written;
       this.#timeoutAt = now + (this.#minRttMs ?? 0) + sampleWaitMs;
     } else return;
+    this.#isTiming = true;
     this.#timedAt = now;
   }
 
@@ -183,7 +186,7 @@ export class StreamRepair {
   /** Asks for an ack. That also measures the round trip, and reports this peer's losses. */
   probe(now: number): void {
     if (this.#timeoutAt !== never || !this.#isUsable(now)) return;
-    this.#timedAt = now;
+    this.#isTiming = true;
     this.#repeat(now, this.#written);
   }
 
@@ -191,8 +194,8 @@ export class StreamRepair {
     if (now >= this.#ackDueAt) this.#sendAck(now, "delayed-ack");
     if (now < this.#timeoutAt) return;
     const hasTail = this.#written - this.#acked <= tailMaxBytes && this.#ackedAt !== longAgo;
-    if (hasTail && this.#watch.isLossy(now)) this.#repeat(now, this.#acked, this.#written);
-    else this.#repeat(now, this.#sampleEnd ?? this.#written);
+    const isRepeated = hasTail && this.#watch.isLossy(now) && this.#repeatTail(now, this.#acked);
+    if (!isRepeated) this.#repeat(now, this.#sampleEnd ?? this.#written);
     this.#sampleEnd = undefined;
     this.#timedOutAt = now;
     this.#timeouts++;
@@ -251,9 +254,8 @@ export class StreamRepair {
     this.#ackedAt = now;
     this.#time(now, kind, sentAt, isLoss || this.#watch.isAlert(now));
     // Unless the last repeat has already carried the missing bytes, they follow at once.
-    if (isLoss && offset < this.#repeatedFrom) {
+    if (isLoss && offset < this.#repeatedFrom && this.#repeatTail(now, offset)) {
       this.#acked = offset;
-      this.#repeat(now, offset, this.#written);
       this.#timeoutAt = now + this.#tripMs + this.#timeoutMs(now);
     } else if (offset > this.#acked) {
       this.#acked = offset;
@@ -268,6 +270,8 @@ export class StreamRepair {
   }
 
   #awaitAck(now: number): void {
+    this.#isTiming = true;
+    this.#timedAt = undefined;
     this.#timeouts = 0;
     this.#timeoutAt = Math.max(now, this.#ackedAt + ackPauseMs) + this.#tripMs + this.#timeoutMs(now);
   }
@@ -286,15 +290,24 @@ export class StreamRepair {
 
   /** Takes one sample for each wait. After a pause, a receiver answers all repeats at once. */
   #time(now: number, kind: Datagram["kind"], sentAt: number, isAlert: boolean): void {
-    if (this.#timedAt === undefined) return;
-    const ms = now - (kind === "ack" ? this.#timedAt : sentAt);
+    const since = kind === "ack" || kind === "delayed-ack" ? this.#timedAt : sentAt;
+    if (!this.#isTiming || since === undefined) return;
+    const ms = now - since;
     if (ms < 0 || (kind === "ack" && ms >= (this.#minRttMs ?? 0) + tcpTimeoutMs)) return;
+    this.#isTiming = false;
     this.#timedAt = undefined;
     if (kind === "delayed-ack") return;
     this.#minRttMs = Math.min(this.#minRttMs ?? never, ms);
     if (!isAlert) return;
     this.#lateness.add(ms - this.#minRttMs);
     this.#watch.lateness.add(ms - this.#minRttMs);
+  }
+
+  /** @returns false if the peer can't afford it */
+  #repeatTail(now: number, from: number): boolean {
+    const isAllowed = this.#watch.takeCredit(this.#written - from);
+    if (isAllowed) this.#repeat(now, from, this.#written);
+    return isAllowed;
   }
 
   /** Repeats a range of bytes. Without an end, it sends a probe. */

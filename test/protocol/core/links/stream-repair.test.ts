@@ -185,6 +185,19 @@ describe("after a loss", () => {
     expect(wire.sent.filter(({ length }) => length > 0)).toEqual([]);
   });
 
+  test("a full uplink, whose TCP holds back every write, gets few repeats", () => {
+    const wire = lossyWire();
+    const { written } = wire;
+    wire.oneWayMs = 100;
+    for (let i = 0; i < 1_000; i++) {
+      wire.write(1_000, 1_000);
+      wire.run(150);
+    }
+    const repeated = wire.sent.reduce((sum, { length }) => sum + length, 0);
+    expect(repeated).toBeGreaterThan(0);
+    expect(repeated / (wire.written - written)).toBeLessThan(0.3);
+  });
+
   test.each([
     ["after 30 s", (wire: Wire) => wire.run(41_000)],
     ["sooner in a busy network", (wire: Wire) => wire.traffic(2_100, 300, 10)],
