@@ -20,13 +20,17 @@ export function bundleWorkingTree(exports: readonly Export[], edits: readonly Ed
 }
 
 /** Returns the bundled code of a commit. It uses the packages that are installed now. */
-export async function bundleCommit(commit: string, exports: readonly Export[]): Promise<string> {
+export async function bundleCommit(
+  commit: string,
+  exports: readonly Export[],
+  edits: readonly Edit[] = [],
+): Promise<string> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "hearsay-sources-")));
   try {
     const paths = [...sourceFolders, "package.json", "tsconfig.json"];
     execFileSync("git", ["archive", "--output", join(folder, "sources.tar"), commit, ...paths], { cwd: root });
     execFileSync("tar", ["-xf", "sources.tar"], { cwd: folder });
-    return await bundleSources(folder, exports, []);
+    return await bundleSources(folder, exports, edits);
   } finally {
     rmSync(folder, { recursive: true });
   }
