@@ -30,6 +30,3 @@ export function checkRuntime(need: keyof typeof needs, versions: typeof runtimeV
     );
   }
 }
-
-// Any call may need those features, so the import itself is refused.
-checkRuntime("language");
