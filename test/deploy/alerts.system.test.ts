@@ -296,12 +296,13 @@ describe.skipIf(!hasPromtool)("promtool (skipped if it is not installed)", () =>
 
   test("finds nothing wrong with the metrics of a running seed and peer", async () => {
     const workshop = new Workshop();
-    const env = { HEARSAY_SECRET: createSecret() };
+    const env = { HEARSAY_SECRET: createSecret(), HEARSAY_METRICS_TOKEN: createSecret() };
+    const headers = { authorization: `Bearer ${env.HEARSAY_METRICS_TOKEN}` };
     const start = async (args: readonly string[]) => {
       const running = workshop.run([...args, "--host", "127.0.0.1", "--port", "0", "--http", "0"], undefined, env);
       const said = () => running.stdout() + running.stderr();
       await until(() => /listening on port \d+/.test(said()) && /http:\S+\n/.test(said()), "it listens", running);
-      const metrics = await (await fetch(`${/http:\S+/.exec(said())![0]}metrics`)).text();
+      const metrics = await (await fetch(`${/http:\S+/.exec(said())![0]}metrics`, { headers })).text();
       return { port: /listening on port (\d+)/.exec(said())![1], metrics };
     };
     const seed = await start(["seed"]);
