@@ -79,8 +79,6 @@ export interface NetworkCounters {
   readonly messages: number;
   /** Packets that TCP has sent again. */
   readonly retransmissions: number;
-  /** Datagrams that peers have sent to repair lost packets, including acks. */
-  readonly datagrams: number;
 }
 
 /** Many processes and the network between them, in one thread, in virtual time. */
@@ -144,8 +142,8 @@ export class VirtualNetwork<Message> {
 
   /** The counts so far, as a snapshot. */
   get counters(): NetworkCounters {
-    const { dials, messages, retransmissions, datagrams } = this.#tcp;
-    return { events: this.#events, inputs: this.#trace.inputs, dials, messages, retransmissions, datagrams };
+    const { dials, messages, retransmissions } = this.#tcp;
+    return { events: this.#events, inputs: this.#trace.inputs, dials, messages, retransmissions };
   }
 
   /**

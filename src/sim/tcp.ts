@@ -40,8 +40,6 @@ export class Tcp<Message> {
   /** Messages that cores sent on open links. */
   messages = 0;
   retransmissions = 0;
-  /** Datagrams that the repairs of links have sent. */
-  datagrams = 0;
   /** Data that waits for bandwidth. */
   readonly uplinks = new Uplinks<Message>(this.queue, (end, event) => this.#launch(end, event));
   /** When each message was sent. Set only if a caller needs it. */
@@ -136,7 +134,6 @@ export class Tcp<Message> {
 
   /** Sends a datagram of a link's repair. It shares the link's bandwidth. */
   sendDatagram(end: LinkEnd<Message>, event: SimEvent<Message>): void {
-    this.datagrams++;
     if (end.owner.blocked) end.owner.postpone(() => this.#launch(end, event));
     else if (this.uplinks.isOn) this.uplinks.send(end, event);
     else this.#launch(end, event);
