@@ -69,7 +69,6 @@ describe("a virtual network", () => {
       dials: 1,
       messages: 2,
       retransmissions: 0,
-      datagrams: 0,
     });
   });
 
