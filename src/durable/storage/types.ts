@@ -1,0 +1,99 @@
+/** What a replica stores, and how it reaches it: a log, and the database to which the log's entries are applied. */
+import type { StatementSync } from "node:sqlite";
+import type { Base, RaftStorage } from "../raft/types.ts";
+
+/** A connection to the database. The first statement that writes begins a transaction, which {@link Storage} ends. */
+export interface Sql {
+  /** Compiles a statement. Each text is compiled only once, so it must not contain values. */
+  prepare(text: string): StatementSync;
+  exec(text: string): void;
+}
+
+/** The space that a replica has and uses. */
+export interface Space {
+  /** What can still be written. Infinity if that is unknown. */
+  readonly freeBytes: number;
+  /** The size of the database, with the free pages that it can use again. */
+  readonly databaseBytes: number;
+}
+
+/** The database as of one entry, for a replica whose log is too far behind, or for a backup. */
+export interface Snapshot {
+  readonly appliedIndex: number;
+  readonly bytes: number;
+  read(offset: number, maxBytes: number): Uint8Array;
+  close(): void;
+}
+
+/** A snapshot that is being received. It has no effect until it is installed. */
+export interface SnapshotDraft {
+  append(chunk: Uint8Array): void;
+  /**
+   * Replaces the database and empties the log, durably and as one step. The term and the vote stay.
+   * {@link Storage.sql} is a new connection afterwards.
+   */
+  install(base: Base): void;
+  discard(): void;
+}
+
+/**
+ * The log and the database of one replica. Any method may throw an error of the disk, a `DamageError`, or a
+ * `FencedError` once another process has taken the files. The storage must then be closed, and opened again.
+ */
+export interface Storage {
+  /** Names the files in messages. Empty for a replica in memory. */
+  readonly path: string;
+  readonly log: RaftStorage;
+  readonly sql: Sql;
+  /** The last entry that the database's last commit contains. It is never before the base of the log. */
+  readonly appliedIndex: number;
+  /**
+   * A short text that belongs to this copy alone, such as its ID. It is stored with the log, as durably and in the same
+   * order, and no snapshot carries it. Undefined in new storage.
+   */
+  readonly label: string | undefined;
+  setLabel(label: string): void;
+  /** Gives new storage its first base. The database counts as applied up to there. */
+  begin(base: Base): void;
+  /** Hands the log's changes to the operating system, so that they survive the end of this process. */
+  write(): void;
+  /**
+   * Makes the log's changes durable, and then checks that this process still holds the files. Callbacks run in the
+   * order of their calls, and may run before this returns.
+   */
+  sync(done: (error?: Error) => void): void;
+  /** Whether this process still holds the files. It costs one system call. */
+  isHeld(): boolean;
+  /** Commits the database. The caller must have synced the log up to that index. */
+  commit(appliedIndex: number): void;
+  /** Undoes all changes of the database since its last commit. */
+  rollback(): void;
+  /**
+   * Makes the database's commits durable, if the log has grown enough to be worth it, or `isForced`. Call it after a
+   * commit. @returns the index up to which the log may be compacted
+   */
+  checkpoint(isForced?: boolean): number;
+  /** Opens the database as of its last commit. Entries can be applied and committed while it is being read. */
+  openSnapshot(): Snapshot;
+  draftSnapshot(): SnapshotDraft;
+  space(): Space;
+  /** Closes the files. What is not committed or written is lost, as in a crash. Never throws. */
+  close(): void;
+}
+
+/** Where a replica's storage lives: in a data directory, in a simulated one, or in memory. */
+export interface Volume {
+  /** Takes the files from any earlier holder, and opens them. It creates them if there are none. */
+  open(): Promise<Storage>;
+  /**
+   * Moves the files of closed storage to a new subfolder, so that the next {@link open} finds none.
+   *
+   * @param reason - a word for the folder's name, such as `damaged`
+   * @returns the folder's path
+   */
+  setAside(reason: string): string;
+  /** Opens a database that was set aside, to read what can be read. */
+  openAside(path: string): Sql & Disposable;
+  /** Deletes the files of closed storage. */
+  clear(): void;
+}
