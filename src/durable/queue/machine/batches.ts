@@ -7,7 +7,7 @@ import { reservedBytes } from "../group/members.ts";
 import { pageMaxBytes } from "../model/pages.ts";
 import { itemBytes, pack, unpack } from "../protocol/batch.ts";
 import type { Command, CommandContext, CommandName, CommandResult, Handlers } from "../protocol/commands.ts";
-import { encodeMessage, type Request } from "../protocol/messages.ts";
+import { type Answer, encodeMessage, type Request } from "../protocol/messages.ts";
 
 /** A request with commands. */
 export type Batch = Request<"commands">;
@@ -129,5 +129,6 @@ export function applyBatch(
 /** The reply with the results of a batch's first commands. */
 export function encodeResults(results: readonly CommandResult[]): Uint8Array {
   const [heads, records] = pack(results);
-  return encodeMessage({ ok: true, results: heads, records });
+  const reply: Answer<"commands"> = { ok: true, results: heads, records };
+  return encodeMessage(reply);
 }
