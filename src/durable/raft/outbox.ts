@@ -25,9 +25,18 @@ export class Outbox {
     this.#effects.push(effect);
   }
 
-  /** Makes later messages wait for a sync that has not begun yet. All calls before the next `take` share it. */
-  requireSync(): void {
+  /**
+   * Makes later messages wait for a sync that has not begun yet. All calls before the next `take` share it.
+   *
+   * @returns its number
+   */
+  requireSync(): number {
     this.#needed = this.#requested + 1;
+    return this.#needed;
+  }
+
+  hasSynced(number: number): boolean {
+    return this.#synced >= number;
   }
 
   /**
@@ -45,8 +54,8 @@ export class Outbox {
 
   /** Sends once all syncs that were required so far have ended. */
   send(message: Message): void {
-    if (this.#synced < this.#needed) this.#held.push({ sync: this.#needed, message });
-    else this.sendNow(message);
+    if (this.hasSynced(this.#needed)) this.sendNow(message);
+    else this.#held.push({ sync: this.#needed, message });
   }
 
   /** Sends a message that says nothing about this replica's disk. */

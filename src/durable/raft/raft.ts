@@ -16,6 +16,14 @@ import type { AppendEntries, Header, InstallSnapshot, Message, PreVote, RequestV
 import { Outbox } from "./outbox.ts";
 import type { Base, Members, RaftStorage, ReplicaId } from "./types.ts";
 
+/** A pre-vote, or an election in the current term. */
+interface Election {
+  readonly isPreVote: boolean;
+  readonly votes: Set<ReplicaId>;
+  /** The sync that makes the candidate's term durable. A pre-vote needs none, and has 0. */
+  readonly sync: number;
+}
+
 /**
  * The host must stop a replica that has been removed from the group. Nobody tells such a replica, so it would campaign
  * for ever. The host must also keep the messages of other groups and histories away.
@@ -31,7 +39,7 @@ export class Raft {
   #leader: ReplicaId | undefined;
   #leadership: Leader | undefined;
   /** Set only while there is no leader. */
-  #election: { readonly isPreVote: boolean; readonly votes: Set<ReplicaId> } | undefined;
+  #election: Election | undefined;
   /** Until a follower gives up its silent leader, or until a voter without a leader campaigns. */
   #ticksLeft: number | undefined;
   /** A leader may have a lease until then, so this replica votes for nobody (§4.2.3, §6.4.1). */
@@ -356,7 +364,7 @@ export class Raft {
     const votes = this.#election?.isPreVote ? this.#election.votes : new Set<ReplicaId>();
     this.#becomeFollower(undefined);
     if (!this.#mayCampaign) return;
-    this.#election = { isPreVote: true, votes };
+    this.#election = { isPreVote: true, votes, sync: 0 };
     const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = this.#log;
     for (const voter of this.members.voters)
       this.#outbox.send({ type: "PreVote", ...this.#headerFor(voter), lastLogIndex, lastLogTerm });
@@ -366,7 +374,7 @@ export class Raft {
     this.#becomeFollower(undefined);
     if (!this.#mayCampaign) return;
     this.#saveVote(this.term + 1, this.id);
-    this.#election = { isPreVote: false, votes: new Set() };
+    this.#election = { isPreVote: false, votes: new Set(), sync: this.#outbox.requireSync() };
     // Each vote needs a sync, which may be slow.
     this.#ticksLeft = this.#options.timeoutTicks + this.#randomTicks();
     const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = this.#log;
@@ -399,9 +407,16 @@ export class Raft {
     this.#outbox.send({ type: "RequestVoteReply", ...this.#headerFor(from), isGranted });
   }
 
+  /**
+   * A vote that arrives before the candidate's term is durable answers the request of another process.
+   *
+   * Say that replica 1 begins term 5, and stalls before its sync. Another process takes over its directory, finds term 4
+   * there, and begins term 5 too. If the votes of replicas 2 and 3 counted in both processes, both would lead term 5.
+   */
   #onVoteReply({ type, from, isGranted }: VoteReply): void {
     const election = this.#election;
     if (election?.isPreVote !== (type === "PreVoteReply")) return;
+    if (!this.#outbox.hasSynced(election.sync)) return;
     if (!isGranted) {
       // The vote may be split. The long wait is only for votes that are slow.
       if (!election.isPreVote) this.#ticksLeft = Math.min(this.#ticksLeft!, this.#randomTicks());

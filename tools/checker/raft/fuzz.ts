@@ -72,6 +72,10 @@ function injectFaults(group: Group, actions: Actions): void {
     group.onVoted = (voter) => {
       if (world.chance(50)) world.after(0, () => group.restart(voter));
     };
+  if (world.chance(20))
+    group.onCampaign = (candidate) => {
+      if (world.chance(30)) world.after(0, () => group.takeOver(candidate));
+    };
 
   const maxPauseMs = dice.pick([10, 50, 200]);
   for (let step = 0; step < stepCount; step++) {
@@ -79,7 +83,7 @@ function injectFaults(group: Group, actions: Actions): void {
     dice.pick(mix)(dice.pick(leaders.length > 0 ? leaders : group.all));
     world.run(world.upTo(maxPauseMs));
   }
-  group.onElected = group.onVoted = undefined;
+  group.onCampaign = group.onElected = group.onVoted = undefined;
   // Stalls, crashes and former holders end by themselves.
   world.run(4_000);
   world.conditions = calm;

@@ -50,7 +50,8 @@ export class Group {
     recoveries: 0,
   };
   history = new History();
-  /** For faults that aim at the moments after an election, and after a vote. */
+  /** For faults that aim at the moments at which a replica campaigns, wins or votes. */
+  onCampaign: ((candidate: Replica) => void) | undefined;
   onElected: ((leader: Replica) => void) | undefined;
   onVoted: ((voter: Replica) => void) | undefined;
   #replicaCount = 0;
@@ -231,6 +232,7 @@ export class Process {
     const group = this.#group;
     switch (effect.type) {
       case "role":
+        if (effect.role === "candidate") group.onCampaign?.(this.replica);
         if (effect.role !== "leader") break;
         group.history.elected(this.replica.id, effect.term);
         group.counts.elections++;

@@ -48,9 +48,11 @@ export class History {
   readonly #entries = new Map<string, string>();
   readonly #hashes = new Map<number, number>();
 
+  /** Two processes of one replica count as two leaders. */
   elected(leader: ReplicaId, term: number): void {
-    const first = this.#leaders.getOrInsert(term, leader);
-    check(first === leader, "election safety", `${first} and ${leader} both lead term ${term}`);
+    const first = this.#leaders.get(term);
+    check(first === undefined, "election safety", `${first} and ${leader} both win term ${term}`);
+    this.#leaders.set(term, leader);
   }
 
   voted(voter: ReplicaId, term: number, candidate: ReplicaId): void {
