@@ -99,9 +99,10 @@ export class Locks implements LockUser {
     }
   }
 
-  wake(): void {
-    for (const line of this.#lines.values()) {
-      const first = firstOf(line)!;
+  wake(name?: string): void {
+    for (const line of name === undefined ? this.#lines.values() : [this.#lines.get(name)]) {
+      const first = line && firstOf(line);
+      if (first === undefined) continue;
       first.hasNews = true;
       first.wake?.();
     }
@@ -214,7 +215,7 @@ export class Locks implements LockUser {
       this.#held.delete(lock);
       const withdrawal = this.#withdraw(held);
       // The drain could end before the leader has woken this process's next caller, but it waits for a request.
-      if (this.#isDraining) for (const user of lockUsers) user.wake();
+      if (this.#isDraining) for (const user of lockUsers) user.wake(name);
       return withdrawal;
     });
     if (this.#drainedPeer !== undefined) lock.holdDrain();

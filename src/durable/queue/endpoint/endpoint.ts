@@ -38,8 +38,8 @@ interface WorkCall {
 
 /** The locks that a handle of a store holds, or waits for. */
 export interface LockUser {
-  /** A lock may have become free, or the leader has changed. */
-  wake(): void;
+  /** The lock with this name may have become free. Default: any lock, as when the leader has changed. */
+  wake(name?: string): void;
   /** Releases the locks while the endpoint still works, because the peer closes. */
   releaseAll(): Promise<void>;
 }
@@ -189,7 +189,8 @@ export class Endpoint implements GroupListener {
       case "events":
         return isFromLeader ? this.listeners.respond(request) : refusal;
       case "wake":
-        this.#wake();
+        if (request.lock === undefined) this.#wake();
+        else for (const user of this.lockUsers) user.wake(request.lock);
         return { ok: true };
       default:
         return this.#replica?.leader?.respond(request, from) ?? refusal;

@@ -22,6 +22,12 @@ export interface ValueRecord {
   readonly value: string;
 }
 
+/** A `value` record as a replica sees it, which stores and serves the UTF-8 of the JSON without decoding it. */
+export interface RawValueRecord extends Omit<ValueRecord, "type" | "value"> {
+  readonly type: "rawValue";
+  readonly value: Uint8Array;
+}
+
 /** Identifies a founding of a store. Two stores of one name differ in it. */
 export interface KeyOrigin {
   /** The lineage of the store's voter list. */

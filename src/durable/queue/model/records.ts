@@ -7,7 +7,7 @@ import type { MessageHeaders } from "../../../peer/api/messages/message-note.ts"
 import type { Backoff } from "../../../peer/api/options/retry-backoff.ts";
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
 import type { VoterList } from "../consensus/voter-list.ts";
-import type { KeysRecord, ValueRecord } from "./key-records.ts";
+import type { KeysRecord, RawValueRecord, ValueRecord } from "./key-records.ts";
 
 /** Identifies a job: the name of its producer, and a number from 1. */
 export interface JobKey {
@@ -342,6 +342,7 @@ export type QueueRecord =
   | EntryRecord
   | EventRecord
   | ValueRecord
+  | RawValueRecord
   | KeysRecord
   /** Drops the completion records of a producer. */
   | { readonly type: "forget"; readonly producer: string }
@@ -417,6 +418,8 @@ export function contentBytes(record: QueueRecord): number {
     case "storedValue":
     case "stagedValue":
       return utf8Bytes(record.key) + utf8Bytes(record.value);
+    case "rawValue":
+      return utf8Bytes(record.key) + record.value.length;
     case "keys":
     case "voters":
     case "foundings":

@@ -4,7 +4,7 @@
  */
 import { ByteReader } from "../../../protocol/wire/native/byte-reader.ts";
 import { putVarint } from "../../../protocol/wire/native/byte-writer.ts";
-import type { ValueRecord } from "../model/key-records.ts";
+import type { RawValueRecord, ValueRecord } from "../model/key-records.ts";
 import {
   dedupeRoles,
   type EntryRecord,
@@ -55,6 +55,7 @@ const codes = {
   replicaCount: 27,
   tracedResult: 28,
   value: 29,
+  rawValue: 29,
   storedValue: 30,
   stagedValue: 31,
   keys: 32,
@@ -95,6 +96,12 @@ class PageWriter {
     const length = Buffer.byteLength(value, encoding);
     this.uint(length);
     this.at += this.bytes.write(value, this.at, length, encoding);
+    return this;
+  }
+
+  raw(value: Uint8Array): this {
+    this.uint(value.length).bytes.set(value, this.at);
+    this.at += value.length;
     return this;
   }
 }
@@ -250,6 +257,8 @@ function writeFields(to: PageWriter, record: Exclude<QueueRecord, { type: "voter
     case "storedValue":
     case "stagedValue":
       return to.string(record.key).uint(record.version).int(record.expiresAt).string(record.value);
+    case "rawValue":
+      return to.string(record.key).uint(record.version).int(record.expiresAt).raw(record.value);
     case "keys":
       return to.string(JSON.stringify(record));
     case "forget":
@@ -304,6 +313,21 @@ export function decodePage(page: Buffer): QueueRecord[] {
     // `text` shares one string among the jobs of a producer. Names are short, so their length is one byte.
     if (code === codes.producer) producer = from.text();
     else records.push(readFields(from, code, producer));
+  }
+  return records;
+}
+
+/** Decodes a page of `value` records. Their values share its memory. @throws Error if the page has anything else */
+export function decodeRawValues(page: Buffer): RawValueRecord[] {
+  const from = new PageReader(page);
+  const records: RawValueRecord[] = [];
+  while (from.left > 0) {
+    if (from.u8() !== codes.value) throw new RangeError("the page has a record that is not a key");
+    const key = from.string();
+    const version = from.varint();
+    const expiresAt = from.int();
+    const value = page.subarray(from.skip(from.varint()), from.at);
+    records.push({ type: "rawValue", key, version, expiresAt, value });
   }
   return records;
 }

@@ -191,8 +191,8 @@ interface ToListener {
 
 /** From the leader to a process that waits for jobs or locks, which need not be a member. */
 interface ToWaiter {
-  /** Asks it to send the command `endings`, or `takeLock`. */
-  wake: [Nothing, Nothing];
+  /** Asks it to send `takeLock` for the lock with this name, or without a name `endings` and each `takeLock`. */
+  wake: [{ lock?: string | undefined }, Nothing];
 }
 
 type Exchanges = ToLeader & ToReplica & ToWorker & ToListener & ToWaiter;
@@ -247,12 +247,15 @@ export function encodeMessage(message: WithRecords & object): Uint8Array {
 }
 
 /** Decodes a request or reply. @returns undefined if the message is malformed, or has an unknown version */
-export function decodeMessage<Message extends object>(bytes: Buffer): Message | undefined {
+export function decodeMessage<Message extends object>(
+  bytes: Buffer,
+  decodeRecords: (page: Buffer) => QueueRecord[] = decodePage,
+): Message | undefined {
   if (bytes[0] !== version) return undefined;
   try {
     const end = prefixBytes + bytes.readUInt32BE(1);
     const message = JSON.parse(bytes.toString("utf8", prefixBytes, end));
-    message.records = decodePage(bytes.subarray(end));
+    message.records = decodeRecords(bytes.subarray(end));
     return message;
   } catch {
     return undefined;

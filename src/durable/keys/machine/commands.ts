@@ -1,0 +1,184 @@
+/** What each change does to a store. All of it depends only on the rows and the entry. */
+import type { RawValueRecord } from "../../queue/model/key-records.ts";
+import { asBuffer } from "../../queue/protocol/codec.ts";
+import type { CommandResult, Handlers, KeyImportCounts, ResultOf } from "../../queue/protocol/commands.ts";
+import type { Restore, Upkeep } from "./changes.ts";
+import { budgetBytesOf, diskBytesOf, hasExpired, type Shape, type StoreWriter } from "./store-writer.ts";
+import { bytesOfKey, checkedKeyRow, type KeyRow } from "./tables.ts";
+
+/** A full store must not stop elections, so locks have this limit instead of the store's capacity. */
+const locksMax = 50_000;
+/** More keys than one change deletes. */
+const erasePageMax = 1_024;
+
+/** The result of a write whose `ifVersion` does not match. */
+const unchanged = { value: null } as const;
+/** The sender repeats the command in its next request, and that entry deletes more expired keys. */
+const deferred = { refusal: "deferred" } as const;
+
+type Names =
+  | "setKey"
+  | "deleteKey"
+  | "incrementKey"
+  | "importKeys"
+  | "takeLock"
+  | "releaseLock"
+  | "pause"
+  | "resume"
+  | "erase";
+
+function matches(old: KeyRow | undefined, ifVersion: number | undefined): boolean {
+  return ifVersion === undefined || ifVersion === (old?.version ?? 0);
+}
+
+function expiryIn({ now }: StoreWriter, ttlMs: number | undefined): number {
+  return ttlMs === undefined ? 0 : now + ttlMs;
+}
+
+function fits(store: StoreWriter, shape: Shape, old: KeyRow | undefined): boolean {
+  return store.fits(budgetBytesOf(shape) - budgetBytesOf(old), diskBytesOf(shape) - diskBytesOf(old));
+}
+
+/** Expired keys give up their space before a write is refused. @returns undefined if the key may be written */
+function refusalOf(store: StoreWriter, shape: Shape, old: KeyRow | undefined): CommandResult<never> | undefined {
+  if (fits(store, shape, old)) return undefined;
+  const isSwept = store.deleteExpired();
+  if (fits(store, shape, old)) return undefined;
+  return isSwept ? { refusal: "busy", reason: store.whyFull } : deferred;
+}
+
+/** @param records - each has its old version, and in `expiresAt` the time that it has left */
+function importKeys(
+  store: StoreWriter,
+  floor: number,
+  overwrites: boolean,
+  records: readonly RawValueRecord[],
+): ResultOf<"importKeys"> {
+  const keys = records.map(({ key, value, version, expiresAt: ttlMs }) => {
+    const expiresAt = ttlMs === 0 ? 0 : store.now + ttlMs;
+    return { key: bytesOfKey(key), value, valueBytes: value.length, version, expiresAt };
+  });
+  // A page that was put off halfway would count its first keys as present the next time, so the space is freed first.
+  const sumOf = (bytesOf: (shape: Shape) => number): number => keys.reduce((sum, one) => sum + bytesOf(one), 0);
+  if (!store.fits(sumOf(budgetBytesOf), sumOf(diskBytesOf)) && !store.deleteExpired()) return deferred;
+  const imported: KeyImportCounts = { written: 0, present: 0, differing: 0 };
+  store.raiseVersions(floor);
+  for (const one of keys) {
+    const { key, value, version, expiresAt } = one;
+    const old = store.read(key);
+    const oldValue = old && store.tables.valueOf(old);
+    const isSame = oldValue !== undefined && Buffer.compare(oldValue, value) === 0;
+    if (old !== undefined && (isSame || !overwrites)) {
+      // A store that was begun anew under a slow clock has given the key a lower version than it once had.
+      if (old.version < version) store.write(key, oldValue!, old.expiresAt, old);
+      imported[isSame ? "present" : "differing"]++;
+    } else if (fits(store, one, old)) {
+      store.write(key, value, expiresAt, old);
+      imported.written++;
+    } else return { value: { imported, whyFull: store.whyFull } };
+  }
+  return { value: { imported, whyFull: undefined } };
+}
+
+/** The handlers of the commands that change a store. @param behind - see `Commands.behind` */
+export function commandsOf(store: StoreWriter, behind: readonly number[] = []): Handlers<Names> {
+  const { tables, id, state } = store;
+  return {
+    setKey({ ifVersion, ttlMs }, { records }) {
+      const { key: text, value } = records[0] as RawValueRecord;
+      const key = bytesOfKey(text);
+      const old = store.read(key);
+      if (!matches(old, ifVersion)) return unchanged;
+      const expiresAt = expiryIn(store, ttlMs);
+      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old);
+      return refusal ?? { value: store.write(key, value, expiresAt, old) };
+    },
+
+    deleteKey({ key, ifVersion }) {
+      const old = store.read(bytesOfKey(key));
+      if (!matches(old, ifVersion)) return unchanged;
+      if (old !== undefined) store.delete(old);
+      return { value: old !== undefined };
+    },
+
+    incrementKey({ key: text, by, ifVersion, ttlMs }) {
+      const key = bytesOfKey(text);
+      const old = store.read(key);
+      if (!matches(old, ifVersion)) return unchanged;
+      const before = old === undefined ? 0 : Number(asBuffer(tables.valueOf(old)).toString());
+      const sum = before + by;
+      if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) {
+        const what = Number.isSafeInteger(before) ? "sum for" : "value of";
+        return { refusal: "bad-option", reason: `the ${what} the key ${JSON.stringify(text)} is not a safe integer` };
+      }
+      const value = Buffer.from(String(sum));
+      const expiresAt = old?.expiresAt ?? expiryIn(store, ttlMs);
+      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old);
+      if (refusal === undefined) store.write(key, value, expiresAt, old);
+      return refusal ?? { value: sum };
+    },
+
+    importKeys: ({ floor, overwrites }, { records }) => importKeys(store, floor, overwrites, records as RawValueRecord[]),
+
+    takeLock({ name, claim, ttlMs }, { member, number }) {
+      const held = tables.lock(id, name);
+      if (held?.claim === claim) {
+        // The caller counts its lease from this request, so an earlier checkpoint no longer holds.
+        if (held.leftMs < held.ttlMs) store.putLock({ ...held, leftMs: held.ttlMs }, held);
+        return { value: { token: held.token } };
+      }
+      if (held !== undefined || behind.includes(number)) return { value: {} };
+      if (state.locks >= locksMax) return { refusal: "busy", reason: `it has ${locksMax} locks, which is the limit` };
+      const token = store.nextVersion();
+      store.putLock({ name, token, claim, holder: member, ttlMs, leftMs: ttlMs }, undefined);
+      return { value: { token } };
+    },
+
+    releaseLock({ name, claim }) {
+      const held = tables.lock(id, name);
+      if (held?.claim === claim) store.deleteLock(held);
+      return {};
+    },
+
+    // Deleting a store takes the same steps as deleting a queue, but a store has no jobs to pause.
+    pause: () => ({}),
+    resume: () => ({}),
+
+    erase() {
+      // A lock that vanished could be granted again while its holder still runs.
+      if (state.locks > 0) return { refusal: "claimed" };
+      const rows = Iterator.from(tables.uncheckedKeysFrom(id, bytesOfKey(""))).take(erasePageMax);
+      store.deleteSome(Array.from(rows, (row) => checkedKeyRow(id, row)));
+      state.isErased = state.keys === 0;
+      return { value: !state.isErased };
+    },
+  };
+}
+
+/** Applies an {@link Upkeep}. A lock that has been granted again since it was proposed has another token, and stays. */
+export function keepUp(store: StoreWriter, { leases }: Upkeep): void {
+  for (const [name, token, leftMs] of leases) {
+    const held = store.tables.lock(store.id, name);
+    if (held?.token !== token) continue;
+    if (leftMs === 0) store.deleteLock(held);
+    else store.putLock({ ...held, leftMs }, held);
+  }
+  store.deleteExpired();
+}
+
+/** Applies a {@link Restore}. */
+export function restore(store: StoreWriter, { floor, onlyMissing, locks = [], records }: Restore): void {
+  store.raiseVersions(floor);
+  for (const record of records) {
+    const { value, version, expiresAt } = record;
+    store.raiseVersions(version);
+    if (hasExpired(record, store.now)) continue;
+    const key = bytesOfKey(record.key);
+    const old = store.read(key);
+    if (old === undefined || (!onlyMissing && old.version < version)) store.write(key, value, expiresAt, old, version);
+  }
+  for (const lock of locks) {
+    store.raiseVersions(lock.token);
+    if (store.tables.lock(store.id, lock.name) === undefined) store.putLock({ ...lock, leftMs: lock.ttlMs }, undefined);
+  }
+}

@@ -1,0 +1,259 @@
+/**
+ * The tables of all stores, which are a stored format. Each row has a checksum of its other columns, and this is the
+ * only code that reads or writes them.
+ */
+import type { StatementSync } from "node:sqlite";
+import { asBuffer } from "../../queue/protocol/codec.ts";
+import { checksumOf, DamageError } from "../../storage/damage.ts";
+import type { Sql } from "../../storage/types.ts";
+
+/**
+ * SQLite loads a whole row to compare its key if the row does not fit into a quarter of a page. So a value that would
+ * make its row longer than this is in `key_values`, where no search passes it.
+ */
+const rowMaxBytes = 900;
+
+/** Creates the tables that are missing. */
+export function createTables(sql: Sql): void {
+  sql.exec(`
+    create table if not exists key_stores (
+      store integer primary key, highest integer not null, keys integer not null, locks integer not null,
+      bytes integer not null, is_erased integer not null, checksum integer not null
+    ) strict;
+    create table if not exists keys (
+      store integer not null, key blob not null, version integer not null, expires_at integer not null,
+      value_bytes integer not null, value_id integer not null, value blob, checksum integer not null,
+      primary key (store, key)
+    ) strict, without rowid;
+    create index if not exists keys_by_expiry on keys (store, expires_at) where expires_at > 0;
+    create table if not exists key_values (
+      id integer primary key, checksum integer not null, value blob not null
+    ) strict;
+    create table if not exists locks (
+      store integer not null, name blob not null, token integer not null, claim text not null, holder text not null,
+      ttl_ms integer not null, left_ms integer not null, checksum integer not null,
+      primary key (store, name)
+    ) strict, without rowid;
+  `);
+}
+
+/**
+ * The bytes under which a key is stored. They sort as JavaScript sorts strings. UTF-8 would too, except that it puts
+ * U+E000 to U+FFFF before the characters beyond them. So their first bytes, 0xEE and 0xEF, become 0xFE and 0xFF.
+ */
+export function bytesOfKey(key: string): Buffer {
+  const bytes = Buffer.from(key);
+  if (bytes.length > key.length) for (let i = 0; i < bytes.length; i++) if (bytes[i]! >> 1 === 0x77) bytes[i]! += 0x10;
+  return bytes;
+}
+
+/** The reverse of {@link bytesOfKey}. */
+export function keyOfBytes(bytes: Uint8Array): string {
+  const isMoved = (byte: number): boolean => byte >= 0xfe;
+  return asBuffer(bytes.some(isMoved) ? bytes.map((byte) => (isMoved(byte) ? byte - 0x10 : byte)) : bytes).toString();
+}
+
+/** What is stored about a store as a whole. */
+export interface StoreRow {
+  /** The highest version or fencing token so far. Each change of a key raises it, also a deletion. */
+  highest: number;
+  /** Includes the keys that have expired, until they are deleted. */
+  keys: number;
+  locks: number;
+  /** What the keys take of `maxBytes`. */
+  bytes: number;
+  /** Whether the store has been deleted, and has not been written since. */
+  isErased: boolean;
+}
+
+/** A stored key. */
+export interface KeyRow {
+  /** See {@link bytesOfKey}. */
+  readonly key: Uint8Array;
+  readonly version: number;
+  /** By the deployment's clock. 0 if the key never expires. */
+  readonly expiresAt: number;
+  readonly valueBytes: number;
+  /** The row of `key_values`, or 0 if {@link value} is set. */
+  readonly valueId: number;
+  readonly value: Uint8Array | null;
+}
+
+/** A held lock. */
+export interface LockRow {
+  readonly name: string;
+  readonly token: number;
+  /** Identifies one call of `lock`. */
+  readonly claim: string;
+  /** The name under which the holder's process sends commands. */
+  readonly holder: string;
+  readonly ttlMs: number;
+  /** The lease that a new leader gives the holder: `ttlMs`, or what was left at the last checkpoint. */
+  readonly leftMs: number;
+}
+
+type Checked<Row> = Row & { readonly checksum: number };
+type StoredLock = Checked<Omit<LockRow, "name"> & { readonly name: Uint8Array }>;
+
+/** The columns that {@link checkedKeyRow} needs. */
+export const keyColumns =
+  "key, version, expires_at as expiresAt, value_bytes as valueBytes, value_id as valueId, value, checksum";
+const lockColumns = "name, token, claim, holder, ttl_ms as ttlMs, left_ms as leftMs, checksum";
+
+/** The checksum of a row of `keys`. */
+export function checksumOfKey(store: number, row: KeyRow): number {
+  return checksumOf(store, row.key, row.version, row.expiresAt, row.valueBytes, row.valueId, row.value);
+}
+
+const checksumOfStore = (store: number, { highest, keys, locks, bytes, isErased }: StoreRow): number =>
+  checksumOf(store, highest, keys, locks, bytes, Number(isErased));
+const checksumOfLock = (store: number, { name, token, claim, holder, ttlMs, leftMs }: LockRow): number =>
+  checksumOf(store, name, token, claim, holder, ttlMs, leftMs);
+const damageIn = (table: string): DamageError => new DamageError(`a row of the table ${table} is damaged`);
+
+/** @throws DamageError */
+export function checkedKeyRow(store: number, row: unknown): KeyRow {
+  if ((row as Checked<KeyRow>).checksum !== checksumOfKey(store, row as KeyRow)) throw damageIn("keys");
+  return row as KeyRow;
+}
+
+function checkedLockRow(store: number, row: unknown): LockRow {
+  const { name, token, claim, holder, ttlMs, leftMs, checksum } = row as StoredLock;
+  const lock = { name: keyOfBytes(name), token, claim, holder, ttlMs, leftMs };
+  if (checksum !== checksumOfLock(store, lock)) throw damageIn("locks");
+  return lock;
+}
+
+/** Whether a value is kept in the row of its key. */
+export function isInline(keyBytes: number, valueBytes: number): boolean {
+  return keyBytes + valueBytes <= rowMaxBytes;
+}
+
+const statements = {
+  store: "select highest, keys, locks, bytes, is_erased as isErased, checksum from key_stores where store = ?",
+  putStore: "replace into key_stores values (?, ?, ?, ?, ?, ?, ?)",
+  deleteStore: "delete from key_stores where store = ?",
+  key: `select ${keyColumns} from keys where store = ? and key = ?`,
+  keysFrom: `select ${keyColumns} from keys where store = ? and key >= ? order by key`,
+  expired: `select ${keyColumns} from keys indexed by keys_by_expiry
+    where store = ? and expires_at > 0 and expires_at <= ? order by expires_at, key limit +?`,
+  nextExpiry: "select min(expires_at) as at from keys indexed by keys_by_expiry where store = ? and expires_at > 0",
+  insertKey: `insert into keys (version, expires_at, value_bytes, value_id, value, checksum, store, key)
+    values (?, ?, ?, ?, ?, ?, ?, ?)`,
+  updateKey: `update keys set version = ?, expires_at = ?, value_bytes = ?, value_id = ?, value = ?, checksum = ?
+    where store = ? and key = ?`,
+  deleteKey: "delete from keys where store = ? and key = ?",
+  value: "select checksum, value from key_values where id = ?",
+  lastValueId: "select max(id) as id from key_values",
+  insertValue: "insert into key_values (checksum, value, id) values (?, ?, ?)",
+  updateValue: "update key_values set checksum = ?, value = ? where id = ?",
+  deleteValue: "delete from key_values where id = ?",
+  lock: `select ${lockColumns} from locks where store = ? and name = ?`,
+  locks: `select ${lockColumns} from locks where store = ? order by name`,
+  putLock: "replace into locks values (?, ?, ?, ?, ?, ?, ?, ?)",
+  deleteLock: "delete from locks where store = ? and name = ?",
+} as const;
+
+/** Reads and writes rows. Each read throws a `DamageError` rather than return a row that has changed on disk. */
+export class Tables {
+  readonly #run: Readonly<Record<keyof typeof statements, StatementSync>>;
+
+  /** It writes nothing, so it also suits a database that is only read. */
+  constructor(sql: Sql) {
+    this.#run = Object.fromEntries(Object.entries(statements).map(([name, text]) => [name, sql.prepare(text)])) as never;
+  }
+
+  /** A store that has never been written has no row, and is empty. */
+  store(store: number): StoreRow {
+    const found = this.#run.store.get(store) as Checked<StoreRow> | undefined;
+    if (found === undefined) return { highest: 0, keys: 0, locks: 0, bytes: 0, isErased: false };
+    if (found.checksum !== checksumOfStore(store, found)) throw damageIn("key_stores");
+    const { highest, keys, locks, bytes, isErased } = found;
+    return { highest, keys, locks, bytes, isErased: Boolean(isErased) };
+  }
+
+  putStore(store: number, row: StoreRow): void {
+    const { highest, keys, locks, bytes, isErased } = row;
+    this.#run.putStore.run(store, highest, keys, locks, bytes, Number(isErased), checksumOfStore(store, row));
+  }
+
+  deleteStore(store: number): void {
+    this.#run.deleteStore.run(store);
+  }
+
+  key(store: number, key: Uint8Array): KeyRow | undefined {
+    const row = this.#run.key.get(store, key);
+    return row && checkedKeyRow(store, row);
+  }
+
+  /**
+   * The keys from this one on, in order. The table must not change during the iteration.
+   *
+   * @returns rows for {@link checkedKeyRow}, so that the caller decides whether damage ends the iteration
+   */
+  uncheckedKeysFrom(store: number, key: Uint8Array): Iterable<unknown> {
+    // No key begins with the byte 0, and some drivers bind an empty blob as null.
+    return this.#run.keysFrom.iterate(store, key.length === 0 ? Uint8Array.of(0) : key);
+  }
+
+  /** The keys that have expired by this time, earliest first. */
+  expired(store: number, now: number, limit: number): KeyRow[] {
+    return this.#run.expired.all(store, now, limit).map((row) => checkedKeyRow(store, row));
+  }
+
+  /** Infinity if no key of the store has a TTL. */
+  nextExpiry(store: number): number {
+    return (this.#run.nextExpiry.get(store)!.at as number | null) ?? Number.POSITIVE_INFINITY;
+  }
+
+  valueOf(row: KeyRow): Uint8Array {
+    if (row.value !== null) return row.value;
+    const found = this.#run.value.get(row.valueId) as Checked<{ readonly value: Uint8Array }> | undefined;
+    if (found === undefined || found.checksum !== checksumOf(row.valueId, row.version, found.value))
+      throw damageIn("key_values");
+    return found.value;
+  }
+
+  /** @param old - the row that the key has now */
+  putKey(
+    store: number,
+    { key, version, expiresAt }: Pick<KeyRow, "key" | "version" | "expiresAt">,
+    value: Uint8Array,
+    old: KeyRow | undefined,
+  ): KeyRow {
+    const run = this.#run;
+    const oldId = old?.valueId ?? 0;
+    let valueId = 0;
+    if (!isInline(key.length, value.length)) {
+      valueId = oldId || ((run.lastValueId.get()!.id as number | null) ?? 0) + 1;
+      (oldId === 0 ? run.insertValue : run.updateValue).run(checksumOf(valueId, version, value), value, valueId);
+    } else if (oldId !== 0) run.deleteValue.run(oldId);
+    const row = { key, version, expiresAt, valueBytes: value.length, valueId, value: valueId === 0 ? value : null };
+    const statement = old === undefined ? run.insertKey : run.updateKey;
+    statement.run(version, expiresAt, value.length, valueId, row.value, checksumOfKey(store, row), store, key);
+    return row;
+  }
+
+  deleteKey(store: number, { key, valueId }: KeyRow): void {
+    if (valueId !== 0) this.#run.deleteValue.run(valueId);
+    this.#run.deleteKey.run(store, key);
+  }
+
+  lock(store: number, name: string): LockRow | undefined {
+    const row = this.#run.lock.get(store, bytesOfKey(name));
+    return row && checkedLockRow(store, row);
+  }
+
+  locks(store: number): LockRow[] {
+    return this.#run.locks.all(store).map((row) => checkedLockRow(store, row));
+  }
+
+  putLock(store: number, lock: LockRow): void {
+    const { name, token, claim, holder, ttlMs, leftMs } = lock;
+    this.#run.putLock.run(store, bytesOfKey(name), token, claim, holder, ttlMs, leftMs, checksumOfLock(store, lock));
+  }
+
+  deleteLock(store: number, name: string): void {
+    this.#run.deleteLock.run(store, bytesOfKey(name));
+  }
+}

@@ -1,0 +1,251 @@
+/**
+ * Answers the requests for one store at one replica. Writes go through the log. Reads, renewals and the polls of
+ * callers that wait for a held lock don't.
+ *
+ * Specification: docs/internals/protocol/stores.md.
+ */
+import type { ContextOf, Proposal, Server, Service, Summary } from "../../deployment/service.ts";
+import { type Batch, encodeResults, readBatch, replyLimitsOf } from "../../queue/machine/batches.ts";
+import { isStore } from "../../queue/model/store-name.ts";
+import type { ArgsOf, CommandResult, Handlers, ResultOf } from "../../queue/protocol/commands.ts";
+import { encodeMessage, type Refusal } from "../../queue/protocol/messages.ts";
+import { decodeChange, type KeyChange, type KeyOutcome, type LeaseChange, proposalOf } from "../machine/changes.ts";
+import { KeyMachine } from "../machine/key-machine.ts";
+import { hasExpired } from "../machine/store-writer.ts";
+import type { KeyRow } from "../machine/tables.ts";
+import { Leases } from "./leases.ts";
+import { Lines } from "./lines.ts";
+import { activityOf, Exports, gapOf, keyReads, statusOf } from "./reads.ts";
+
+/** Expired keys are deleted this long after the first of them, so that one entry deletes many. */
+const sweepDelayMs = 250;
+
+type Reply = (bytes: Uint8Array) => void;
+type Command = Batch["commands"][number];
+
+function refusalOf(reason: string | undefined): Uint8Array {
+  const refusal: Refusal = { ok: false, reason };
+  return encodeMessage(refusal);
+}
+
+const isTake = ({ name }: Command): boolean => name === "takeLock";
+const isAboutLock = ({ name }: Command): boolean => name === "takeLock" || name === "releaseLock";
+const lockArgsOf = ({ args }: Command): ArgsOf<"takeLock"> => args as ArgsOf<"takeLock">;
+
+class KeyServer implements Server {
+  readonly #machine: KeyMachine;
+  readonly #context: ContextOf<KeyMachine>;
+  readonly #leases: Leases;
+  readonly #lines: Lines;
+  readonly #exports: Exports;
+  readonly #startedAt: number;
+  /** The time of the last entry that this server has seen applied. No later entry has an earlier time. */
+  #committedAt = Number.NEGATIVE_INFINITY;
+  /** The timer for the key that expires `at` this time. While its upkeep is open, `at` is in the past. */
+  #sweep: { readonly at: number; cancel(): void } | undefined;
+
+  constructor(machine: KeyMachine, context: ContextOf<KeyMachine>) {
+    this.#machine = machine;
+    this.#context = context;
+    this.#startedAt = context.now;
+    this.#lines = new Lines(context);
+    this.#exports = new Exports(machine, context);
+    this.#leases = new Leases(machine, context, {
+      keepUp: (leases, done) => this.#keepUp(leases, done),
+      onFree: (name) => this.#wakeIfFree(name),
+    });
+    if (!context.isLeader) return;
+    this.#leases.start();
+    this.#planSweep();
+  }
+
+  respond(request: Uint8Array, _from: string, reply: Reply): void {
+    const batch = decodeChange(request);
+    if (batch?.op !== "commands" || !Array.isArray(batch.commands)) reply(refusalOf(undefined));
+    else if (batch.lane === "status") reply(encodeResults(this.#run(batch, this.#statusReads())));
+    else if (!this.#context.isLeader) reply(refusalOf(undefined));
+    else if (batch.lane === "read") this.#context.read(() => this.#read(batch, reply, true));
+    else this.#change(batch, request, reply);
+  }
+
+  changed(): void {
+    if (!this.#context.isLeader) return;
+    this.#leases.endThoseOfExited();
+    this.#planSweep();
+  }
+
+  summary(): Summary {
+    return { status: statusOf(this.#machine, this.#context) };
+  }
+
+  end(): void {
+    this.#exports.end();
+  }
+
+  #run(batch: Batch, handlers: Parameters<typeof readBatch>[1]): CommandResult[] {
+    return readBatch(batch, handlers, replyLimitsOf(this.#context.maxPayloadBytes));
+  }
+
+  #statusReads(): Handlers<"status" | "activity" | "exportKeys"> {
+    const context = this.#context;
+    return {
+      status: ({ withGap }) => ({
+        value: {
+          status: statusOf(this.#machine, context),
+          now: context.now,
+          gap: withGap ? gapOf(context) : undefined,
+        },
+      }),
+      activity: () => ({ value: activityOf(context, this.#startedAt) }),
+      exportKeys: (args) => this.#exports.page(args, replyLimitsOf(context.maxPayloadBytes).pageBytes),
+    };
+  }
+
+  /**
+   * A key counts as gone only if an entry with a later time has committed. Otherwise the next leader, whose clock may be
+   * behind, could bring it back, and so could a write that is on its way. So a read that meets a key which has expired
+   * since the last entry lets another entry commit, and then runs again.
+   *
+   * @param isFirstTry - afterwards the last entry is from within the call, so its time is as good as the present
+   */
+  #read(batch: Batch, reply: Reply, isFirstTry: boolean): void {
+    const context = this.#context;
+    const now = Math.floor(context.now);
+    let needsEntry = false;
+    const isGone = (row: KeyRow): boolean => {
+      if (hasExpired(row, this.#committedAt)) return true;
+      needsEntry ||= isFirstTry && hasExpired(row, now);
+      return false;
+    };
+    const { pageBytes } = replyLimitsOf(context.maxPayloadBytes);
+    const { getKey, listKeys } = keyReads(this.#machine, context, { now, pageBytes, isGone });
+    const results = this.#run(batch, {
+      getKey,
+      listKeys,
+      exportKeys: (args) => this.#exports.page(args, pageBytes),
+      renewLock: ({ name, token }) => {
+        const isHeld = this.#leases.renew(name, token);
+        needsEntry ||= isHeld === undefined;
+        return { value: isHeld };
+      },
+    });
+    if (!needsEntry) return reply(encodeResults(results));
+    this.#leases.flush();
+    this.#keepUp([], (isApplied) => {
+      if (isApplied) context.read(() => this.#read(batch, reply, false));
+      else reply(refusalOf(undefined));
+    });
+  }
+
+  #change(batch: Batch, request: Uint8Array, reply: Reply): void {
+    const context = this.#context;
+    // A shortage can last long, and a change that waited here would take effect after its caller has given up.
+    if (context.missingCopies > 0) {
+      const { copies, missingCopies } = context.replication();
+      return reply(refusalOf(`it needs ${copies} copies, and lacks ${missingCopies}`));
+    }
+    if (!this.#isOnlyWaiting(batch)) return this.#propose(batch, request, reply);
+    context.read(() => {
+      if (!this.#isOnlyWaiting(batch)) return this.#propose(batch, request, reply);
+      const results = this.#run(batch, { takeLock: () => ({ value: {} }) });
+      this.#noteLockResults(batch, results, false);
+      reply(encodeResults(results));
+    });
+  }
+
+  /** Whether a batch only asks for locks that it can't get now. */
+  #isOnlyWaiting({ commands }: Batch): boolean {
+    return commands.every((command) => {
+      if (!isTake(command)) return false;
+      const { name, claim } = lockArgsOf(command);
+      const holder = this.#leases.holderOf(name);
+      return holder === undefined ? this.#lines.isBehind(name, claim) : holder.claim !== claim;
+    });
+  }
+
+  #propose(batch: Batch, request: Uint8Array, reply: Reply): void {
+    const behind: number[] = [];
+    for (const command of batch.commands) {
+      if (!isAboutLock(command)) continue;
+      const { name, claim } = lockArgsOf(command);
+      if (!isTake(command)) this.#lines.leave(name, claim);
+      // A checkpoint that follows this entry must count from now, as the caller does.
+      else if (this.#leases.holderOf(name)?.claim === claim) this.#leases.granted(name);
+      else if (this.#lines.isBehind(name, claim)) behind.push(command.number);
+    }
+    this.#leases.flush();
+    this.#send(behind.length === 0 ? { bytes: request, change: batch } : proposalOf({ ...batch, behind }), (outcome) => {
+      const results =
+        outcome instanceof Error
+          ? batch.commands.map((): CommandResult => ({ refusal: "failed", reason: outcome.message }))
+          : outcome.results;
+      this.#noteLockResults(batch, results, true);
+      this.#context.whenCopied(() => reply(encodeResults(results)));
+    });
+  }
+
+  /** Updates leases and lines. @param wakes - whether the batch may have freed a lock, or changed who is first */
+  #noteLockResults({ commands, member }: Batch, results: readonly CommandResult[], wakes: boolean): void {
+    let names: Set<string> | undefined;
+    for (let i = 0; i < results.length; i++) {
+      const command = commands[i]!;
+      const { value, refusal } = results[i] as ResultOf<"takeLock">;
+      if (!isAboutLock(command) || refusal === "failed") continue;
+      const { name, claim, waits } = lockArgsOf(command);
+      if (wakes) (names ??= new Set()).add(name);
+      if (value !== undefined && value.token === undefined) {
+        this.#leases.noteRefusal(name);
+        if (waits) this.#lines.enter(name, claim, member);
+      } else this.#lines.leave(name, claim);
+      if (value?.token !== undefined) this.#leases.granted(name);
+    }
+    if (names !== undefined) for (const name of names) this.#wakeIfFree(name);
+  }
+
+  #wakeIfFree(name: string): void {
+    if (this.#leases.holderOf(name) === undefined) this.#lines.wakeFirst(name);
+  }
+
+  #keepUp(leases: readonly LeaseChange[], done: (isApplied: boolean) => void): void {
+    this.#send(proposalOf({ op: "upkeep", leases }), (outcome) => done(!(outcome instanceof Error)));
+  }
+
+  #send(proposal: Proposal<KeyChange>, done: (outcome: KeyOutcome | Error) => void): void {
+    this.#context.propose(proposal, (outcome) => {
+      if (!(outcome instanceof Error)) {
+        this.#committedAt = outcome.now;
+        if (outcome.firstExpiry < (this.#sweep?.at ?? Number.POSITIVE_INFINITY)) this.#planSweep();
+        this.#context.summaryChanged();
+      }
+      done(outcome);
+    });
+  }
+
+  /** Sets the timer for the next key that expires, if there is one. At most one such upkeep is open at a time. */
+  #planSweep(minDelayMs = 0): void {
+    const context = this.#context;
+    if (this.#sweep?.at === Number.NEGATIVE_INFINITY) return;
+    this.#sweep?.cancel();
+    this.#sweep = undefined;
+    const at = this.#machine.tables.nextExpiry(context.resource.id);
+    if (at === Number.POSITIVE_INFINITY) return;
+    const cancel = context.after(Math.max(minDelayMs, at + sweepDelayMs - context.now), () => {
+      this.#sweep = undefined;
+      // The key may have been deleted, or written with another TTL.
+      if (this.#machine.tables.nextExpiry(context.resource.id) > context.now) return this.#planSweep();
+      this.#sweep = { at: Number.NEGATIVE_INFINITY, cancel };
+      this.#keepUp([], (isApplied) => {
+        this.#sweep = undefined;
+        this.#planSweep(isApplied ? 0 : sweepDelayMs);
+      });
+    });
+    this.#sweep = { at, cancel };
+  }
+}
+
+/** Stores of keys and locks. */
+export const keyService: Service<KeyMachine> = {
+  owns: isStore,
+  createMachine: (sql) => new KeyMachine(sql),
+  createServer: (machine, context) => new KeyServer(machine, context),
+};
