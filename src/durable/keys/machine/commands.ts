@@ -3,8 +3,8 @@ import type { RawValueRecord } from "../../queue/model/key-records.ts";
 import { asBuffer } from "../../queue/protocol/codec.ts";
 import type { CommandResult, Handlers, KeyImportCounts, ResultOf } from "../../queue/protocol/commands.ts";
 import type { Restore, Upkeep } from "./changes.ts";
-import { budgetBytesOf, diskBytesOf, hasExpired, type Shape, type StoreWriter } from "./store-writer.ts";
-import { bytesOfKey, checkedKeyRow, type KeyRow } from "./tables.ts";
+import { budgetBytesOf, diskBytesOf, type Shape, type StoreWriter } from "./store-writer.ts";
+import { bytesOfKey, checkedKeyRow, hasExpired, type KeyRow } from "./tables.ts";
 
 /** A full store must not stop elections, so locks have this limit instead of the store's capacity. */
 const locksMax = 50_000;
@@ -17,15 +17,7 @@ const unchanged = { value: null } as const;
 const deferred = { refusal: "deferred" } as const;
 
 type Names =
-  | "setKey"
-  | "deleteKey"
-  | "incrementKey"
-  | "importKeys"
-  | "takeLock"
-  | "releaseLock"
-  | "pause"
-  | "resume"
-  | "erase";
+  "setKey" | "deleteKey" | "incrementKey" | "importKeys" | "takeLock" | "releaseLock" | "pause" | "resume" | "erase";
 
 function matches(old: KeyRow | undefined, ifVersion: number | undefined): boolean {
   return ifVersion === undefined || ifVersion === (old?.version ?? 0);
@@ -66,7 +58,7 @@ function importKeys(
   for (const one of keys) {
     const { key, value, version, expiresAt } = one;
     const old = store.read(key);
-    const oldValue = old && store.tables.valueOf(old);
+    const oldValue = old && store.tables.valueIn(old);
     const isSame = oldValue !== undefined && Buffer.compare(oldValue, value) === 0;
     if (old !== undefined && (isSame || !overwrites)) {
       // A store that was begun anew under a slow clock has given the key a lower version than it once had.
@@ -105,7 +97,7 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       const key = bytesOfKey(text);
       const old = store.read(key);
       if (!matches(old, ifVersion)) return unchanged;
-      const before = old === undefined ? 0 : Number(asBuffer(tables.valueOf(old)).toString());
+      const before = old === undefined ? 0 : Number(asBuffer(tables.valueIn(old)).toString());
       const sum = before + by;
       if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) {
         const what = Number.isSafeInteger(before) ? "sum for" : "value of";
@@ -118,7 +110,8 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       return refusal ?? { value: sum };
     },
 
-    importKeys: ({ floor, overwrites }, { records }) => importKeys(store, floor, overwrites, records as RawValueRecord[]),
+    importKeys: ({ floor, overwrites }, { records }) =>
+      importKeys(store, floor, overwrites, records as RawValueRecord[]),
 
     takeLock({ name, claim, ttlMs }, { member, number }) {
       const held = tables.lock(id, name);

@@ -30,12 +30,12 @@ export function recordOf(key: string, { version, expiresAt }: KeyRow, value: Uin
  * Takes the rows that fit into a page, and at least one. Those that are left out count too, so that the work for a page
  * is bounded.
  *
- * @param valueOf - returns undefined to leave a row out
+ * @param valueIn - returns undefined to leave a row out
  */
 export function pageOf(
   rows: Iterable<KeyRow>,
   pageBytes: number,
-  valueOf: (row: KeyRow) => Uint8Array | undefined,
+  valueIn: (row: KeyRow) => Uint8Array | undefined,
 ): Page {
   const records: RawValueRecord[] = [];
   let last: string | undefined;
@@ -44,7 +44,7 @@ export function pageOf(
     const key = keyOfBytes(row.key);
     bytes += recordBytes(recordOf(key, row, noValue)) + row.valueBytes;
     if (bytes > pageBytes && last !== undefined) return { records, after: last };
-    const value = valueOf(row);
+    const value = valueIn(row);
     if (value !== undefined) records.push(recordOf(key, row, value));
     last = key;
   }
@@ -92,8 +92,8 @@ export function* pagesOfStore(sql: Sql, store: number, options: PagingOptions = 
       }
     }
   }
-  for (let from = bytesOfKey(""); ; ) {
-    const { records, after } = pageOf(rowsFrom(from), pageBytes, (row) => unlessDamaged(() => tables.valueOf(row)));
+  for (let from = bytesOfKey(""); ;) {
+    const { records, after } = pageOf(rowsFrom(from), pageBytes, (row) => unlessDamaged(() => tables.valueIn(row)));
     yield { op: "restore", floor, records };
     if (after === undefined) return;
     from = bytesAfter(after);

@@ -1,7 +1,7 @@
 /** Changes one store within one entry, and keeps its versions, counts and used space in step with its rows. */
 import type { Resource } from "../../deployment/service.ts";
 import { storeOfQueue } from "../../queue/model/store-name.ts";
-import { isInline, type KeyRow, type LockRow, type StoreRow, type Tables } from "./tables.ts";
+import { hasExpired, isInline, type KeyRow, type LockRow, type StoreRow, type Tables } from "./tables.ts";
 import type { Views } from "./views.ts";
 
 /**
@@ -43,11 +43,6 @@ export function diskBytesOf(shape: Shape | undefined): number {
 
 function diskBytesOfLock({ name, claim, holder }: LockRow): number {
   return Math.ceil(treeSlack * (rowOverheadBytes + Buffer.byteLength(name) + claim.length + holder.length));
-}
-
-/** Whether a key's time is over. */
-export function hasExpired({ expiresAt }: Pick<KeyRow, "expiresAt">, now: number): boolean {
-  return expiresAt !== 0 && expiresAt <= now;
 }
 
 function holdsLeaders({ name }: Resource): boolean {

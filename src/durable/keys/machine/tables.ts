@@ -79,6 +79,11 @@ export interface KeyRow {
   readonly value: Uint8Array | null;
 }
 
+/** Whether a key's time is over. */
+export function hasExpired({ expiresAt }: Pick<KeyRow, "expiresAt">, now: number): boolean {
+  return expiresAt !== 0 && expiresAt <= now;
+}
+
 /** A held lock. */
 export interface LockRow {
   readonly name: string;
@@ -160,7 +165,9 @@ export class Tables {
 
   /** It writes nothing, so it also suits a database that is only read. */
   constructor(sql: Sql) {
-    this.#run = Object.fromEntries(Object.entries(statements).map(([name, text]) => [name, sql.prepare(text)])) as never;
+    this.#run = Object.fromEntries(
+      Object.entries(statements).map(([name, text]) => [name, sql.prepare(text)]),
+    ) as never;
   }
 
   /** A store that has never been written has no row, and is empty. */
@@ -206,7 +213,7 @@ export class Tables {
     return (this.#run.nextExpiry.get(store)!.at as number | null) ?? Number.POSITIVE_INFINITY;
   }
 
-  valueOf(row: KeyRow): Uint8Array {
+  valueIn(row: KeyRow): Uint8Array {
     if (row.value !== null) return row.value;
     const found = this.#run.value.get(row.valueId) as Checked<{ readonly value: Uint8Array }> | undefined;
     if (found === undefined || found.checksum !== checksumOf(row.valueId, row.version, found.value))

@@ -9,8 +9,7 @@
 import type { StatementSync } from "node:sqlite";
 import type { Sql } from "../../storage/types.ts";
 import { bytesAfter, type Page, pageOf } from "./pages.ts";
-import { hasExpired } from "./store-writer.ts";
-import { checkedKeyRow, checksumOfKey, type KeyRow, keyColumns, type Tables } from "./tables.ts";
+import { checkedKeyRow, checksumOfKey, hasExpired, type KeyRow, keyColumns, type Tables } from "./tables.ts";
 
 /** A store at one moment. */
 export interface View {
@@ -75,7 +74,7 @@ export class Views {
   preserve(store: number, row: KeyRow, version: number): void {
     for (const view of this.#open) {
       if (view.store !== store || row.version > view.floor || version <= view.floor) continue;
-      const value = this.#tables.valueOf(row);
+      const value = this.#tables.valueIn(row);
       const checksum = checksumOfKey(store, { ...row, valueId: 0, value });
       this.#preserve.run(view.id, row.key, row.version, row.expiresAt, row.valueBytes, checksum, value);
     }
@@ -89,7 +88,7 @@ export class Views {
     // A preserved row sorts before the row that has replaced it, so a page that ends between the two loses nothing.
     const rows = Iterator.from(this.#rowsFrom.iterate(id, from, store, from)).map((row) => checkedKeyRow(store, row));
     return pageOf(rows, pageBytes, (row) =>
-      row.version > floor || hasExpired(row, now) ? undefined : this.#tables.valueOf(row),
+      row.version > floor || hasExpired(row, now) ? undefined : this.#tables.valueIn(row),
     );
   }
 

@@ -11,8 +11,7 @@ import type { ArgsOf, CommandResult, Handlers, ResultOf } from "../../queue/prot
 import { encodeMessage, type Refusal } from "../../queue/protocol/messages.ts";
 import { decodeChange, type KeyChange, type KeyOutcome, type LeaseChange, proposalOf } from "../machine/changes.ts";
 import { KeyMachine } from "../machine/key-machine.ts";
-import { hasExpired } from "../machine/store-writer.ts";
-import type { KeyRow } from "../machine/tables.ts";
+import { hasExpired, type KeyRow } from "../machine/tables.ts";
 import { Leases } from "./leases.ts";
 import { Lines } from "./lines.ts";
 import { activityOf, Exports, gapOf, keyReads, statusOf } from "./reads.ts";
@@ -129,7 +128,10 @@ class KeyServer implements Server {
         return { value: isHeld };
       },
     });
-    if (!needsEntry) return reply(encodeResults(results));
+    if (!needsEntry) {
+      reply(encodeResults(results));
+      return;
+    }
     this.#leases.flush();
     this.#keepUp([], (isApplied) => {
       if (isApplied) context.read(() => this.#read(batch, reply, false));
@@ -142,15 +144,18 @@ class KeyServer implements Server {
     // A shortage can last long, and a change that waited here would take effect after its caller has given up.
     if (context.missingCopies > 0) {
       const { copies, missingCopies } = context.replication();
-      return reply(refusalOf(`it needs ${copies} copies, and lacks ${missingCopies}`));
-    }
-    if (!this.#isOnlyWaiting(batch)) return this.#propose(batch, request, reply);
-    context.read(() => {
-      if (!this.#isOnlyWaiting(batch)) return this.#propose(batch, request, reply);
+      reply(refusalOf(`it needs ${copies} copies, and lacks ${missingCopies}`));
+    } else if (this.#isOnlyWaiting(batch)) context.read(() => this.#poll(batch, request, reply));
+    else this.#propose(batch, request, reply);
+  }
+
+  /** Tells callers that their locks are held, unless one has become free while the read was being confirmed. */
+  #poll(batch: Batch, request: Uint8Array, reply: Reply): void {
+    if (this.#isOnlyWaiting(batch)) {
       const results = this.#run(batch, { takeLock: () => ({ value: {} }) });
-      this.#noteLockResults(batch, results, false);
+      this.#noteLockResults(batch, results);
       reply(encodeResults(results));
-    });
+    } else this.#propose(batch, request, reply);
   }
 
   /** Whether a batch only asks for locks that it can't get now. */
@@ -174,32 +179,35 @@ class KeyServer implements Server {
       else if (this.#lines.isBehind(name, claim)) behind.push(command.number);
     }
     this.#leases.flush();
-    this.#send(behind.length === 0 ? { bytes: request, change: batch } : proposalOf({ ...batch, behind }), (outcome) => {
-      const results =
-        outcome instanceof Error
-          ? batch.commands.map((): CommandResult => ({ refusal: "failed", reason: outcome.message }))
-          : outcome.results;
-      this.#noteLockResults(batch, results, true);
-      this.#context.whenCopied(() => reply(encodeResults(results)));
-    });
+    this.#send(
+      behind.length === 0 ? { bytes: request, change: batch } : proposalOf({ ...batch, behind }),
+      (outcome) => {
+        const results =
+          outcome instanceof Error
+            ? batch.commands.map((): CommandResult => ({ refusal: "failed", reason: outcome.message }))
+            : outcome.results;
+        for (const name of this.#noteLockResults(batch, results)) this.#wakeIfFree(name);
+        this.#context.whenCopied(() => reply(encodeResults(results)));
+      },
+    );
   }
 
-  /** Updates leases and lines. @param wakes - whether the batch may have freed a lock, or changed who is first */
-  #noteLockResults({ commands, member }: Batch, results: readonly CommandResult[], wakes: boolean): void {
-    let names: Set<string> | undefined;
+  /** Updates leases and lines. @returns the names of the locks that the batch concerns */
+  #noteLockResults({ commands, member }: Batch, results: readonly CommandResult[]): Set<string> {
+    const names = new Set<string>();
     for (let i = 0; i < results.length; i++) {
       const command = commands[i]!;
       const { value, refusal } = results[i] as ResultOf<"takeLock">;
       if (!isAboutLock(command) || refusal === "failed") continue;
       const { name, claim, waits } = lockArgsOf(command);
-      if (wakes) (names ??= new Set()).add(name);
+      names.add(name);
       if (value !== undefined && value.token === undefined) {
         this.#leases.noteRefusal(name);
         if (waits) this.#lines.enter(name, claim, member);
       } else this.#lines.leave(name, claim);
       if (value?.token !== undefined) this.#leases.granted(name);
     }
-    if (names !== undefined) for (const name of names) this.#wakeIfFree(name);
+    return names;
   }
 
   #wakeIfFree(name: string): void {

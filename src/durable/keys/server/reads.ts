@@ -37,12 +37,12 @@ export function keyReads(
       if (row === undefined || isGone(row)) return { value: 0 };
       if (isBare) return { value: row.version };
       const ttlMs = row.expiresAt === 0 ? undefined : Math.max(1, row.expiresAt - now);
-      return { value: ttlMs, records: [recordOf(key, row, tables.valueOf(row))] };
+      return { value: ttlMs, records: [recordOf(key, row, tables.valueIn(row))] };
     },
 
     listKeys({ prefix, after = "" }) {
       const rows = rowsOf(bytesOfKey(prefix), after < prefix ? bytesOfKey(prefix) : bytesAfter(after));
-      const page = pageOf(rows, pageBytes, (row) => (isGone(row) ? undefined : tables.valueOf(row)));
+      const page = pageOf(rows, pageBytes, (row) => (isGone(row) ? undefined : tables.valueIn(row)));
       return { value: { now, after: page.after }, records: page.records };
     },
   };
