@@ -2,7 +2,10 @@
 import type { StatementSync } from "node:sqlite";
 import type { Base, RaftStorage } from "../raft/types.ts";
 
-/** A connection to the database. The first statement that writes begins a transaction, which {@link Storage} ends. */
+/**
+ * A connection to the database. The first statement that writes begins a transaction, which {@link Storage} ends.
+ * Savepoints may be used within it. SQLite's reports of corruption are thrown as a `DamageError`.
+ */
 export interface Sql {
   /** Compiles a statement. Each text is compiled only once, so it must not contain values. */
   prepare(text: string): StatementSync;
@@ -25,12 +28,15 @@ export interface Snapshot {
   close(): void;
 }
 
-/** A snapshot that is being received. It has no effect until it is installed. */
+/**
+ * A snapshot that is being received. It has no effect until it is installed. Bytes that are not those of a whole
+ * snapshot cause a `BadSnapshotError`, after which only the draft is unusable.
+ */
 export interface SnapshotDraft {
   append(chunk: Uint8Array): void;
   /**
    * Replaces the database and empties the log, durably and as one step. The term and the vote stay.
-   * {@link Storage.sql} is a new connection afterwards.
+   * {@link Storage.sql} is a new connection afterwards, and snapshots that were open can no longer be read.
    */
   install(base: Base): void;
   discard(): void;
@@ -64,7 +70,7 @@ export interface Storage {
   sync(done: (error?: Error) => void): void;
   /** Whether this process still holds the files. It costs one system call. */
   isHeld(): boolean;
-  /** Commits the database. The caller must have synced the log up to that index. */
+  /** Commits the database. If the log has not been synced up to that index, this first waits for the disk. */
   commit(appliedIndex: number): void;
   /** Undoes all changes of the database since its last commit. */
   rollback(): void;
@@ -73,7 +79,15 @@ export interface Storage {
    * commit. @returns the index up to which the log may be compacted
    */
   checkpoint(isForced?: boolean): number;
-  /** Opens the database as of its last commit. Entries can be applied and committed while it is being read. */
+  /**
+   * Returns some of the space of deleted rows to the disk, as each commit does. An idle replica calls this after its
+   * last commit, so that the rest is returned too. @returns whether another call would do more
+   */
+  tidy(): boolean;
+  /**
+   * Opens the database as of its last commit, since which nothing may have been changed. Entries can be applied and
+   * committed while it is being read.
+   */
   openSnapshot(): Snapshot;
   draftSnapshot(): SnapshotDraft;
   space(): Space;

@@ -1,6 +1,7 @@
 /** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
 
 import type { QueueFolder } from "../../durable/queue/file/queue-folder.ts";
+import type { SimulatedDisk } from "../../durable/storage/simulated-volume.ts";
 import {
   type DataDirectory,
   type DirectoryLock,
@@ -18,6 +19,7 @@ import type { VirtualProcess } from "../process.ts";
 import { virtualFolder } from "./virtual-folder.ts";
 import { virtualMaps } from "./virtual-maps.ts";
 import { VirtualPipe } from "./virtual-pipe.ts";
+import { simulatedDisk } from "./virtual-replica.ts";
 import type { ListedProcess, SocketClient, VirtualVolume, VolumeUser } from "./virtual-volume.ts";
 
 const checkIntervalMs = 2_000;
@@ -39,6 +41,8 @@ export class VirtualDirectory implements DataDirectory {
   readonly path: string;
   readonly self: string;
   readonly folder: QueueFolder;
+  /** `volumeOf` finds this by its name. */
+  readonly simulatedDisk: SimulatedDisk;
   readonly #volume: VirtualVolume;
   readonly #entry: ListedProcess;
   readonly #user: VirtualDirectoryUser;
@@ -57,6 +61,7 @@ export class VirtualDirectory implements DataDirectory {
     this.path = volume.path;
     this.self = self;
     this.folder = virtualFolder(volume, self, user);
+    this.simulatedDisk = simulatedDisk(volume, self, user, () => this.#hasEnded);
     this.#volume = volume;
     this.#entry = entry;
     this.#user = user;
@@ -92,7 +97,7 @@ export class VirtualDirectory implements DataDirectory {
   }
 
   hasQueueFiles(): boolean {
-    return this.#volume.files.size > 0;
+    return this.#volume.files.size > 0 || this.#volume.replicaFiles.size > 0;
   }
 
   readRetiring(): boolean {

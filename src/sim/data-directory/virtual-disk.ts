@@ -6,7 +6,17 @@ import type { VirtualVolume } from "./virtual-volume.ts";
 /** All that a directory stores, but nothing of its processes or of the condition of its disk. */
 export type Backup = Omit<
   { [Key in keyof VirtualVolume]: VirtualVolume[Key] },
-  "path" | "syncMs" | "isFull" | "beforeCall" | "processes" | "sockets" | "fileLocks" | "lock" | "passLock" | "delete"
+  | "path"
+  | "syncMs"
+  | "isFull"
+  | "capacityBytes"
+  | "beforeCall"
+  | "processes"
+  | "sockets"
+  | "fileLocks"
+  | "lock"
+  | "passLock"
+  | "delete"
 >;
 
 /** Reads and changes a directory from outside, as an operator or a hardware fault does. */
@@ -51,6 +61,28 @@ export class VirtualDisk {
       const [content, syncedBytes] = [this.read(queue), this.syncedBytes(queue)];
       this.write(queue, Buffer.concat([content.subarray(0, syncedBytes), remainsOf(content.subarray(syncedBytes))]));
     }
+    // A database goes back to its last checkpoint.
+    for (const [name, { bytes, size, syncedSize }] of this.volume.replicaFiles) {
+      const remains = size > syncedSize ? remainsOf(Buffer.from(bytes.subarray(syncedSize, size))) : new Uint8Array();
+      this.writeReplicaFile(name, Buffer.concat([bytes.subarray(0, syncedSize), remains]));
+    }
+  }
+
+  /** The names of the log's segments and of the database, with those that were set aside. */
+  get replicaFiles(): string[] {
+    return [...this.volume.replicaFiles.keys()];
+  }
+
+  /** A copy of a segment of the log, or of the database as of its last checkpoint. Empty if there is no such file. */
+  readReplicaFile(name: string): Buffer {
+    const file = this.volume.replicaFiles.get(name);
+    return Buffer.from(file?.bytes.subarray(0, file.size) ?? []);
+  }
+
+  /** Replaces a segment of the log or the database, durably. The next holder reads the new content. */
+  writeReplicaFile(name: string, content: Uint8Array): void {
+    const size = content.length;
+    this.volume.replicaFiles.set(name, { bytes: new Uint8Array(content), size, syncedSize: size });
   }
 
   /** Leaves an empty directory, as a new disk does. */
@@ -60,7 +92,7 @@ export class VirtualDisk {
 
   /** Like `cp -r`. */
   backUp(): Backup {
-    const { path, syncMs, isFull, beforeCall, processes, sockets, fileLocks, ...stored } = this.volume;
+    const { path, syncMs, isFull, capacityBytes, beforeCall, processes, sockets, fileLocks, ...stored } = this.volume;
     return structuredClone(stored);
   }
 
@@ -69,6 +101,7 @@ export class VirtualDisk {
     this.wipe();
     Object.assign(this.volume, structuredClone(backup));
     for (const file of this.volume.files.values()) file.syncedChunks = file.chunks.length;
+    for (const file of this.volume.replicaFiles.values()) file.syncedSize = file.size;
   }
 }
 

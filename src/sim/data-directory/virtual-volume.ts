@@ -1,4 +1,5 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
+import type { MemoryFile } from "../../durable/storage/memory-volume.ts";
 import type { DirectoryLock, DirectoryProfile } from "../../peer/api/data-directory.ts";
 import type { Contact } from "../../protocol/core/model/identity.ts";
 import type { Entry } from "../../protocol/core/model/message.ts";
@@ -64,6 +65,8 @@ export class VirtualVolume {
   readonly syncMs: number;
   /** While this is set, writes fail with `ENOSPC`. An append leaves half of its bytes behind. */
   isFull = false;
+  /** The size of the disk, as a replica is told it. Writes beyond it succeed, as they do with a real reserve. */
+  capacityBytes: number = Number.POSITIVE_INFINITY;
   /** Makes a disk slow or broken: each call waits for the result, and fails if this throws. */
   declare beforeCall?: ((call: DiskCall, queue: string) => unknown) | undefined;
   isRetiring = false;
@@ -75,6 +78,8 @@ export class VirtualVolume {
   readonly sockets = new Map<string, ProcessSocket>();
   /** The files, by the name of their queue. */
   readonly files = new Map<string, Inode>();
+  /** The log and the database, by their names. Replace a database's object to make a change of its bytes count. */
+  readonly replicaFiles = new Map<string, MemoryFile>();
   /** The copies that were kept of damaged files and deleted queues, by names such as `mail.queue.damaged`. */
   readonly aside = new Map<string, Uint8Array>();
   /** The handle that created each queue's lock file. A lock file stays behind when its process is killed. */
@@ -105,6 +110,7 @@ export class VirtualVolume {
   /** Like `rm -r`. Open connections and open files stay, but can no longer be found. */
   delete(): void {
     for (const part of [this.processes, this.sockets, this.files, this.aside, this.fileLocks, this.maps]) part.clear();
+    this.replicaFiles.clear();
     this.obliterated = [];
     this.copies = undefined;
     this.profile = undefined;

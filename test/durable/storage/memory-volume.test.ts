@@ -1,0 +1,4 @@
+import { MemoryVolume } from "../../../src/durable/storage/memory-volume.ts";
+import { testContract } from "./contract.ts";
+
+testContract(() => new MemoryVolume());
