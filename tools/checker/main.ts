@@ -7,6 +7,7 @@ import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../src
 import { compareFingerprints } from "./compare/fingerprints.ts";
 import { modeOf, parseOptions } from "./options.ts";
 import { runPrograms } from "./programs/command.ts";
+import { runRaft } from "./raft/command.ts";
 import { runPlans } from "./runs.ts";
 import { search } from "./search/search.ts";
 import { runStories } from "./stories/command.ts";
@@ -26,6 +27,7 @@ async function checkEachWorkload(): Promise<number> {
   const checks = {
     simulated: runPlans,
     swarm: runPlans,
+    raft: runRaft,
     real: runPlans,
     fingerprints: compareFingerprints,
     stories: runStories,

@@ -7,6 +7,7 @@ import { lastRelease } from "../build/release.ts";
 import { recordedWorkloads } from "./compare/record.ts";
 import { plantedBugs } from "./planted-bugs.ts";
 import { type SubjectName, subjectNames } from "./programs/subjects/index.ts";
+import { raftBugs } from "./raft/bugs.ts";
 import { type AnyWorkload, simulatedWorkloads, workloads } from "./workloads.ts";
 
 /** The flags, by their names. */
@@ -54,6 +55,7 @@ Workloads:
   shards       counters in shards, and an election
   swarm        the core under faults of the network, as in hearsay sim --swarm
   simulated    all of the above
+  raft         Raft alone, on a simulated network and simulated disks
   stories      an operator's restarts and rollouts, compared with the last release
   programs     all short sequences of calls, compared with the last release
 
@@ -72,7 +74,7 @@ Exit codes: 0 no failure, 1 a violation or a difference, 2 wrong usage, 6 --out 
 8 a search finished no job, 130 interrupted.`;
 
 function describeCommand(): Command {
-  const names = [...simulatedWorkloads, "simulated", "stories", "programs"];
+  const names = [...simulatedWorkloads, "simulated", "raft", "stories", "programs"];
   const flag = (flags: string, text: string): Option => new Option(flags, text);
   return new Command("npm run check --")
     .description("Runs random workloads and faults, and checks them against the guarantees or against another commit.")
@@ -110,7 +112,10 @@ function describeCommand(): Command {
         "machines start with this release, and return to it. In peers, shards and --real, half of the processes run it",
       ).choices([lastRelease.version]),
     )
-    .option("--plant <bug>", "plant a bug of planted-bugs.ts, run its workload, and stop when it is found")
+    .option(
+      "--plant <bug>",
+      "plant a bug of planted-bugs.ts or raft/bugs.ts, run its workload, and stop when it is found",
+    )
     .option("--cache <folder>", "for fingerprints; safe to delete (default: ~/.cache/hearsay-fingerprint)")
     .optionsGroup("Programs:")
     .addOption(flag("--subject <names...>", "only these subjects").choices(subjectNames))
@@ -149,6 +154,7 @@ const modes = {
     flags: [...runFlags, ...shrinkFlags, "plan", "trace", "release", "upgradeFrom"],
   },
   swarm: { name: "the workload swarm", flags: [...runFlags, ...shrinkFlags] },
+  raft: { name: "the workload raft", flags: ["runs", "plant", "keepGoing"] },
   real: {
     name: "--real",
     flags: [...runFlags, "real", "plan", "trace", "upgradeFrom"],
@@ -168,7 +174,7 @@ const modes = {
 
 /** How the flags ask to check a workload. */
 export function modeOf({ real, compare }: Options, workload: AnyWorkload): keyof typeof modes {
-  if (workload === "stories" || workload === "programs") return workload;
+  if (workload === "raft" || workload === "stories" || workload === "programs") return workload;
   if (real) return "real";
   if (compare !== undefined) return "fingerprints";
   return workload === "swarm" ? "swarm" : "simulated";
@@ -181,9 +187,12 @@ export function parseOptions(): Options {
   const command = describeCommand().parse();
   const given = command.opts<Given>();
   const { plant, real } = given;
-  if (plant !== undefined && !Object.hasOwn(plantedBugs, plant))
-    refuse(`there is no bug ${plant}. --plant takes ${Object.keys(plantedBugs).join(", ")}`);
+  if (plant !== undefined && !Object.hasOwn(plantedBugs, plant) && !Object.hasOwn(raftBugs, plant))
+    refuse(`there is no bug ${plant}. --plant takes ${Object.keys({ ...plantedBugs, ...raftBugs }).join(", ")}`);
   const options: Options = { threads: real ? 2 : availableParallelism(), workloads: workloadsOf(given), ...given };
+  for (const workload of options.workloads)
+    if (plant !== undefined && (workload === "raft") !== Object.hasOwn(raftBugs, plant))
+      refuse(`the bug ${plant} does not apply to the workload ${workload}`);
 
   const refuseFlagsOutside = ({ name, flags }: Rules): void => {
     const allowed = [...commonFlags, ...flags, ...(given.for === undefined ? [] : ["out"])];
@@ -215,7 +224,7 @@ export function parseOptions(): Options {
 function workloadsOf({ workload, plant, compare, real, upgradeFrom, for: limitMs }: Given): readonly AnyWorkload[] {
   if (workload) return [...new Set(workload.flatMap((name) => (name === "simulated" ? simulatedWorkloads : name)))];
   if (compare !== undefined && !real) return recordedWorkloads;
-  if (plant !== undefined) return [plantedBugs[plant]!.workload ?? "peers"];
+  if (plant !== undefined) return [Object.hasOwn(raftBugs, plant) ? "raft" : (plantedBugs[plant]!.workload ?? "peers")];
   return limitMs === undefined || real || upgradeFrom ? ["peers"] : [];
 }
 

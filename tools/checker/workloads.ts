@@ -23,8 +23,8 @@ import { drawServedPlan, isServedSeed } from "./shards/served-plan.ts";
 export type Workload =
   "peers" | "queues" | "bullmq" | "stalls" | "directories" | "machines" | "keys" | "locks" | "shards";
 
-/** Any value of `--workload`. The swarm has scenarios instead of plans, and the last two compare two builds. */
-export type AnyWorkload = Workload | "swarm" | "stories" | "programs";
+/** Any value of `--workload`. The swarm and Raft have no plans, and the last two compare two builds. */
+export type AnyWorkload = Workload | "swarm" | "raft" | "stories" | "programs";
 
 function drawPeerPlan(randomSeed: number): Plan {
   if (isExitSeed(randomSeed)) return drawExitPlan(randomSeed);

@@ -22,6 +22,7 @@ const types = [
   "Ping",
   "StaleTerm",
 ] as const;
+const reasons = ["mismatch", "entriesLost", "diverged"] as const;
 
 /** The flags of an entry. */
 const hasMembers = 1;
@@ -86,7 +87,7 @@ function writeFields(to: ByteWriter, message: Message | InstallSnapshot): void {
       writeNumbers(to, message.matchIndex, message.commitIndex, message.readRound, message.sentAtMs);
       return;
     case "AppendEntriesRejection":
-      writeNumbers(to, message.retryIndex, Number(message.hasLostEntries));
+      writeNumbers(to, message.retryIndex, reasons.indexOf(message.reason));
       return;
     case "InstallSnapshot":
       writeNumbers(to, message.base.index, message.base.term);
@@ -143,7 +144,7 @@ function readMessage(reader: ByteReader): Message | InstallSnapshot {
         sentAtMs: number(),
       };
     case "AppendEntriesRejection":
-      return { type, from, to, term, retryIndex: number(), hasLostEntries: flag() };
+      return { type, from, to, term, retryIndex: number(), reason: reasons[reader.varint(reasons.length - 1)]! };
     case "InstallSnapshot":
       return { type, from, to, term, base: { index: number(), term: number(), members: readMembers(reader) } };
     case "InstallSnapshotReply":

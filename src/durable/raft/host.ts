@@ -13,7 +13,7 @@ export interface RaftSettings {
   readonly timeoutTicks: number;
   /** The entries' data in one AppendEntries. A larger entry travels alone. */
   readonly maxBytesPerMessage: number;
-  /** The unacknowledged entries' data for one follower. One entry may exceed it. Further entries wait in the log. */
+  /** The unacknowledged messages for one follower. One entry may exceed it. Further entries wait in the log. */
   readonly maxBytesInFlight: number;
   /** Compaction spares up to this many entries for a live follower. One that lags further gets a snapshot. */
   readonly maxLagEntries: number;
@@ -68,4 +68,9 @@ export type Effect =
    * This member has less than it has acknowledged, as after the restore of an old disk. It gets nothing and counts
    * toward nothing for the rest of the term. The host removes it, and refills it under a new ID.
    */
-  | { readonly type: "entriesLost"; readonly member: ReplicaId };
+  | { readonly type: "entriesLost"; readonly member: ReplicaId }
+  /**
+   * This member has committed an entry that the leader lacks, as after the restore of a majority's disks. Raft treats it
+   * like one that has lost entries, but it may have the only copy of confirmed data, so the host sets its files aside.
+   */
+  | { readonly type: "diverged"; readonly member: ReplicaId };

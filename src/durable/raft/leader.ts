@@ -93,7 +93,7 @@ export class Leader {
   flush(): void {
     for (const [id, progress] of this.#progress) {
       if (id === this.#self) this.#acknowledgeOwnLog(progress);
-      else if (!progress.isLost) this.#replicate(id, progress);
+      else if (!progress.isExcluded) this.#replicate(id, progress);
     }
   }
 
@@ -128,10 +128,14 @@ export class Leader {
 
   onReply(reply: AppendEntriesReply | AppendEntriesRejection | InstallSnapshotReply): void {
     const progress = this.#progress.get(reply.from);
-    if (progress === undefined || progress.isLost) return;
+    if (progress === undefined || progress.isExcluded) return;
     progress.silentTicks = 0;
     if (reply.type === "AppendEntriesRejection") {
       this.#onRejection(reply, progress);
+      return;
+    }
+    if (reply.commitIndex > this.#log.lastIndex) {
+      this.#exclude(reply.from, progress, "diverged");
       return;
     }
     if (reply.type === "InstallSnapshotReply") progress.acknowledged(reply.commitIndex, reply.commitIndex);
@@ -149,8 +153,8 @@ export class Leader {
   compactionLimit(upTo: number): number {
     const { maxLagEntries, timeoutTicks } = this.#options;
     let limit = upTo;
-    for (const [id, { matchIndex, silentTicks, isLost }] of this.#progress) {
-      if (id === this.#self || isLost || silentTicks > timeoutTicks || this.#replica.down.has(id)) continue;
+    for (const [id, { matchIndex, silentTicks, isExcluded }] of this.#progress) {
+      if (id === this.#self || isExcluded || silentTicks > timeoutTicks || this.#replica.down.has(id)) continue;
       // A follower that has not answered yet, as after a snapshot or an election, may need all that there is.
       const reached = Math.max(matchIndex, this.#log.storage.base.index);
       if (upTo - reached <= maxLagEntries) limit = Math.min(limit, reached);
@@ -214,10 +218,9 @@ export class Leader {
     });
   }
 
-  #onRejection({ from, retryIndex, hasLostEntries }: AppendEntriesRejection, progress: Progress): void {
-    if (hasLostEntries) {
-      progress.markLost();
-      this.#outbox.emit({ type: "entriesLost", member: from });
+  #onRejection({ from, retryIndex, reason }: AppendEntriesRejection, progress: Progress): void {
+    if (reason !== "mismatch") {
+      this.#exclude(from, progress, reason);
       return;
     }
     const { snapshotsInTransit } = this.#replica;
@@ -235,6 +238,11 @@ export class Leader {
     if (snapshotsInTransit.has(from)) return;
     snapshotsInTransit.add(from);
     this.#outbox.emit({ type: "sendSnapshot", to: from });
+  }
+
+  #exclude(member: ReplicaId, progress: Progress, type: "entriesLost" | "diverged"): void {
+    progress.exclude();
+    this.#outbox.emit({ type, member });
   }
 
   /**
@@ -261,7 +269,7 @@ export class Leader {
 
   /** A member that is down is left alone unless it may be needed, or else the group would never be idle. */
   #owesReply(id: ReplicaId, progress: Progress): boolean {
-    if ((progress.isLost || this.#replica.down.has(id)) && !this.#hasOpenWork) return false;
+    if ((progress.isExcluded || this.#replica.down.has(id)) && !this.#hasOpenWork) return false;
     if (progress.matchIndex < this.#log.lastIndex) return true;
     if (this.#reads.size > 0 && progress.readRound < this.#readRound && this.#log.isVoter(id)) return true;
     return id !== this.#self && progress.commitIndex < this.#log.commitIndex;

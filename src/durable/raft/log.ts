@@ -63,6 +63,11 @@ export class Log {
     return index <= this.#commitIndex || this.storage.termAt(index) === term;
   }
 
+  /** Whether another entry is committed at that index. No leader has one, unless a majority has lost synced entries. */
+  hasCommittedOther(index: number, term: number): boolean {
+    return index <= this.#commitIndex && (this.storage.termAt(index) ?? term) !== term;
+  }
+
   /** Whether a log that ends in this entry is at least as up-to-date as this log (§3.6.1). */
   isNoNewerThan(lastLogIndex: number, lastLogTerm: number): boolean {
     return lastLogTerm === this.lastTerm ? lastLogIndex >= this.lastIndex : lastLogTerm > this.lastTerm;

@@ -64,8 +64,12 @@ export interface AppendEntriesRejection extends Header {
   readonly type: "AppendEntriesRejection";
   /** The `prevLogIndex` that the leader should try next. */
   readonly retryIndex: number;
-  /** The sender lacks an entry up to the request's `matchIndex`. */
-  readonly hasLostEntries: boolean;
+  /**
+   * - `mismatch`: the sender lags, or has uncommitted entries of another leader.
+   * - `entriesLost`: the sender lacks an entry up to the request's `matchIndex`.
+   * - `diverged`: the sender has committed another entry. This also refuses an {@link InstallSnapshot}.
+   */
+  readonly reason: "mismatch" | "entriesLost" | "diverged";
 }
 
 /** Describes a snapshot (§5.1). The hosts carry it together with the state, and never as a {@link Message}. */

@@ -1,11 +1,14 @@
 /** What a leader knows of one member's log, and how much it may send to that member (§3.5 and §10.2.2). */
 import { Queue } from "../../protocol/core/collections/queue.ts";
 
+/** What a message counts besides its data. Otherwise the window would allow any number of messages with little data. */
+const messageBytes = 64;
+
 /** The leader has one for each member, and for itself. It lasts no longer than the term. */
 export class Progress {
   /** The next entry to send. It is beyond `matchIndex`. */
   nextIndex: number;
-  /** The member's log is durable, and equal to the leader's, up to here. It falls only in `markLost`. */
+  /** The member's log is durable, and equal to the leader's, up to here. It falls only in `exclude`. */
   matchIndex = 0;
   /** The highest commit index that the member has reported. */
   commitIndex = 0;
@@ -19,9 +22,9 @@ export class Progress {
   /**
    * - `pipelining`: entries are sent without waiting for replies.
    * - `probing`: after a rejection, messages without entries look for the last entry that both logs have.
-   * - `lost`: the member has less than it has acknowledged. This is final.
+   * - `excluded`: the member has lost entries, or has diverged. It counts toward nothing. This is final.
    */
-  #state: "pipelining" | "probing" | "lost" = "pipelining";
+  #state: "pipelining" | "probing" | "excluded" = "pipelining";
   /** The unacknowledged messages that had entries, oldest first, and the sum of their bytes. */
   readonly #inFlight = new Queue<{ readonly lastIndex: number; readonly bytes: number }>();
   #bytesInFlight = 0;
@@ -34,8 +37,8 @@ export class Progress {
     return this.#state === "pipelining";
   }
 
-  get isLost(): boolean {
-    return this.#state === "lost";
+  get isExcluded(): boolean {
+    return this.#state === "excluded";
   }
 
   /** How many more bytes may be sent. It is 0 or less if no entry may. */
@@ -43,7 +46,8 @@ export class Progress {
     return this.isPipelining ? maxBytesInFlight - this.#bytesInFlight : 0;
   }
 
-  sent(entryCount: number, bytes: number): void {
+  sent(entryCount: number, dataBytes: number): void {
+    const bytes = messageBytes + dataBytes;
     this.nextIndex += entryCount;
     this.#inFlight.push({ lastIndex: this.nextIndex - 1, bytes });
     this.#bytesInFlight += bytes;
@@ -69,8 +73,8 @@ export class Progress {
     this.#bytesInFlight = 0;
   }
 
-  markLost(): void {
-    this.#state = "lost";
+  exclude(): void {
+    this.#state = "excluded";
     this.matchIndex = this.readRound = 0;
     this.sentAtMs = -Infinity;
   }

@@ -12,7 +12,16 @@ import { broken } from "../../protocol/core/invariant.ts";
 import type { Effect, RaftOptions, Role } from "./host.ts";
 import { Leader, type Replica } from "./leader.ts";
 import { baseAt, Log } from "./log.ts";
-import type { AppendEntries, Header, InstallSnapshot, Message, PreVote, RequestVote, VoteReply } from "./messages.ts";
+import type {
+  AppendEntries,
+  AppendEntriesRejection,
+  Header,
+  InstallSnapshot,
+  Message,
+  PreVote,
+  RequestVote,
+  VoteReply,
+} from "./messages.ts";
 import { Outbox } from "./outbox.ts";
 import type { Base, Members, RaftStorage, ReplicaId } from "./types.ts";
 
@@ -282,6 +291,10 @@ export class Raft {
     if (!this.#checkTerm(message)) return false;
     const { from, base } = message;
     this.#becomeFollower(from);
+    if (this.#log.hasCommittedOther(base.index, base.term)) {
+      this.#reject(from, base.index, "diverged");
+      return false;
+    }
     // A log that has the snapshot's last entry is kept, because the entries after it may have been acknowledged.
     const isNeeded = !this.#log.has(base.index, base.term);
     if (isNeeded) {
@@ -448,12 +461,13 @@ export class Raft {
   // A follower (§3.5)
 
   #onAppendEntries(request: AppendEntries): void {
-    const { from, prevLogIndex, prevLogTerm, entries, readRound, sentAtMs } = request;
+    const { from, prevLogIndex, entries, readRound, sentAtMs } = request;
     const log = this.#log;
     this.#becomeFollower(from);
     this.#promisedUntilMs = this.#options.now() + this.#options.leaseMs;
-    if (!log.has(prevLogIndex, prevLogTerm)) {
-      this.#reject(request);
+    const reason = this.#reasonToReject(request);
+    if (reason !== undefined) {
+      this.#reject(from, prevLogIndex, reason);
       return;
     }
     // A late message must not cut off the entries that came after it, so only an entry that differs replaces any.
@@ -479,12 +493,19 @@ export class Raft {
    * index 4, and later acknowledges index 9. If the rejection arrives last, it looks like a loss to the leader. But the
    * `matchIndex` in a request was acknowledged before that request was made, so a sound log always has it.
    */
-  #reject({ from, prevLogIndex, matchIndex }: AppendEntries): void {
-    this.#outbox.sendPromise({
-      type: "AppendEntriesRejection",
-      ...this.#headerFor(from),
-      retryIndex: this.#log.retryIndexFor(prevLogIndex),
-      hasLostEntries: this.#log.lastIndex < matchIndex || prevLogIndex <= matchIndex,
-    });
+  #reasonToReject(request: AppendEntries): AppendEntriesRejection["reason"] | undefined {
+    const { prevLogIndex, prevLogTerm, entries, matchIndex } = request;
+    const log = this.#log;
+    if (!log.has(prevLogIndex, prevLogTerm))
+      return log.lastIndex < matchIndex || prevLogIndex <= matchIndex ? "entriesLost" : "mismatch";
+    // By log matching, it is enough to compare the last entry of the message that is committed here.
+    const count = Math.max(0, Math.min(entries.length, log.commitIndex - prevLogIndex));
+    const term = count === 0 ? prevLogTerm : entries[count - 1]!.term;
+    return log.hasCommittedOther(prevLogIndex + count, term) ? "diverged" : undefined;
+  }
+
+  #reject(leader: ReplicaId, index: number, reason: AppendEntriesRejection["reason"]): void {
+    const retryIndex = this.#log.retryIndexFor(index);
+    this.#outbox.sendPromise({ type: "AppendEntriesRejection", ...this.#headerFor(leader), retryIndex, reason });
   }
 }

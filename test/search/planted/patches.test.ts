@@ -4,6 +4,7 @@ import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
 import { applyEdits } from "../../../tools/checker/edits.ts";
 import { plantedBugs } from "../../../tools/checker/planted-bugs.ts";
+import { raftBugs } from "../../../tools/checker/raft/bugs.ts";
 import { swarmBugs } from "../../../tools/checker/swarm-bugs.ts";
 import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.ts";
 import { silentChanges } from "../../tools/silent-changes.ts";
@@ -11,6 +12,7 @@ import { silentChanges } from "../../tools/silent-changes.ts";
 test.each([
   ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),
   ...Object.entries(consensusBugs).map(([name, { edits }]) => [`${name}, in the consensus alone`, edits] as const),
+  ...Object.entries(raftBugs).map(([name, { edits }]) => [`${name}, in Raft`, edits] as const),
   ...[...swarmBugs, ...silentChanges].map((bug) => [bug.name, [bug]] as const),
 ])("a planted bug still applies, and leaves valid syntax: %s", (_name, edits) => {
   for (const { file } of edits) {

@@ -107,6 +107,12 @@ export function actionsOn(group: Group) {
       partition([replica]);
       for (const other of group.all) if (other !== replica) group.restart(other);
     },
+    /** A snapshot arrives that its receiver does not need, as if the transfer had been slow. */
+    sendNeedlessSnapshot(replica: Replica): void {
+      const { holder } = replica;
+      const { id } = any();
+      if (id !== replica.id) holder?.call(() => holder.sendSnapshot(id));
+    },
     recover(): void {
       const survivor = any();
       if (world.chance(3) && survivor.disk.storage.lastIndex > 0) group.recover(survivor);

@@ -29,7 +29,7 @@ function drawSettings({ dice }: World): Settings {
     resendTicks: dice.pick([1, 2, 2]),
     timeoutTicks: dice.pick([3, 6, 20]),
     maxBytesPerMessage: dice.pick([1, 1, 16, 1_000]),
-    maxBytesInFlight: dice.pick([1, 32, 4_000]),
+    maxBytesInFlight: dice.pick([1, 300, 10_000]),
     maxLagEntries: dice.pick([0, 0, 4, 1_000]),
     maxBatchMs: dice.pick([0, 0, 1, 10]),
     isEncoded: dice.oneIn(8),

@@ -206,6 +206,19 @@ export class Process {
     this.call((raft) => raft.compact(this.storage.savedState.appliedIndex - keptCount));
   }
 
+  sendSnapshot(to: ReplicaId): void {
+    const { state } = this;
+    const message = this.raft.describeSnapshot(to, state.appliedIndex);
+    const durationMs = this.#world.upTo(100);
+    if (message !== undefined)
+      this.#world.after(durationMs, () =>
+        this.#group.transmit(message, (receiver) =>
+          receiver.raft.receiveSnapshot(message, (base) => receiver.#install(base, state)),
+        ),
+      );
+    this.#later(durationMs + 50, (raft) => raft.snapshotEnded(to));
+  }
+
   #whenAwake(action: () => void): void {
     const world = this.#world;
     if (this.replica.holder !== this && this.replica.formerHolder !== this) return;
@@ -259,9 +272,10 @@ export class Process {
         this.#endRead(effect.id);
         break;
       case "sendSnapshot":
-        this.#sendSnapshot(effect.to);
+        this.sendSnapshot(effect.to);
         break;
       case "entriesLost":
+      case "diverged":
         check(false, "no false loss", `${effect.member} is accused, although no disk loses what it has synced`);
     }
   }
@@ -323,19 +337,6 @@ export class Process {
     }
     const received = group.settings.isEncoded ? (decodeMessage(encodeMessage(message)) as Message) : message;
     group.transmit(message, ({ raft }) => raft.receive(received));
-  }
-
-  #sendSnapshot(to: ReplicaId): void {
-    const { state } = this;
-    const message = this.raft.describeSnapshot(to, state.appliedIndex);
-    const durationMs = this.#world.upTo(100);
-    if (message !== undefined)
-      this.#world.after(durationMs, () =>
-        this.#group.transmit(message, (receiver) =>
-          receiver.raft.receiveSnapshot(message, (base) => receiver.#install(base, state)),
-        ),
-      );
-    this.#later(durationMs + 50, (raft) => raft.snapshotEnded(to));
   }
 
   #install(base: Base, state: State): void {
