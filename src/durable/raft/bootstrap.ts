@@ -5,8 +5,9 @@ import type { Base, RaftStorage, ReplicaId } from "./types.ts";
 export const emptyBase: Base = { index: 0, term: 0, members: { voters: [], learners: [] } };
 
 /**
- * The base of a new group's first voter, whose state counts as having applied it. Its index is 1, so that no log reaches
- * back to an empty replica. Every other replica therefore begins with a snapshot, and learns the members from that.
+ * The base of a new group's first voter, whose state counts as having applied it. Its index is 1, so that no log
+ * reaches back to an empty replica. Every other replica therefore begins with a snapshot, and learns the members from
+ * that.
  */
 export function firstBase(voter: ReplicaId): Base {
   return { index: 1, term: 0, members: { voters: [voter], learners: [] } };

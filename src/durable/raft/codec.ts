@@ -1,6 +1,6 @@
 /**
- * Encodes Raft's messages. A message is its type's code, the header and its fields, with numbers as varints. The data of
- * all entries comes last, so that encoding copies it once, and decoding never does.
+ * Encodes Raft's messages. A message is its type's code, the header and its fields, with numbers as varints. The data
+ * of all entries comes last, so that encoding copies it once, and decoding never does.
  */
 import { ByteReader } from "../../protocol/wire/native/byte-reader.ts";
 import { ByteWriter } from "../../protocol/wire/native/byte-writer.ts";
@@ -80,14 +80,14 @@ function writeFields(to: ByteWriter, message: Message | InstallSnapshot): void {
       return;
     case "AppendEntries":
       writeNumbers(to, message.prevLogIndex, message.prevLogTerm, message.leaderCommit, message.matchIndex);
-      writeNumbers(to, message.readRound, message.sentAtMs);
+      writeNumbers(to, message.rewindCount, message.readRound, message.sentAtMs);
       writeEntries(to, message.entries);
       return;
     case "AppendEntriesReply":
       writeNumbers(to, message.matchIndex, message.commitIndex, message.readRound, message.sentAtMs);
       return;
     case "AppendEntriesRejection":
-      writeNumbers(to, message.retryIndex, reasons.indexOf(message.reason));
+      writeNumbers(to, message.retryIndex, message.rewindCount, reasons.indexOf(message.reason));
       return;
     case "InstallSnapshot":
       writeNumbers(to, message.base.index, message.base.term);
@@ -128,6 +128,7 @@ function readMessage(reader: ByteReader): Message | InstallSnapshot {
         prevLogTerm: number(),
         leaderCommit: number(),
         matchIndex: number(),
+        rewindCount: number(),
         readRound: number(),
         sentAtMs: number(),
         entries: readEntries(reader),
@@ -144,7 +145,15 @@ function readMessage(reader: ByteReader): Message | InstallSnapshot {
         sentAtMs: number(),
       };
     case "AppendEntriesRejection":
-      return { type, from, to, term, retryIndex: number(), reason: reasons[reader.varint(reasons.length - 1)]! };
+      return {
+        type,
+        from,
+        to,
+        term,
+        retryIndex: number(),
+        rewindCount: number(),
+        reason: reasons[reader.varint(reasons.length - 1)]!,
+      };
     case "InstallSnapshot":
       return { type, from, to, term, base: { index: number(), term: number(), members: readMembers(reader) } };
     case "InstallSnapshotReply":

@@ -70,7 +70,8 @@ export type Effect =
    */
   | { readonly type: "entriesLost"; readonly member: ReplicaId }
   /**
-   * This member has committed an entry that the leader lacks, as after the restore of a majority's disks. Raft treats it
-   * like one that has lost entries, but it may have the only copy of confirmed data, so the host sets its files aside.
+   * This member has committed an entry that the leader lacks, as after the restore of a majority's disks. Raft treats
+   * it like one that has lost entries, but it may have the only copy of confirmed data, so the host sets its files
+   * aside.
    */
   | { readonly type: "diverged"; readonly member: ReplicaId };

@@ -213,20 +213,25 @@ export class Leader {
       entries,
       leaderCommit: this.#log.commitIndex,
       matchIndex: progress.matchIndex,
+      rewindCount: progress.rewindCount,
       readRound: this.#readRound,
       sentAtMs: Math.floor(this.#elapsedMs),
     });
   }
 
-  #onRejection({ from, retryIndex, reason }: AppendEntriesRejection, progress: Progress): void {
+  /**
+   * Only the first rejection of a pipeline is news. Say that the first of 100 messages to replica 2 is lost. If each of
+   * the 99 rejections made the leader send its window again, then each further loss would multiply the traffic.
+   */
+  #onRejection({ from, retryIndex, rewindCount, reason }: AppendEntriesRejection, progress: Progress): void {
     if (reason !== "mismatch") {
       this.#exclude(from, progress, reason);
       return;
     }
     const { snapshotsInTransit } = this.#replica;
     const index = Math.max(retryIndex, progress.matchIndex);
-    // Each message of a pipeline is rejected, and only the first rejection is news.
-    if (index + 1 >= progress.nextIndex) return;
+    if (rewindCount !== progress.rewindCount || index + 1 >= progress.nextIndex) return;
+    progress.rewindCount++;
     const baseIndex = this.#log.storage.base.index;
     if (index >= baseIndex) {
       progress.probeAt(index);

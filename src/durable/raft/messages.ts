@@ -43,6 +43,8 @@ export interface AppendEntries extends Header {
   readonly leaderCommit: number;
   /** The last entry that the receiver had acknowledged when this message was made. */
   readonly matchIndex: number;
+  /** How often a rejection has made the leader go back in this receiver's log. */
+  readonly rewindCount: number;
   /** The leader's latest round of ReadIndex (§6.4). */
   readonly readRound: number;
   /** Whole milliseconds since the leader's election, by its clock. A lease counts from here (§6.4.1). */
@@ -64,6 +66,8 @@ export interface AppendEntriesRejection extends Header {
   readonly type: "AppendEntriesRejection";
   /** The `prevLogIndex` that the leader should try next. */
   readonly retryIndex: number;
+  /** Echoes that of the request. */
+  readonly rewindCount: number;
   /**
    * - `mismatch`: the sender lags, or has uncommitted entries of another leader.
    * - `entriesLost`: the sender lacks an entry up to the request's `matchIndex`.

@@ -15,6 +15,8 @@ export class Progress {
   /** The highest `readRound` and `sentAtMs` that the member has echoed. */
   readRound = 0;
   sentAtMs = -Infinity;
+  /** How many rejections have set `nextIndex` back. */
+  rewindCount = 0;
   /** For how many ticks the member has owed a reply, and sent none. */
   silentTicks = 0;
   /** The member gets an AppendEntries at the next flush, even if there are no entries for it. */

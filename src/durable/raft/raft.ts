@@ -1,12 +1,12 @@
 /**
- * One replica of a Raft group. Section numbers are those of Diego Ongaro's dissertation, "Consensus: Bridging Theory and
- * Practice" (2014). This file has the inputs, the elections and the follower, and `leader.ts` has the leader.
+ * One replica of a Raft group. Section numbers are those of Diego Ongaro's dissertation, "Consensus: Bridging Theory
+ * and Practice" (2014). This file has the inputs, the elections and the follower, and `leader.ts` has the leader.
  *
  * It has no I/O, clock or timer of its own. The host calls any number of methods, then carries out the effects of
  * {@link Raft.take}, and keeps a timer running while {@link Raft.needsTicks} is true.
  *
- * Unlike in the dissertation, there are no heartbeats, so an idle group sends nothing. A follower trusts its leader until
- * the host's failure detector, a waiting call or another voter casts doubt on it.
+ * Unlike in the dissertation, there are no heartbeats, so an idle group sends nothing. A follower trusts its leader
+ * until the host's failure detector, a waiting call or another voter casts doubt on it.
  */
 import { broken } from "../../protocol/core/invariant.ts";
 import type { Effect, RaftOptions, Role } from "./host.ts";
@@ -283,8 +283,9 @@ export class Raft {
   /**
    * A whole snapshot has arrived.
    *
-   * @param install - called at once if the snapshot is needed. It replaces the host's state, and leaves the storage with
-   *   that base, no entries, and its term and vote. That is one change, which must not be durable before earlier ones
+   * @param install - called at once if the snapshot is needed. It replaces the host's state, and leaves the storage
+   *   with that base, no entries, and its term and vote. That is one change, which must not be durable before earlier
+   *   ones
    * @returns whether it was called
    */
   receiveSnapshot(message: InstallSnapshot, install: (base: Base) => void): boolean {
@@ -292,7 +293,7 @@ export class Raft {
     const { from, base } = message;
     this.#becomeFollower(from);
     if (this.#log.hasCommittedOther(base.index, base.term)) {
-      this.#reject(from, base.index, "diverged");
+      this.#reject({ from, prevLogIndex: base.index, rewindCount: 0 }, "diverged");
       return false;
     }
     // A log that has the snapshot's last entry is kept, because the entries after it may have been acknowledged.
@@ -309,7 +310,8 @@ export class Raft {
 
   /**
    * Drops entries that the host's durable state contains. It drops none while a snapshot is in transit, whose receiver
-   * will need them, and spares those that a live follower lacks, up to `maxLagEntries`. So the host calls it again later.
+   * will need them, and spares those that a live follower lacks, up to `maxLagEntries`. So the host calls it again
+   * later.
    *
    * @returns the index of the new base
    */
@@ -361,8 +363,8 @@ export class Raft {
   /**
    * A voter whose removal is not committed still campaigns, although its own vote does not count (§4.2.2).
    *
-   * Say that leader 1 of the voters 1 and 2 removes itself, and restarts before 2 has the entry. Then 2 needs the vote of
-   * 1, and never gets it, because its log is shorter. Only 1 can win.
+   * Say that leader 1 of the voters 1 and 2 removes itself, and restarts before 2 has the entry. Then 2 needs the vote
+   * of 1, and never gets it, because its log is shorter. Only 1 can win.
    */
   get #mayCampaign(): boolean {
     return this.#log.mayBeVoter(this.id);
@@ -423,8 +425,8 @@ export class Raft {
   /**
    * A vote that arrives before the candidate's term is durable answers the request of another process.
    *
-   * Say that replica 1 begins term 5, and stalls before its sync. Another process takes over its directory, finds term 4
-   * there, and begins term 5 too. If the votes of replicas 2 and 3 counted in both processes, both would lead term 5.
+   * Say that replica 1 begins term 5, and stalls before its sync. Another process takes over its directory, finds term
+   * 4 there, and begins term 5 too. If the votes of replicas 2 and 3 counted in both processes, both would lead term 5.
    */
   #onVoteReply({ type, from, isGranted }: VoteReply): void {
     const election = this.#election;
@@ -467,7 +469,7 @@ export class Raft {
     this.#promisedUntilMs = this.#options.now() + this.#options.leaseMs;
     const reason = this.#reasonToReject(request);
     if (reason !== undefined) {
-      this.#reject(from, prevLogIndex, reason);
+      this.#reject(request, reason);
       return;
     }
     // A late message must not cut off the entries that came after it, so only an entry that differs replaces any.
@@ -504,8 +506,17 @@ export class Raft {
     return log.hasCommittedOther(prevLogIndex + count, term) ? "diverged" : undefined;
   }
 
-  #reject(leader: ReplicaId, index: number, reason: AppendEntriesRejection["reason"]): void {
-    const retryIndex = this.#log.retryIndexFor(index);
-    this.#outbox.sendPromise({ type: "AppendEntriesRejection", ...this.#headerFor(leader), retryIndex, reason });
+  #reject(
+    { from, prevLogIndex, rewindCount }: Pick<AppendEntries, "from" | "prevLogIndex" | "rewindCount">,
+    reason: AppendEntriesRejection["reason"],
+  ): void {
+    const retryIndex = this.#log.retryIndexFor(prevLogIndex);
+    this.#outbox.sendPromise({
+      type: "AppendEntriesRejection",
+      ...this.#headerFor(from),
+      retryIndex,
+      rewindCount,
+      reason,
+    });
   }
 }

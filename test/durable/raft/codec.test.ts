@@ -21,11 +21,16 @@ const fieldsByType: Record<(Message | InstallSnapshot)["type"], Record<string, f
     entries: fc.array(entry),
     leaderCommit: number,
     matchIndex: number,
+    rewindCount: number,
     readRound: number,
     sentAtMs: number,
   },
   AppendEntriesReply: { matchIndex: number, commitIndex: number, readRound: number, sentAtMs: number },
-  AppendEntriesRejection: { retryIndex: number, reason: fc.constantFrom("mismatch", "entriesLost", "diverged") },
+  AppendEntriesRejection: {
+    retryIndex: number,
+    rewindCount: number,
+    reason: fc.constantFrom("mismatch", "entriesLost", "diverged"),
+  },
   InstallSnapshot: { base: fc.record({ index: number, term: number, members }) },
   InstallSnapshotReply: { commitIndex: number },
   TimeoutNow: {},
@@ -47,6 +52,7 @@ const append: AppendEntries = {
   prevLogTerm: 1,
   leaderCommit: 4,
   matchIndex: 5,
+  rewindCount: 3,
   readRound: 6,
   sentAtMs: 7,
   entries: [
@@ -96,7 +102,7 @@ test("garbage is refused, unless it is exactly the encoding of a message", () =>
 
 test("the bytes of a message stay as replicas of other versions expect them", () => {
   expect(encodeMessage(append).toHex()).toBe(
-    "04 0161 0162 02 ac02 01 04 05 06 07 02 020202 0201 010161 00 feff".replaceAll(" ", ""),
+    "04 0161 0162 02 ac02 01 04 05 03 06 07 02 020202 0201 010161 00 feff".replaceAll(" ", ""),
   );
 });
 

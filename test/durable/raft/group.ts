@@ -1,4 +1,4 @@
-/** A Raft group that a test drives step by step. Nothing happens by itself, and no message is lost unless the test says so. */
+/** A Raft group that a test drives step by step. Nothing happens by itself, and only the test loses messages. */
 import { emptyBase, firstBase } from "../../../src/durable/raft/bootstrap.ts";
 import { defaultRaftSettings, type Effect, type RaftSettings } from "../../../src/durable/raft/host.ts";
 import { MemoryStorage } from "../../../src/durable/raft/memory-storage.ts";

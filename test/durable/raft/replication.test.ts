@@ -18,7 +18,7 @@ test("proposals between two takes share one message for each follower, and one s
   ]);
 });
 
-test("a steady load costs one message and one reply for each follower and entry, and a tick tells the last commit", () => {
+test("a steady load costs one round trip for each follower and entry, and a tick tells the last commit", () => {
   const group = new TestGroup(["a", "b", "c"]);
   const texts = [..."0123456789"];
   for (const text of texts) {
@@ -91,6 +91,20 @@ test("a lost message is repeated", () => {
   group.step("a");
   group.tick(2);
   expect(group.committed("a")).toEqual(["x"]);
+});
+
+test("the rejections of one pipeline make the leader repeat its entries only once", () => {
+  const group = new TestGroup(["a", "b"], [], { maxBytesPerMessage: 1 });
+  for (const text of "vwxyz") group.raft("a").propose(bytes(text));
+  group.deliver(group.step("a").slice(1));
+  const [first, ...later] = group.step("b");
+  group.deliver([first!]);
+  group.deliver(group.step("a"));
+  group.deliver(group.step("b"));
+  expect(entryCounts(group.step("a"))).toEqual([1, 1, 1, 1, 1]);
+  expect(later).toHaveLength(3);
+  group.deliver(later);
+  expect(group.step("a")).toEqual([]);
 });
 
 test("a late message cuts off no later entry", () => {

@@ -1,6 +1,6 @@
 /**
- * What clients, operators and bad luck do to a group. Faults that are merely random miss the bugs that need three things
- * to happen within a few milliseconds, so several of these aim at one rule each.
+ * What clients, operators and bad luck do to a group. Faults that are merely random miss the bugs that need three
+ * things to happen within a few milliseconds, so several of these aim at one rule each.
  */
 import type { Raft } from "../../../src/durable/raft/raft.ts";
 import type { Group, Replica } from "./group.ts";

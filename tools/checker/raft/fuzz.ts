@@ -1,6 +1,6 @@
 /**
- * One seeded run of Raft in virtual time. A group forms, and suffers faults while its safety is checked at every effect.
- * Then the faults end, and it must commit again, and fall silent.
+ * One seeded run of Raft in virtual time. A group forms, and suffers faults while its safety is checked at every
+ * effect. Then the faults end, and it must commit again, and fall silent.
  */
 import { actionsOn } from "./faults.ts";
 import { type Counts, Group, type Settings } from "./group.ts";
