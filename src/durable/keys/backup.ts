@@ -117,7 +117,7 @@ export class Restoration {
   async #writePage(floor: number, records: readonly ValueRecord[]): Promise<void> {
     const { waitMs, overwrites } = this.#options;
     const title = titleOf(this.#store.queue.name);
-    const { value } = await this.#store.send("importKeys", { floor, overwrites }, { waitMs }, undefined, records);
+    const { value } = await this.#store.send("importKeys", { floor, overwrites }, { waitMs }, { records });
     if (value === undefined) throw new HearsayError("timeout", `${title} no longer knows what it has imported`);
     for (const name of ["written", "present", "differing"] as const) this.counts[name] += value.imported[name];
     if (value.whyFull !== undefined) throw new HearsayError("busy", `${title} is full: ${value.whyFull}`);

@@ -22,14 +22,16 @@ import { type Claim, HeldLock, withdraw } from "./held-lock.ts";
 import type { StoreClient } from "./store-client.ts";
 import type { Lock, LockOptions } from "./types.ts";
 
-/** Long enough for a lock to outlast the failover of its store's leader. */
-const defaultTtlMs = 8_000;
+/** The default lease is the process's `maxPauseMs`, but long enough to outlast the failover of the store's leader. */
+const defaultTtlMinMs = 8_000;
 const ttlMinMs = 1_000;
 /** How long one request waits for the store: like any call, unless `waitMs` leaves less, but at least for a moment. */
 const requestMaxMs = 30_000;
 const requestMinMs = 1_000;
 /** How long a drain waits for the answer to a request that is sent meanwhile. */
 const drainAnswerMs = 2_000;
+/** The operating system refuses a connection to an ended process at once. One that takes longer is stalled. */
+const probeMaxMs = 1_000;
 
 /** The store's answer to a request for a lock. */
 type LockAnswer = NonNullable<ResultOf<"takeLock">["value"]>;
@@ -46,6 +48,10 @@ interface Attempt extends Claim {
   hasNews: boolean;
   /** Whether it has sent a request, and so may have the lock or a place in the leader's line. */
   hasAsked: boolean;
+  /** See `takeLock`. */
+  readonly shortTtlMs: number | undefined;
+  /** A holder that the attempt has found to have ended. */
+  exited: string | undefined;
 }
 
 /**
@@ -65,6 +71,7 @@ export class Locks implements LockUser {
   readonly #cleanUps: (() => void)[] = [];
   readonly #drainedPeer: Peer | undefined;
   readonly #ended = new AbortController();
+  #directoryId: string | undefined;
 
   /** @param drainedPeer - the peer whose drain waits for these locks, if any */
   constructor(client: StoreClient, drainedPeer: Peer | undefined) {
@@ -85,6 +92,13 @@ export class Locks implements LockUser {
   /** See `Keys.lock`. */
   async take(name: string, options: LockOptions): Promise<Lock> {
     const attempt = this.#attemptOf(name, options);
+    const wait = (): Promise<Lock> => this.#wait(attempt);
+    // Elections and shards take a bounded number of locks, and must not be refused for the application's calls.
+    return await (this.#drainedPeer === undefined ? wait() : this.#client.openCalls.run(name.length, wait));
+  }
+
+  async #wait(attempt: Attempt): Promise<Lock> {
+    const { name } = attempt;
     const line = this.#lines.getOrInsertComputed(name, () => new Set()).add(attempt);
     const stopListening = onAbort(attempt.signal, () => attempt.wake?.());
     try {
@@ -126,30 +140,40 @@ export class Locks implements LockUser {
     const { waitMs = Number.POSITIVE_INFINITY, signal } = options;
     waitMsOf({ signal });
     if (typeof waitMs !== "number" || !(waitMs >= 0)) throw badOption("waitMs", "a number from 0", waitMs);
-    const ttlMs = integer("ttlMs", options.ttlMs, ttlMinMs, durationMaxMs) ?? defaultTtlMs;
+    const givenMs = integer("ttlMs", options.ttlMs, ttlMinMs, durationMaxMs);
     checkedKey("the name of the lock", name);
     if (this.#ended.signal.aborted) throw queueClosedError(group.queue);
     const endsAt = group.schedule.now + waitMs;
     const claim = group.newSession();
-    return { name, claim, ttlMs, signal, waitMs, endsAt, wake: undefined, hasNews: false, hasAsked: false };
+    const pauseMs = group.schedule.runner.call(({ inspection }) => inspection.maxPauseMs);
+    const ttlMs = givenMs ?? Math.min(Math.max(defaultTtlMinMs, Math.ceil(pauseMs)), durationMaxMs);
+    const shortTtlMs = givenMs === undefined ? defaultTtlMinMs : undefined;
+    const progress = { wake: undefined, hasNews: false, hasAsked: false, exited: undefined };
+    return { name, claim, ttlMs, shortTtlMs, signal, waitMs, endsAt, ...progress };
   }
 
   async #contend(attempt: Attempt): Promise<Lock> {
     const { schedule } = this.#client.endpoint.group;
-    const { ttlMs, waitMs } = attempt;
+    const { waitMs } = attempt;
     let mayHold = false;
     try {
       for (;;) {
         this.#mustGoOn(attempt);
         const sentAt = schedule.now;
         mayHold = true;
-        const { token, freeInMs = lockPollMs } = await this.#ask(attempt);
+        const { token, freeInMs = lockPollMs, silentHolder, ttlMs = attempt.ttlMs } = await this.#ask(attempt);
         this.#mustGoOn(attempt);
         mayHold = token !== undefined || waitMs > 0;
         if (token !== undefined) {
           // If the request took so long that little of the lease is left, the next one renews it.
-          if (schedule.now - sentAt < ttlMs / 2) return this.#hold(attempt, token, sentAt);
-        } else if (this.#leftMs(attempt) <= 0) throw this.#heldError(attempt);
+          if (schedule.now - sentAt < ttlMs / 2) return this.#hold({ ...attempt, ttlMs }, token, sentAt);
+        } else if (
+          silentHolder !== undefined &&
+          silentHolder !== attempt.exited &&
+          (await this.#hasExited(silentHolder))
+        )
+          attempt.exited = silentHolder;
+        else if (this.#leftMs(attempt) <= 0) throw this.#heldError(attempt);
         else if (!attempt.hasNews) await this.#sleep(attempt, Math.min(freeInMs, lockPollMs));
       }
     } catch (error) {
@@ -164,14 +188,16 @@ export class Locks implements LockUser {
    */
   #ask(attempt: Attempt): Promise<LockAnswer> {
     const { client, group } = this.#client.endpoint;
-    const { name, claim, ttlMs, signal, waitMs } = attempt;
+    const { name, claim, ttlMs, shortTtlMs, exited, signal, waitMs } = attempt;
+    this.#directoryId ??= this.#readDirectoryId();
+    const args = { name, claim, ttlMs, shortTtlMs, waits: waitMs > 0, directory: this.#directoryId, exited };
     const limitMs = waitMs === 0 ? requestMaxMs : Math.min(requestMaxMs, Math.max(requestMinMs, this.#leftMs(attempt)));
     attempt.hasNews = false;
     attempt.hasAsked = true;
     const request = abortable<LockAnswer>(signal, ({ resolve, reject }) => {
       const onEnd = (): void => reject(queueClosedError(group.queue));
       return [
-        client.lanes.change.push("takeLock", { name, claim, ttlMs, waits: waitMs > 0 }, undefined, {
+        client.lanes.change.push("takeLock", args, undefined, {
           onEnd,
           onResult(result) {
             const error = errorOf(group.queue, result);
@@ -188,6 +214,32 @@ export class Locks implements LockUser {
     });
     if (this.#isDraining) this.#drainedPeer!.onDrain(() => this.#awaitBriefly(request));
     return request;
+  }
+
+  /**
+   * Asks the operating system about a process that has had this data directory. A leader that has started after the
+   * process was killed knows nothing of it, and may itself be a script that ends long before the lease does.
+   */
+  async #hasExited(process: string): Promise<boolean> {
+    const { hooks, schedule } = this.#client.endpoint.group;
+    const hasEnded = await abortable<boolean>(undefined, ({ resolve }) => [
+      hooks.dataDirectory!.connect(process, { onAnswer: () => resolve(false), onClose: schedule.resuming(resolve) }),
+      schedule.after(probeMaxMs, () => resolve(false)),
+      onAbort(this.#ended.signal, () => resolve(false)),
+    ]);
+    // If the directory was deleted, the sockets of running processes are missing too.
+    const asked = this.#directoryId;
+    this.#directoryId = this.#readDirectoryId();
+    return hasEnded && asked !== undefined && asked === this.#directoryId;
+  }
+
+  #readDirectoryId(): string | undefined {
+    try {
+      return this.#client.endpoint.group.hooks.dataDirectory?.readId();
+    } catch {
+      // The next check of the directory reports the error, and a lock works without the ID.
+      return undefined;
+    }
   }
 
   /** Never rejects. */

@@ -7,6 +7,7 @@ import {
   type ArgsOf,
   badOption,
   type CommandName,
+  type CommandOptions,
   checkedKey,
   durationMaxMs,
   type Endpoint,
@@ -19,6 +20,7 @@ import {
   type ValueRecord,
 } from "../queue/internal.ts";
 import type { Queue } from "../queue/types.ts";
+import { OpenCalls } from "./open-calls.ts";
 import type { DeleteOptions, IncrementOptions, KeyCallOptions, ListOptions, SetOptions } from "./types.ts";
 
 /** The part of a message that a value leaves for its key, and for the rest of its call. */
@@ -67,12 +69,14 @@ export class StoreClient {
   /** The queue that holds the store, for its status and its recovery. */
   readonly queue: Queue;
   readonly endpoint: Endpoint;
+  readonly openCalls: OpenCalls;
   #isClosed = false;
 
   constructor(queue: Queue, endpoint: Endpoint) {
     this.name = storeOfQueue(queue.name)!;
     this.queue = queue;
     this.endpoint = endpoint;
+    this.openCalls = new OpenCalls(queue.name);
   }
 
   /**
@@ -103,7 +107,8 @@ export class StoreClient {
     const record: ValueRecord = { type: "value", key: checkedStoreKey(key), version: 0, expiresAt: 0, value: text };
     const args = { ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
     this.checkSize(record);
-    return this.#valueOf(await this.send("setKey", args, options, argsBytes, [record]));
+    const send = () => this.send("setKey", args, options, { boundBytes: argsBytes, records: [record] });
+    return this.#valueOf(await this.openCalls.run(key.length + text.length, send, key));
   }
 
   /** @returns whether the key existed. Undefined if `ifVersion` did not match */
@@ -123,8 +128,10 @@ export class StoreClient {
     let { after } = options;
     if (prefix !== "") checkedKey("prefix", prefix);
     if (after !== undefined && after !== "") checkedKey("after", after);
+    const writes = this.openCalls.writesUnder(prefix);
     do {
-      const { value, records = [] } = await this.send("listKeys", { prefix, after }, options);
+      const send = () => this.send("listKeys", { prefix, after }, options, { after: writes });
+      const { value, records = [] } = await this.openCalls.run(prefix.length, send);
       for (const { key, value: text, version, expiresAt } of records as ValueRecord[]) {
         // Without this, a test network would consider the peer idle during a long loop, and advance its virtual time.
         this.endpoint.group.schedule.slices.markActive();
@@ -134,17 +141,17 @@ export class StoreClient {
     } while (after !== undefined);
   }
 
-  /** Sends a command. @param boundBytes - an upper bound for the JSON of `args`, which saves encoding them twice */
+  /** Sends a command. */
   send<Name extends CommandName>(
     name: Name,
     args: ArgsOf<Name>,
     { waitMs, signal }: KeyCallOptions,
-    boundBytes?: number,
-    records?: readonly ValueRecord[],
+    { boundBytes, records, after }: Pick<CommandOptions, "boundBytes" | "records" | "after"> = {},
   ): Promise<ResultOf<Name>> {
     const { endpoint } = this;
     if (this.#isClosed) return Promise.reject(queueClosedError(this.queue.name));
-    return endpoint.track(endpoint.client.command(this.queue, name, args, { waitMs, signal, records, boundBytes }));
+    const options = { waitMs, signal, records, boundBytes, after };
+    return endpoint.track(endpoint.client.command(this.queue, name, args, options));
   }
 
   /** Waits for the open calls. */
@@ -158,7 +165,10 @@ export class StoreClient {
     args: ArgsOf<Name>,
     options: KeyCallOptions,
   ): Promise<ResultOf<Name>> {
-    return this.send(name, args, options, argsBytes + 6 * args.key.length);
+    const { key } = args;
+    const after = name === "getKey" ? this.openCalls.writesOf(key) : undefined;
+    const send = () => this.send(name, args, options, { boundBytes: argsBytes + 6 * key.length, after });
+    return this.openCalls.run(key.length, send, name === "getKey" ? undefined : key);
   }
 
   /** @throws HearsayError `too-large` */

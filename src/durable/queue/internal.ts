@@ -8,6 +8,7 @@
 export { firstReaching } from "../../protocol/core/collections/binary-search.ts";
 export { afterElapsed, type CommandOptions, callNameOf } from "./client/client.ts";
 export { errorOf, queueClosedError } from "./client/errors.ts";
+export { heapBudget } from "./client/heap-budget.ts";
 export { runInJobContext } from "./client/job-context.ts";
 export {
   countSchedules,

@@ -74,6 +74,8 @@ export interface DataDirectory {
   openMaps(user: MapFolderUser): MapFolder;
   hasQueueFiles(): boolean;
   readLock(): DirectoryLock;
+  /** A text that no other directory has, unless it is a copy. A directory that was deleted gets a new one. */
+  readId(): string;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;
   /** How long a process of this directory may stall. Undefined if it is not listed there. */

@@ -118,6 +118,11 @@ export class VirtualDirectory implements DataDirectory {
     return this.#volume.lock;
   }
 
+  readId(): string {
+    this.#volume.id ??= `${this.self}/${this.restores}`;
+    return this.#volume.id;
+  }
+
   passLock(lock: DirectoryLock, to: string | undefined): boolean {
     const hasPassed = this.#volume.passLock(lock, to);
     if (hasPassed) this.#user.record?.({ did: "pass", from: lock.holder, to });

@@ -89,6 +89,8 @@ export class VirtualVolume {
   mapsVersion = 0;
   /** See `QueueFolder.obliterated`. */
   obliterated: readonly string[] = [];
+  /** See `DataDirectory.readId`. The first process that asks for it sets it. */
+  id: string | undefined;
   #lock: DirectoryLock = { generation: "1", holder: undefined };
 
   constructor(path: string, syncMs: number) {
@@ -114,6 +116,7 @@ export class VirtualVolume {
     this.obliterated = [];
     this.copies = undefined;
     this.profile = undefined;
+    this.id = undefined;
     this.isRetiring = false;
     this.#lock = { generation: `${Number(this.#lock.generation) + 1}`, holder: undefined };
   }

@@ -37,7 +37,7 @@ export interface Restore {
   /** Whether a key that the store has stays, whatever its version. */
   readonly onlyMissing?: boolean | undefined;
   /** Each is stored unless its name is taken. Its lease begins when the leader first looks at it. */
-  readonly locks?: readonly Omit<LockRow, "leftMs">[] | undefined;
+  readonly locks?: readonly Omit<LockRow, "directory" | "leftMs">[] | undefined;
   readonly records: readonly RawValueRecord[];
 }
 

@@ -113,7 +113,7 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
     importKeys: ({ floor, overwrites }, { records }) =>
       importKeys(store, floor, overwrites, records as RawValueRecord[]),
 
-    takeLock({ name, claim, ttlMs }, { member, number }) {
+    takeLock({ name, claim, ttlMs, directory = "" }, { member, number }) {
       const held = tables.lock(id, name);
       if (held?.claim === claim) {
         // The caller counts its lease from this request, so an earlier checkpoint no longer holds.
@@ -123,7 +123,7 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       if (held !== undefined || behind.includes(number)) return { value: {} };
       if (state.locks >= locksMax) return { refusal: "busy", reason: `it has ${locksMax} locks, which is the limit` };
       const token = store.nextVersion();
-      store.putLock({ name, token, claim, holder: member, ttlMs, leftMs: ttlMs }, undefined);
+      store.putLock({ name, token, claim, holder: member, directory, ttlMs, leftMs: ttlMs }, undefined);
       return { value: { token } };
     },
 
@@ -172,6 +172,7 @@ export function restore(store: StoreWriter, { floor, onlyMissing, locks = [], re
   }
   for (const lock of locks) {
     store.raiseVersions(lock.token);
-    if (store.tables.lock(store.id, lock.name) === undefined) store.putLock({ ...lock, leftMs: lock.ttlMs }, undefined);
+    if (store.tables.lock(store.id, lock.name) === undefined)
+      store.putLock({ ...lock, directory: "", leftMs: lock.ttlMs }, undefined);
   }
 }

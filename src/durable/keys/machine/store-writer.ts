@@ -41,8 +41,8 @@ export function diskBytesOf(shape: Shape | undefined): number {
   return Math.ceil(treeSlack * rows) + valueBytes - inline;
 }
 
-function diskBytesOfLock({ name, claim, holder }: LockRow): number {
-  return Math.ceil(treeSlack * (rowOverheadBytes + Buffer.byteLength(name) + claim.length + holder.length));
+function diskBytesOfLock({ name, claim, holder, directory }: LockRow): number {
+  return Math.ceil(treeSlack * (rowOverheadBytes + Buffer.byteLength(name + claim + holder + directory)));
 }
 
 function holdsLeaders({ name }: Resource): boolean {

@@ -31,7 +31,7 @@ export function createTables(sql: Sql): void {
     ) strict;
     create table if not exists locks (
       store integer not null, name blob not null, token integer not null, claim text not null, holder text not null,
-      ttl_ms integer not null, left_ms integer not null, checksum integer not null,
+      directory text not null, ttl_ms integer not null, left_ms integer not null, checksum integer not null,
       primary key (store, name)
     ) strict, without rowid;
   `);
@@ -92,6 +92,8 @@ export interface LockRow {
   readonly claim: string;
   /** The name under which the holder's process sends commands. */
   readonly holder: string;
+  /** The ID of the holder's data directory. Empty if it has none, or if that is unknown. */
+  readonly directory: string;
   readonly ttlMs: number;
   /** The lease that a new leader gives the holder: `ttlMs`, or what was left at the last checkpoint. */
   readonly leftMs: number;
@@ -103,7 +105,7 @@ type StoredLock = Checked<Omit<LockRow, "name"> & { readonly name: Uint8Array }>
 /** The columns that {@link checkedKeyRow} needs. */
 export const keyColumns =
   "key, version, expires_at as expiresAt, value_bytes as valueBytes, value_id as valueId, value, checksum";
-const lockColumns = "name, token, claim, holder, ttl_ms as ttlMs, left_ms as leftMs, checksum";
+const lockColumns = "name, token, claim, holder, directory, ttl_ms as ttlMs, left_ms as leftMs, checksum";
 
 /** The checksum of a row of `keys`. */
 export function checksumOfKey(store: number, row: KeyRow): number {
@@ -112,8 +114,8 @@ export function checksumOfKey(store: number, row: KeyRow): number {
 
 const checksumOfStore = (store: number, { highest, keys, locks, bytes, isErased }: StoreRow): number =>
   checksumOf(store, highest, keys, locks, bytes, Number(isErased));
-const checksumOfLock = (store: number, { name, token, claim, holder, ttlMs, leftMs }: LockRow): number =>
-  checksumOf(store, name, token, claim, holder, ttlMs, leftMs);
+const checksumOfLock = (store: number, { name, token, claim, holder, directory, ttlMs, leftMs }: LockRow): number =>
+  checksumOf(store, name, token, claim, holder, directory, ttlMs, leftMs);
 const damageIn = (table: string): DamageError => new DamageError(`a row of the table ${table} is damaged`);
 
 /** @throws DamageError */
@@ -123,8 +125,8 @@ export function checkedKeyRow(store: number, row: unknown): KeyRow {
 }
 
 function checkedLockRow(store: number, row: unknown): LockRow {
-  const { name, token, claim, holder, ttlMs, leftMs, checksum } = row as StoredLock;
-  const lock = { name: keyOfBytes(name), token, claim, holder, ttlMs, leftMs };
+  const { name, token, claim, holder, directory, ttlMs, leftMs, checksum } = row as StoredLock;
+  const lock = { name: keyOfBytes(name), token, claim, holder, directory, ttlMs, leftMs };
   if (checksum !== checksumOfLock(store, lock)) throw damageIn("locks");
   return lock;
 }
@@ -155,7 +157,7 @@ const statements = {
   deleteValue: "delete from key_values where id = ?",
   lock: `select ${lockColumns} from locks where store = ? and name = ?`,
   locks: `select ${lockColumns} from locks where store = ? order by name`,
-  putLock: "replace into locks values (?, ?, ?, ?, ?, ?, ?, ?)",
+  putLock: "replace into locks values (?, ?, ?, ?, ?, ?, ?, ?, ?)",
   deleteLock: "delete from locks where store = ? and name = ?",
 } as const;
 
@@ -256,8 +258,18 @@ export class Tables {
   }
 
   putLock(store: number, lock: LockRow): void {
-    const { name, token, claim, holder, ttlMs, leftMs } = lock;
-    this.#run.putLock.run(store, bytesOfKey(name), token, claim, holder, ttlMs, leftMs, checksumOfLock(store, lock));
+    const { name, token, claim, holder, directory, ttlMs, leftMs } = lock;
+    this.#run.putLock.run(
+      store,
+      bytesOfKey(name),
+      token,
+      claim,
+      holder,
+      directory,
+      ttlMs,
+      leftMs,
+      checksumOfLock(store, lock),
+    );
   }
 
   deleteLock(store: number, name: string): void {

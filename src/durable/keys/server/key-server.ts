@@ -141,6 +141,11 @@ class KeyServer implements Server {
 
   #change(batch: Batch, request: Uint8Array, reply: Reply): void {
     const context = this.#context;
+    for (const command of batch.commands.filter(isTake)) {
+      const { name, exited, directory } = lockArgsOf(command);
+      if (exited !== undefined && this.#leases.silentHolderOf(name, directory) === exited)
+        this.#leases.endThoseOf(exited, directory);
+    }
     // A shortage can last long, and a change that waited here would take effect after its caller has given up.
     if (context.missingCopies > 0) {
       const { copies, missingCopies } = context.replication();
@@ -151,11 +156,8 @@ class KeyServer implements Server {
 
   /** Tells callers that their locks are held, unless one has become free while the read was being confirmed. */
   #poll(batch: Batch, request: Uint8Array, reply: Reply): void {
-    if (this.#isOnlyWaiting(batch)) {
-      const results = this.#run(batch, { takeLock: () => ({ value: {} }) });
-      this.#noteLockResults(batch, results);
-      reply(encodeResults(results));
-    } else this.#propose(batch, request, reply);
+    if (!this.#isOnlyWaiting(batch)) this.#propose(batch, request, reply);
+    else reply(encodeResults(this.#afterLockResults(batch, this.#run(batch, { takeLock: () => ({ value: {} }) }))));
   }
 
   /** Whether a batch only asks for locks that it can't get now. */
@@ -179,35 +181,32 @@ class KeyServer implements Server {
       else if (this.#lines.isBehind(name, claim)) behind.push(command.number);
     }
     this.#leases.flush();
-    this.#send(
-      behind.length === 0 ? { bytes: request, change: batch } : proposalOf({ ...batch, behind }),
-      (outcome) => {
-        const results =
-          outcome instanceof Error
-            ? batch.commands.map((): CommandResult => ({ refusal: "failed", reason: outcome.message }))
-            : outcome.results;
-        for (const name of this.#noteLockResults(batch, results)) this.#wakeIfFree(name);
-        this.#context.whenCopied(() => reply(encodeResults(results)));
-      },
-    );
+    const proposal = behind.length === 0 ? { bytes: request, change: batch } : proposalOf({ ...batch, behind });
+    this.#send(proposal, (outcome) => {
+      const results =
+        outcome instanceof Error
+          ? batch.commands.map((): CommandResult => ({ refusal: "failed", reason: outcome.message }))
+          : this.#afterLockResults(batch, outcome.results);
+      for (const name of new Set(batch.commands.filter(isAboutLock).map((one) => lockArgsOf(one).name)))
+        this.#wakeIfFree(name);
+      this.#context.whenCopied(() => reply(encodeResults(results)));
+    });
   }
 
-  /** Updates leases and lines. @returns the names of the locks that the batch concerns */
-  #noteLockResults({ commands, member }: Batch, results: readonly CommandResult[]): Set<string> {
-    const names = new Set<string>();
-    for (let i = 0; i < results.length; i++) {
-      const command = commands[i]!;
-      const { value, refusal } = results[i] as ResultOf<"takeLock">;
-      if (!isAboutLock(command) || refusal === "failed") continue;
-      const { name, claim, waits } = lockArgsOf(command);
-      names.add(name);
-      if (value !== undefined && value.token === undefined) {
-        this.#leases.noteRefusal(name);
-        if (waits) this.#lines.enter(name, claim, member);
-      } else this.#lines.leave(name, claim);
-      if (value?.token !== undefined) this.#leases.granted(name);
-    }
-    return names;
+  /** Updates leases and lines. @returns the results, with what only the server knows of a refused lock */
+  #afterLockResults({ commands, member }: Batch, results: readonly CommandResult[]): CommandResult[] {
+    return (results as ResultOf<"takeLock">[]).map((result, at) => {
+      const command = commands[at]!;
+      if (!isAboutLock(command)) return result;
+      const { name, claim, waits, directory } = lockArgsOf(command);
+      const isRefused = result.value !== undefined && result.value.token === undefined;
+      if (isRefused && waits) this.#lines.enter(name, claim, member);
+      else this.#lines.leave(name, claim);
+      if (result.value?.token !== undefined) this.#leases.granted(name);
+      if (!isRefused) return result;
+      this.#leases.noteRefusal(name);
+      return { value: { silentHolder: this.#leases.silentHolderOf(name, directory) } };
+    });
   }
 
   #wakeIfFree(name: string): void {

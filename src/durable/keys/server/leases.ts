@@ -9,7 +9,9 @@
  *
  * Specification: docs/internals/protocol/stores.md, "Locks".
  */
+import { processName } from "../../../peer/api/data-directory.ts";
 import type { ContextOf } from "../../deployment/service.ts";
+import { processOf } from "../../queue/model/records.ts";
 import type { LeaseChange } from "../machine/changes.ts";
 import type { KeyMachine } from "../machine/key-machine.ts";
 import type { LockRow } from "../machine/tables.ts";
@@ -77,6 +79,21 @@ export class Leases {
     const lease = this.#leaseOf(name);
     if (lease !== undefined && this.#isOver(lease)) this.#end(lease);
     return lease?.isEnding === false ? lease.lock : undefined;
+  }
+
+  /**
+   * The process that holds a lock, if nothing is known of it, and a caller with this data directory can find out whether
+   * it has exited.
+   */
+  silentHolderOf(name: string, directory: string | undefined): string | undefined {
+    const { lock } = this.#byName.get(name) ?? {};
+    if (lock === undefined || lock.directory !== directory) return undefined;
+    return this.#context.statusOf(lock.holder) === "silent" ? processName(processOf(lock.holder)) : undefined;
+  }
+
+  /** Ends the locks of a process that a caller has found to have exited. */
+  endThoseOf(process: string, directory: string | undefined): void {
+    for (const [name, lease] of this.#byName) if (this.silentHolderOf(name, directory) === process) this.#end(lease);
   }
 
   /** Notes that a lock has been refused to a caller, who may be the only reason why this leader runs. */

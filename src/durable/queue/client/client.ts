@@ -60,6 +60,8 @@ export interface CommandOptions extends QueueCallOptions {
   readonly callName?: string;
   /** Default: the command's usual lane. */
   readonly lane?: LaneName | undefined;
+  /** The command is sent once this has resolved. That time counts toward `waitMs`. */
+  readonly after?: Promise<unknown> | undefined;
 }
 
 /**
@@ -192,15 +194,17 @@ export class Client {
         if (error === undefined) resolve(result as ResultOf<Name>);
         else reject(error);
       };
-      const giveUp = this.lanes[options.lane ?? lanes[name]].push(
-        name,
-        args,
-        records,
-        { onResult },
-        options.boundBytes,
-      );
+      let giveUp: (() => void) | undefined;
+      let isOver = false;
+      const send = (): void => {
+        const lane = this.lanes[options.lane ?? lanes[name]];
+        if (!isOver) giveUp = lane.push(name, args, records, { onResult }, options.boundBytes);
+      };
+      if (options.after === undefined) send();
+      else void options.after.then(send);
       return () => {
-        giveUp();
+        isOver = true;
+        giveUp?.();
         endNote?.();
       };
     });

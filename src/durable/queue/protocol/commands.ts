@@ -382,10 +382,24 @@ interface Signatures {
   ];
   /** Carries keys, each with its old version, and in `expiresAt` the time that it has left. All get versions above `floor`. */
   importKeys: [{ floor: number; overwrites: boolean }, { imported: KeyImportCounts; whyFull: string | undefined }];
-  /** `waits`: the caller takes a place in the line if it does not get the lock. */
+  /**
+   * - `waits`: the caller takes a place in the line if it does not get the lock.
+   * - `directory`: the ID of the caller's data directory.
+   * - `silentHolder`: the holder's process, if it has had the same directory, and the leader does not know what has
+   *   become of it. The caller can ask the operating system, and name the process in `exited` if it has ended.
+   * - `shortTtlMs`: the lease at a leader that can't tell when a holder has exited. It then replies with that `ttlMs`.
+   */
   takeLock: [
-    { name: string; claim: string; ttlMs: number; waits: boolean },
-    { token?: number; freeInMs?: number | undefined },
+    {
+      name: string;
+      claim: string;
+      ttlMs: number;
+      waits: boolean;
+      directory?: string | undefined;
+      exited?: string | undefined;
+      shortTtlMs?: number | undefined;
+    },
+    { token?: number; freeInMs?: number | undefined; silentHolder?: string | undefined; ttlMs?: number },
   ];
   /** The value says whether the caller still has the lock. */
   renewLock: [{ name: string; token: number }, boolean];

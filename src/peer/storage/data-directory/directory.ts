@@ -148,6 +148,10 @@ export class DiskDirectory implements DataDirectory {
     return readLock(this.path);
   }
 
+  readId(): string {
+    return this.readLock().generation;
+  }
+
   passLock(lock: DirectoryLock, to: string | undefined): boolean {
     return passLock(this.path, lock, to);
   }

@@ -45,11 +45,11 @@ export class Locks {
   }
 
   readonly handlers: Handlers<LockCommandName> = {
-    takeLock: ({ name, claim, ttlMs, waits }, { member }) => {
+    takeLock: ({ name, claim, ttlMs: longTtlMs, shortTtlMs: ttlMs = longTtlMs, waits }, { member }) => {
       const key = lockPrefix + name;
       const held = this.#held(key);
       if (held !== undefined && lockIn(held).claim === claim)
-        return { value: { token: this.#renew(key, held.version) } };
+        return { value: { token: this.#renew(key, held.version), ttlMs } };
       const first = this.#firstWaiter(key);
       if (held !== undefined || (first !== undefined && first[0] !== claim)) {
         if (waits) this.#enterLine(key, claim, member);
@@ -59,7 +59,7 @@ export class Locks {
       this.#lines.get(key)?.delete(claim);
       const token = this.#writer.write(key, JSON.stringify({ claim, ttlMs } satisfies LockValue));
       this.#sweepLater();
-      return { value: { token: this.#renew(key, token) } };
+      return { value: { token: this.#renew(key, token), ttlMs } };
     },
 
     // A lease that has run out is renewed too, as long as no one else has the lock.
