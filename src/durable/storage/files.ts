@@ -27,8 +27,13 @@ export interface WritableFile {
 /** An open database, all of whose earlier commits are durable. */
 export interface DatabaseFile {
   readonly connection: DatabaseSync;
-  /** Makes all commits durable. No transaction may be open. @returns false if that has to wait for a reader */
-  checkpoint(): boolean;
+  /**
+   * Makes all commits durable. No transaction may be open.
+   *
+   * @param shrinksWal - whether to return the WAL's space too. Commits are slower until it has grown again
+   * @returns false if that has to wait for a reader
+   */
+  checkpoint(shrinksWal: boolean): boolean;
   /** The bytes of the database, which later commits don't change. No transaction may be open. */
   openImage(): Source;
   /** Rolls back the open transaction. */

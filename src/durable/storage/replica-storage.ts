@@ -41,9 +41,9 @@ export class ReplicaStorage implements Storage {
   #database: DatabaseFile | undefined;
   #connection!: Connection;
   #appliedIndex = 0;
-  /** How far the log had grown at the last checkpoint. */
-  #checkpointAtBytes = 0;
-  /** Whether pages were cut off since the last checkpoint, which is what shrinks the file. */
+  /** How far the log and the database had grown at the last checkpoint. */
+  #atCheckpoint = { logBytes: 0, databaseBytes: 0 };
+  /** Whether pages were cut off since the last forced checkpoint, which returns the space of the WAL too. */
   #hasShrunk = false;
   readonly #snapshots = new Set<Snapshot>();
   readonly #drafts = new Set<DatabaseDraft>();
@@ -142,17 +142,23 @@ export class ReplicaStorage implements Storage {
 
   checkpoint(isForced = false): number {
     const log = this.#log;
-    const hasGrown = log.addedBytes - this.#checkpointAtBytes >= this.#files.segmentBytes;
-    if (!(isForced || hasGrown || this.#files.isShortOfSpace) || this.#connection.isInTransaction)
-      return log.durableIndex;
+    const { isShortOfSpace, segmentBytes } = this.#files;
+    const [logBytes, databaseBytes] = [log.addedBytes, this.#databaseBytes];
+    // New pages take space in the database's file only at the checkpoint, and the reserve must be enough for them.
+    const hasGrown =
+      logBytes - this.#atCheckpoint.logBytes >= segmentBytes ||
+      databaseBytes - this.#atCheckpoint.databaseBytes >= Math.max(2 ** 19, databaseBytes / 8);
+    if (!(isForced || hasGrown || isShortOfSpace) || this.#connection.isInTransaction) return log.durableIndex;
     this.#mustHold();
-    const isDurable = this.#onDatabase((database) => database.checkpoint());
+    const isDurable = this.#onDatabase((database) =>
+      database.checkpoint(isShortOfSpace || (isForced && this.#hasShrunk)),
+    );
     // A successor that has copied the database before our last commit needs the entries of that commit.
     this.#mustHold();
     if (isDurable) {
       log.durableIndex = this.#appliedIndex;
-      this.#checkpointAtBytes = log.addedBytes;
-      this.#hasShrunk = false;
+      this.#atCheckpoint = { logBytes, databaseBytes };
+      if (isForced) this.#hasShrunk = false;
     }
     return log.durableIndex;
   }
@@ -285,6 +291,7 @@ export class ReplicaStorage implements Storage {
 
     const { id, firstBaseIndex } = this.#log.state;
     if (this.#pragma("user_version") !== id) throw new DamageError(`${path} does not belong to the log beside it`);
+    this.#atCheckpoint = { logBytes: this.#log.addedBytes, databaseBytes: this.#databaseBytes };
     const { index, term } = this.#readApplied();
     this.#appliedIndex = this.#log.durableIndex = Math.max(index, firstBaseIndex);
     const expectedTerm = this.#log.termAt(this.#appliedIndex);

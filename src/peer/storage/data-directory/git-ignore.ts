@@ -16,6 +16,15 @@ export const gitIgnore: string = `${heading}
 /hearsay.json
 /hearsay.copies
 /hearsay.obliterated
+/hearsay.db
+/hearsay.db-*
+/hearsay.[0-9]*.db
+/hearsay.[0-9]*.db-*
+/hearsay.[0-9]*.raft
+/hearsay.*.holder
+/hearsay.*.draft*
+/hearsay.reserve
+/hearsay.aside/
 /secret
 /holder/
 /holder.${"[0-9a-f]".repeat(16)}/
@@ -36,14 +45,19 @@ export const gitIgnore: string = `${heading}
 /*${draft}
 `;
 
+/** The groups of patterns that the first releases did not write. */
+const laterGroups = [/^\/\*\.keys/, /^\/hearsay\.(?:.*(?:db|raft|holder|draft)|reserve|aside)/];
+
 /**
- * Adds the patterns for stores to a `.gitignore` that Hearsay wrote before it had any. The application's own file, and
- * any lines that a user has added, stay as they are.
+ * Adds the patterns for stores, and for the log and the database, to a `.gitignore` that Hearsay wrote before it had
+ * those. The application's own file, and any lines that a user has added, stay as they are.
  */
-export async function ignoreStores(path: string): Promise<void> {
+export async function updateGitIgnore(path: string): Promise<void> {
   const text = await readFile(path, "utf8").catch(() => "");
-  if (!text.startsWith(heading) || text.includes("/*.keys")) return;
-  const patterns = gitIgnore.split("\n").filter((line) => line.startsWith("/*.keys"));
+  if (!text.startsWith(heading)) return;
+  const missing = laterGroups.filter((group) => !text.split(/\r?\n/).some((line) => group.test(line)));
+  const patterns = gitIgnore.split("\n").filter((line) => missing.some((group) => group.test(line)));
+  if (patterns.length === 0) return;
   await appendFile(path, `${text.endsWith("\n") ? "" : "\n"}${patterns.join("\n")}\n`);
 }
 

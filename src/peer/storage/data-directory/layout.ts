@@ -8,7 +8,7 @@ import { HearsayError } from "../../api/errors.ts";
 import { readTextFile } from "../../net/platform/text-file.ts";
 import { fileTrouble } from "../file-trouble.ts";
 import { createFolder, writeWhole } from "../whole-file.ts";
-import { gitIgnore, ignoreStores } from "./git-ignore.ts";
+import { gitIgnore, updateGitIgnore } from "./git-ignore.ts";
 import { UnfitFolderError } from "./unfit-folder.ts";
 
 const format = 1;
@@ -70,7 +70,7 @@ export async function prepareDirectory(
   // The directory works without `.gitignore`. If the next writes fail too, their error is the one that matters.
   const ignorePath = join(directory, ".gitignore");
   const failure = await createOnce(ignorePath, gitIgnore)
-    .then(() => ignoreStores(ignorePath))
+    .then(() => updateGitIgnore(ignorePath))
     .catch((error: Error) => error);
   await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
   const stored = await networkOfDirectory(directory);

@@ -27,6 +27,11 @@ export function isHolderName(text: string): boolean {
   return holderName.test(text);
 }
 
+/** The path that exists for as long as the lock is as given. */
+export function lockFileOf(directory: string, lock: DirectoryLock): string {
+  return join(folderOf(directory), nameOf(lock));
+}
+
 /** Reads the lock, and creates it if the directory has none. @throws the errors of Node.js */
 export function readLock(directory: string): DirectoryLock {
   const lock = findLock(directory);
@@ -39,9 +44,8 @@ export function readLock(directory: string): DirectoryLock {
 
 /** @returns false if the lock has changed since it was read. @throws the errors of Node.js */
 export function passLock(directory: string, lock: DirectoryLock, holder: string | undefined): boolean {
-  const folder = folderOf(directory);
   try {
-    renameSync(join(folder, nameOf(lock)), join(folder, nameOf({ ...lock, holder })));
+    renameSync(lockFileOf(directory, lock), lockFileOf(directory, { ...lock, holder }));
     return true;
   } catch (error) {
     if (codeOf(error) === "ENOENT") return false;
