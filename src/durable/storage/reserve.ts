@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { closeSync, openSync, statfsSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { isDenial } from "../../peer/net/platform/permissions.ts";
+import { mayReadFreeSpace } from "../../peer/net/platform/permissions.ts";
 import { removeFile } from "../../peer/storage/remove-file.ts";
 import { isDiskFull } from "./damage.ts";
 import { fileMode, writeAt } from "./disk-io.ts";
@@ -28,7 +28,7 @@ export class Reserve {
   isMissing = false;
   readonly #folder: string;
   readonly #path: string;
-  #knowsFreeBytes = true;
+  readonly #knowsFreeBytes = mayReadFreeSpace();
   #releasedAt = Number.NEGATIVE_INFINITY;
 
   constructor(folder: string) {
@@ -43,9 +43,8 @@ export class Reserve {
       const { blocks, bavail, bsize } = statfsSync(this.#folder);
       // Some file systems have no size, and say 0 for everything.
       if (blocks > 0) return bavail * bsize;
-    } catch (error) {
-      // Deno needs --allow-sys=statfs, and might ask its user each time.
-      if (isDenial(error)) this.#knowsFreeBytes = false;
+    } catch {
+      // The file system doesn't tell, or the next write reports what is wrong with it.
     }
     return Number.POSITIVE_INFINITY;
   }

@@ -53,6 +53,11 @@ export function mayReadMemoryLimit(): boolean {
   return deno === undefined || deno.querySync({ name: "sys", kind: "systemMemoryInfo" }).state === "granted";
 }
 
+/** Whether this process may ask how much space a disk has. Never prompts. */
+export function mayReadFreeSpace(): boolean {
+  return deno === undefined || deno.querySync({ name: "sys", kind: "statfs" }).state === "granted";
+}
+
 /** Whether this process may try to read /proc and /sys, for which Deno asks for all permissions. Never prompts. */
 export function mayReadSystemFiles(): boolean {
   return deno === undefined || permissionNames.every((name) => deno.querySync({ name }).state === "granted");
