@@ -17,10 +17,10 @@ function bug(violates: Property, foundBy: number, file: string, from: string, to
 /** The bugs, by their names for `--plant`. */
 export const raftBugs: Readonly<Record<string, RaftBug>> = {
   // Elections
-  "second-vote": bug("election safety", 11, "raft", "(this.#storage.vote ?? from) === from && "),
+  "second-vote": bug("election safety", 8, "raft", "(this.#storage.vote ?? from) === from && "),
   "unsynced-vote": bug(
     "election safety",
-    1244,
+    1567,
     "raft",
     "this.#saveVote(this.term, from);",
     "this.#storage.saveVote(this.term, from);",
@@ -31,10 +31,10 @@ export const raftBugs: Readonly<Record<string, RaftBug>> = {
     "raft",
     "if (!this.#outbox.hasSynced(election.sync)) return;",
   ),
-  "vote-for-longer-log": bug("state machine safety", 225, "log", "lastLogTerm === this.lastTerm ?", "true ?"),
+  "vote-for-longer-log": bug("state machine safety", 38, "log", "lastLogTerm === this.lastTerm ?", "true ?"),
   "removed-voter-never-campaigns": bug(
     "liveness",
-    38,
+    78,
     "raft",
     "this.#log.mayBeVoter(this.id)",
     "this.#log.isVoter(this.id)",
@@ -44,7 +44,7 @@ export const raftBugs: Readonly<Record<string, RaftBug>> = {
   "commit-of-earlier-term": bug("leader completeness", 11, "leader", "if (index >= this.#firstIndex) "),
   "commit-beyond-message": bug(
     "state machine safety",
-    19,
+    11,
     "raft",
     "Math.min(request.leaderCommit, lastNewIndex)",
     "Math.min(request.leaderCommit, log.lastIndex)",
@@ -65,7 +65,7 @@ export const raftBugs: Readonly<Record<string, RaftBug>> = {
   ),
   "snapshot-drops-later-entries": bug(
     "no false loss",
-    414,
+    228,
     "raft",
     "!this.#log.has(base.index, base.term)",
     "base.index > this.commitIndex",
@@ -100,7 +100,7 @@ export const raftBugs: Readonly<Record<string, RaftBug>> = {
     "this.#reads.size === 0 || !this.hasCommittedInTerm",
     "this.#reads.size === 0",
   ),
-  "read-on-old-echo": bug("linearizable reads", 18, "leader", "round: ++this.#readRound", "round: this.#readRound"),
+  "read-on-old-echo": bug("linearizable reads", 26, "leader", "round: ++this.#readRound", "round: this.#readRound"),
   "answer-without-directory": bug(
     "linearizable reads",
     12,
@@ -108,18 +108,18 @@ export const raftBugs: Readonly<Record<string, RaftBug>> = {
     "this.requireSync();\n    this.send(message);",
     'if (message.type !== "AppendEntriesReply" || message.matchIndex > message.commitIndex) this.requireSync();\n    this.send(message);',
   ),
-  "lease-after-transfer": bug("linearizable reads", 436, "leader", "this.#hasSentTimeoutNow = true;"),
+  "lease-after-transfer": bug("linearizable reads", 65, "leader", "this.#hasSentTimeoutNow = true;"),
   "promise-lost-in-restart": bug(
     "linearizable reads",
-    136,
+    90,
     "raft",
     "isAlone ? -Infinity : options.now() + options.leaseMs",
     "-Infinity",
   ),
-  "lease-of-lone-voter": bug("linearizable reads", 38, "leader", "this.#log.members.voters.length === 1 || "),
+  "lease-of-lone-voter": bug("linearizable reads", 21, "leader", "this.#log.members.voters.length === 1 || "),
   "lease-without-promise": bug(
     "linearizable reads",
-    88,
+    38,
     "raft",
     "this.#promisedUntilMs = this.#options.now() + this.#options.leaseMs;",
   ),
