@@ -88,29 +88,30 @@ export class ProcessStatuses {
 
   /** A process that is not listed may have another directory, or a deleted one, so its missing socket proves nothing. */
   #probe(id: string, process: string): void {
+    const isListed = this.#hooks.dataDirectory?.maxPauseMsOf(process) !== undefined;
+    if (isListed && !this.#probes.has(process) && !this.#ended.has(process)) this.#connect(id, process);
+  }
+
+  #connect(id: string, process: string): void {
     const { dataDirectory, schedule } = this.#hooks;
-    if (this.#probes.has(process) || this.#ended.has(process)) return;
-    if (dataDirectory?.maxPauseMsOf(process) === undefined) return;
     const stop = (): void => {
       this.#probes.get(process)?.();
       this.#probes.delete(process);
     };
+    const confirm = (): void => {
+      this.#set(process, "exited");
+      this.#confirmed.add(process);
+    };
     const onClose = (hasEnded: boolean): void => {
       stop();
-      if (hasEnded)
-        this.#afterLastCalls(id, () => {
-          this.#set(process, "exited");
-          this.#confirmed.add(process);
-        });
-      else if (!schedule.isEnded) {
-        const retry = (): void => {
-          stop();
-          this.#probe(id, process);
-        };
-        this.#probes.set(process, schedule.after(reconnectMs, retry));
-      }
+      if (hasEnded) this.#afterLastCalls(id, confirm);
+      else if (!schedule.isEnded)
+        this.#probes.set(
+          process,
+          schedule.after(reconnectMs, () => this.#connect(id, process)),
+        );
     };
-    this.#probes.set(process, dataDirectory.connect(process, { onAnswer: stop, onClose }));
+    this.#probes.set(process, dataDirectory!.connect(process, { onAnswer: stop, onClose }));
   }
 
   /** The news of an end must not overtake what the process has sent last, such as the result of a job. */

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
 import { applyEdits } from "../../../tools/checker/edits.ts";
+import { keyMachineBugs } from "../../../tools/checker/key-machine/bugs.ts";
 import { plantedBugs } from "../../../tools/checker/planted-bugs.ts";
 import { raftBugs } from "../../../tools/checker/raft/bugs.ts";
 import { swarmBugs } from "../../../tools/checker/swarm-bugs.ts";
@@ -13,6 +14,9 @@ test.each([
   ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),
   ...Object.entries(consensusBugs).map(([name, { edits }]) => [`${name}, in the consensus alone`, edits] as const),
   ...Object.entries(raftBugs).map(([name, { edits }]) => [`${name}, in Raft`, edits] as const),
+  ...Object.entries(keyMachineBugs).map(
+    ([name, { edits }]) => [`${name}, in the state machine of stores`, edits] as const,
+  ),
   ...[...swarmBugs, ...silentChanges].map((bug) => [bug.name, [bug]] as const),
 ])("a planted bug still applies, and leaves valid syntax: %s", (_name, edits) => {
   for (const { file } of edits) {

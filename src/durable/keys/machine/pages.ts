@@ -78,24 +78,19 @@ export function* pagesOfStore(sql: Sql, store: number, options: PagingOptions = 
     }
   }
   const floor = unlessDamaged(() => tables.store(store).highest) ?? 0;
-  // Damaged rows at the end of a page are met again by the next one, and must be reported once.
-  let damagedSinceLastKey = 0;
-  function* rowsFrom(key: Uint8Array): Iterable<KeyRow> {
-    let reported = damagedSinceLastKey;
-    let damaged = 0;
-    for (const found of tables.uncheckedKeysFrom(store, key)) {
-      const row = reported-- > 0 ? undefined : unlessDamaged(() => checkedKeyRow(store, found));
-      if (row === undefined) damaged++;
-      else {
-        [damagedSinceLastKey, damaged] = [damaged, 0];
-        yield row;
-      }
+  // A page ends at the first row that does not fit. The next one begins there, so that no damage is reported twice.
+  let from: Uint8Array = bytesOfKey("");
+  function* rows(): Iterable<KeyRow> {
+    for (const found of tables.uncheckedKeysFrom(store, from)) {
+      const row = unlessDamaged(() => checkedKeyRow(store, found));
+      if (row === undefined) continue;
+      from = row.key;
+      yield row;
     }
   }
-  for (let from = bytesOfKey(""); ;) {
-    const { records, after } = pageOf(rowsFrom(from), pageBytes, (row) => unlessDamaged(() => tables.valueIn(row)));
+  for (;;) {
+    const { records, after } = pageOf(rows(), pageBytes, (row) => unlessDamaged(() => tables.valueIn(row)));
     yield { op: "restore", floor, records };
     if (after === undefined) return;
-    from = bytesAfter(after);
   }
 }

@@ -1,0 +1,92 @@
+/** A replica that applies a given log to the state machine of stores, on a database in memory. */
+import { ReplicatedState } from "../../../src/durable/deployment/replicated-state.ts";
+import type { KeyMachine } from "../../../src/durable/keys/machine/key-machine.ts";
+import { keyService } from "../../../src/durable/keys/server/key-server.ts";
+import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
+import type { Base } from "../../../src/durable/raft/types.ts";
+import { MemoryVolume } from "../../../src/durable/storage/memory-volume.ts";
+import type { Storage } from "../../../src/durable/storage/types.ts";
+
+const baseAt = (index: number): Base => ({ index, term: 1, members: { voters: ["a"], learners: [] } });
+
+/** It saves, restarts and takes snapshots only when it is told to. */
+export class Replica {
+  /** What the changes of the last applied entry have given. */
+  outcomes: readonly unknown[] = [];
+  storage: Storage;
+  state: ReplicatedState;
+  readonly #volume: MemoryVolume;
+
+  static async open(): Promise<Replica> {
+    const volume = new MemoryVolume();
+    const storage = await volume.open();
+    storage.begin(baseAt(0));
+    return new Replica(volume, storage);
+  }
+
+  private constructor(volume: MemoryVolume, storage: Storage) {
+    this.#volume = volume;
+    this.storage = storage;
+    this.state = this.#newState();
+  }
+
+  get machine(): KeyMachine {
+    return this.state.serviceOf(queueOfStore(""))[1] as KeyMachine;
+  }
+
+  /** Applies entries up to this index. @param log - the data of the entry with index 1 comes first */
+  applyUpTo(log: readonly Uint8Array[], index: number): void {
+    const { lastIndex } = this.storage.log;
+    const entries = log.slice(lastIndex, index).map((data) => ({ term: 1, data }));
+    if (entries.length > 0) this.storage.log.append(lastIndex, entries);
+    while (this.state.appliedIndex < index) this.state.applySome(index);
+  }
+
+  save(): void {
+    this.storage.sync(() => {});
+    this.state.commit();
+  }
+
+  /** Loses all that was not saved. */
+  async restart(): Promise<void> {
+    this.storage.sync(() => {});
+    this.storage.close();
+    this.storage = await this.#volume.open();
+    this.state = this.#newState();
+  }
+
+  /** Replaces the database with that of the other, which saves first. */
+  install(other: Replica): void {
+    other.save();
+    const snapshot = other.storage.openSnapshot();
+    const draft = this.storage.draftSnapshot();
+    for (let offset = 0; offset < snapshot.bytes;) {
+      const chunk = snapshot.read(offset, 65_536);
+      draft.append(chunk);
+      offset += chunk.length;
+    }
+    draft.install(baseAt(snapshot.appliedIndex));
+    snapshot.close();
+    this.state = this.#newState();
+  }
+
+  /** All rows of the stores' tables, and the deployment's own. It saves first. */
+  dump(): Record<string, unknown[]> {
+    this.save();
+    const tables = ["key_stores", "keys", "key_values", "locks", "resources", "sessions"];
+    return Object.fromEntries(tables.map((name) => [name, this.storage.sql.prepare(`select * from ${name}`).all()]));
+  }
+
+  close(): void {
+    this.storage.close();
+    this.#volume.clear();
+  }
+
+  #newState(): ReplicatedState {
+    return new ReplicatedState(this.storage, [keyService], {
+      onApplied: (_index, _entry, outcomes) => {
+        this.outcomes = outcomes;
+      },
+    });
+  }
+}
