@@ -7,6 +7,7 @@ import packageJson from "./package.json" with { type: "json" };
 import { asciiOnly } from "./tools/build/ascii-only.ts";
 import { declarations } from "./tools/build/declarations.ts";
 import { embedDashboard } from "./tools/build/embed-dashboard.ts";
+import { embedThread } from "./tools/build/embed-thread.ts";
 import { importStorage, requireStorage } from "./tools/build/load-storage.ts";
 import { isPackage, licenses, privateZod, withoutUnusedParts } from "./tools/build/packages.ts";
 import { skipQueueEntry } from "./tools/build/skip-queue-entry.ts";
@@ -100,6 +101,7 @@ export default [
       // Otherwise `require` comes from `import.meta.url`, which an application's bundle in CommonJS lacks.
       esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
       embedDashboard(),
+      embedThread(),
       importStorage(),
       skipQueueEntry(),
       withoutUnusedParts(),
@@ -151,6 +153,7 @@ export default [
     input: entries,
     plugins: [
       embedDashboard(),
+      embedThread(),
       requireStorage(),
       skipQueueEntry(),
       withoutUnusedParts(),

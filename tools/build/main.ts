@@ -11,8 +11,10 @@ import { build } from "rolldown";
 import { build as buildPage } from "vite";
 import bundles from "../../rolldown.config.ts";
 import { writeDashboardModule } from "./embed-dashboard.ts";
+import { writeThreadModule } from "./embed-thread.ts";
 import { hashOfInputs, isBuiltFrom, markBuiltFrom } from "./inputs.ts";
 import { writeBillOfMaterials } from "./packages.ts";
+import { skipQueueEntry } from "./skip-queue-entry.ts";
 
 /** Runs the compiler in a process of its own. It prints its errors itself. */
 async function compile(): Promise<boolean> {
@@ -40,6 +42,7 @@ const compiled = compile();
 // These builds run in sequence, because they append to one license file whose order must be deterministic.
 for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
 writeDashboardModule();
+await writeThreadModule([skipQueueEntry()]);
 await writeReference();
 // The bundles take their declarations from the compiler.
 if (!(await compiled)) process.exit(1);

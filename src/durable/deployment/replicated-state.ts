@@ -1,7 +1,7 @@
 /** Applies committed entries to the database: to the deployment's own tables, and to the state machines of its services. */
-import { seededRandom } from "../../protocol/core/random.ts";
+import { type Random, seededRandom } from "../../protocol/core/random.ts";
 import type { Entry } from "../raft/types.ts";
-import { DamageError, FencedError } from "../storage/damage.ts";
+import { BadSnapshotError, FencedError, isDamage } from "../storage/damage.ts";
 import type { Storage } from "../storage/types.ts";
 import { decodeEntry, deploymentResource, type EncodedChange } from "./entry.ts";
 import { type ResourceOptions, Resources, type Settings } from "./resources.ts";
@@ -45,8 +45,8 @@ const faultMessage = "it has failed to run the call, and has changed nothing: se
 const repeatableCodes = new Set([1, 18, 19, 20, 25]);
 
 /** Whether every replica gets this error too. Any other error says something about this machine, so it must stop. */
-function followsFromEntry(error: unknown): boolean {
-  if (error instanceof DamageError || error instanceof FencedError) return false;
+export function followsFromEntry(error: unknown): boolean {
+  if (isDamage(error) || error instanceof FencedError || error instanceof BadSnapshotError) return false;
   const { code, errcode, errno, message } = Object(error) as NodeJS.ErrnoException & { errcode?: number };
   if (code === "ERR_SQLITE_ERROR") return repeatableCodes.has((errcode ?? 0) & 0xff);
   return errno === undefined && code !== "ERR_INVALID_STATE" && !/allocat|call stack|memory/i.test(message ?? "");
@@ -158,13 +158,16 @@ export class ReplicatedState {
     if (index % expiryInterval === 0) sessions.expire(now);
     const faults = this.#faults.get(index);
     let attempts = 0;
-    let random: ReturnType<typeof seededRandom> | undefined;
+    let random: Random | undefined;
     const context: EntryContext = {
       index,
       term,
       now,
       wallMs,
-      random: () => (random ??= seededRandom(seed)).below(2 ** 30) / 2 ** 30,
+      random() {
+        random ??= seededRandom(seed);
+        return random.below(2 ** 32) / 2 ** 32;
+      },
       sessionOf: (client) => sessions.get(client),
       setSession: (client, session) => sessions.set(client, session, now),
       attempt: (run, onFault) => {

@@ -158,6 +158,8 @@ export interface Summary {
   readonly status: unknown;
   /** Whether a draining leader should stay a little, because other draining processes have results to report. */
   readonly awaitsResults?: boolean | undefined;
+  /** Whether any worker has jobs. One that is not draining yet may begin to before another replica starts. */
+  readonly hasRunningJobs?: boolean | undefined;
   /** Whether the draining worker of another process runs jobs that its handlers await, or may ask for more. */
   readonly servesAwaitedJobs?: boolean | undefined;
 }

@@ -95,6 +95,11 @@ export class ExtensionHooks {
     return this.#services.drainHooks.phase !== "idle";
   }
 
+  /** Whether the peer has begun to close, and takes no more calls. */
+  get isClosing(): boolean {
+    return this.#services.server.isClosing;
+  }
+
   /** When the peer's drain times out, by `schedule.now`. Infinity until it begins. */
   get drainDeadline(): number {
     return this.#services.drainHooks.deadline;

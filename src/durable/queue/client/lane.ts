@@ -8,7 +8,7 @@
  */
 
 import type { Group } from "../group/group.ts";
-import type { Member } from "../group/members.ts";
+import { leadOf, type Member } from "../group/members.ts";
 import type { QueueRecord } from "../model/records.ts";
 import { itemBytes, pack, unpack } from "../protocol/batch.ts";
 import type { Command, CommandName, CommandResult, LaneName } from "../protocol/commands.ts";
@@ -131,7 +131,8 @@ export class Lane {
       const { leader } = group;
       // A new leader may refuse a call until it has heard of the caller. So the backoff starts anew with each leader,
       // however long the lane has waited for one.
-      if (failures === 0 || leader?.name !== tried?.leader) tried = { leader: leader?.name, afterFailures: failures };
+      if (failures === 0 || leadOf(leader) !== tried?.leader)
+        tried = { leader: leadOf(leader), afterFailures: failures };
       const batch = this.#nextBatch(failures > 0);
       if (batch.length === 0) break;
       const [commands, records] = pack(batch.map(({ command }) => command));

@@ -12,16 +12,18 @@ import { keepSender, takeSender } from "../client/sender.ts";
 import { Group, type GroupListener } from "../group/group.ts";
 import { Requests } from "../group/storage-requests.ts";
 import { TroubleWatch } from "../health/trouble-watch.ts";
+import { storedJobsOf } from "../health/troubles.ts";
 import { noteWorker, registryOf } from "../local-queues.ts";
 import { idOf } from "../model/records.ts";
 import { titleOf } from "../model/store-name.ts";
 import { type Reply, type Request, refusal } from "../protocol/messages.ts";
 import { type HostedReplica, ReplicaSlot } from "../replica/replica-slot.ts";
 import type { Totals } from "../replication/term.ts";
-import type { JobHandler, LocalQueue } from "../types.ts";
+import type { JobHandler, LocalQueue, QueueStatus } from "../types.ts";
 import { AwaitedWork } from "../worker/awaited-work.ts";
 import { JobStarter, type LocalReplica } from "../worker/job-starter.ts";
 import { Worker } from "../worker/worker.ts";
+import type { HostedName } from "./hosted-name.ts";
 import { reportLostMajority } from "./lost-majority.ts";
 import { describeOpenWork } from "./open-work.ts";
 
@@ -55,6 +57,8 @@ export class Endpoint implements GroupListener {
   readonly openAdds: OpenAdds;
   readonly slot: ReplicaSlot;
   readonly lockUsers: Set<LockUser> = new Set();
+  /** Set while the replica of this process has the queue. */
+  hosted: HostedName | undefined;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0, evicted: { completed: 0, failed: 0 } };
@@ -75,7 +79,9 @@ export class Endpoint implements GroupListener {
   static #starterOf(peer: Peer, { schedule, dataDirectory }: ExtensionHooks): JobStarter {
     const { byName } = registryOf<Endpoint>(peer);
     const replicas = (): LocalReplica[] =>
-      [...byName.values()].flatMap((one) => (one.#replica ? (one.#replica.copy.journal ?? { isWriting: false }) : []));
+      [...byName.values()].flatMap((one) =>
+        one.#replica || one.hosted ? (one.#replica?.copy.journal ?? { isWriting: false }) : [],
+      );
     if (!starters.has(peer)) starters.set(peer, new JobStarter(schedule, replicas, dataDirectory));
     return starters.get(peer)!;
   }
@@ -114,7 +120,7 @@ export class Endpoint implements GroupListener {
       others: () => [...registry.byName.values()].flatMap((one) => (one === this ? [] : one.worker)),
     });
     this.#troubles = new TroubleWatch(peer, this.group, {
-      status: () => this.#replica?.leader?.status(),
+      status: () => this.#status(),
       isOpening: () => this.#replica?.copy.journal?.isOpening === true,
     });
     this.#cleanUps = [
@@ -193,6 +199,7 @@ export class Endpoint implements GroupListener {
         else for (const user of this.lockUsers) user.wake(request.lock);
         return { ok: true };
       default:
+        if (request.op === "recover" && this.hosted !== undefined) return this.hosted.recover(request);
         return this.#replica?.leader?.respond(request, from) ?? refusal;
     }
   }
@@ -200,6 +207,7 @@ export class Endpoint implements GroupListener {
   membersChanged(hasNewLeader: boolean): void {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
+    this.hosted?.membersChanged();
     if (hasNewLeader) this.#wake();
     this.#troubles.changed();
     if (this.group.members.some(({ name, worker }) => worker && name === this.group.self)) noteWorker(this.#peer);
@@ -219,7 +227,30 @@ export class Endpoint implements GroupListener {
     return this.#replica?.copy.store.jobs().map(({ record }) => idOf(record)) ?? [];
   }
 
+  /** Undefined unless the clients of the queue call this process. */
+  #status(): QueueStatus | undefined {
+    if (this.hosted === undefined) return this.#replica?.leader?.status();
+    return this.group.leader?.name === this.group.self ? (this.hosted.summary()?.status as QueueStatus) : undefined;
+  }
+
   snapshot(): LocalQueue {
+    const { hosted } = this;
+    if (hosted !== undefined) {
+      const status = hosted.summary()?.status as QueueStatus | undefined;
+      const { evicted, ...totals } = this.#totals;
+      const isFirst = this.group.leader?.name === this.group.self;
+      return {
+        name: this.group.queue,
+        role: isFirst ? "leader" : hosted.role,
+        leader: this.group.leader?.id,
+        storedJobs: status === undefined ? 0 : storedJobsOf(status),
+        runningJobs: this.worker.running,
+        totals: status?.totals ?? totals,
+        evicted: status?.evicted ?? { ...evicted },
+        fileError: hosted.error,
+        status: isFirst ? status : undefined,
+      };
+    }
     const replica = this.#replica;
     const { evicted, ...totals } = this.#totals;
     return {
@@ -300,7 +331,7 @@ export class Endpoint implements GroupListener {
     const call = this.#workCall;
     const finishing = this.finish({ replica, works: true, deadline: group.hooks.drainDeadline });
     if (call !== undefined) this.#serveAwaited(call);
-    if (replica !== undefined) this.#stayForAwaited();
+    this.#stayForAwaited();
     await finishing;
     if (replica !== undefined) reportLostMajority(replica, group, Requests.of(this.#peer, group.hooks), this.#peer.id);
   }
@@ -320,7 +351,9 @@ export class Endpoint implements GroupListener {
    */
   #stayForAwaited(): void {
     const task = { name: `the jobs of ${titleOf(this.group.queue)} that another process awaits` };
-    this.#peer.onDrain({ tasks: () => (this.#replica?.leader?.servesAwaitedJobs ? [task] : []) });
+    this.#peer.onDrain({
+      tasks: () => ((this.#replica?.leader ?? this.hosted?.summary())?.servesAwaitedJobs ? [task] : []),
+    });
   }
 
   /** The worker stops first, because it needs the group, and perhaps this process's replica, to report its jobs. */

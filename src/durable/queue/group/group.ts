@@ -25,6 +25,7 @@ import { describeFoundingWait } from "./founding.ts";
 import {
   type Announcement,
   entryValueOf,
+  leadOf,
   type Member,
   memberOf,
   queuePrefix,
@@ -40,15 +41,32 @@ import { describeShortage, ownServicesOf, runningReplicasOf } from "./voter-shor
 
 /** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;
+/** A call that has waited for half of this time, or at most all of it, casts doubt on the leader. */
+const doubtMs = 1_000;
 const presenceKey = "member";
 
 const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply);
 const decodeAnswer = <Message extends object>(answer: Bytes | undefined): Message | undefined =>
   answer && decodeMessage<Message>(answer);
 
+/** How a batch of commands begins. A replica's thread decodes it, so its process needs only to recognize it. */
+const commandsStart = encodeMessage({ op: "commands" } as object).subarray(5, 21);
+
+/** The requests that a server answers. */
+const isForServer = ({ op }: { readonly op: string }): boolean =>
+  op === "commands" || op === "hello" || op === "report";
+
+/** The part of a hosted name that a group calls. */
+interface HostedName {
+  forward(request: Uint8Array, from: string): Promise<Uint8Array>;
+  doubt(): void;
+}
+
 /** Gets the requests and the membership changes of a group, for the roles that this process has in it. */
 export interface GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply>;
+  /** Set while the replica of this process has the queue. */
+  readonly hosted: HostedName | undefined;
   membersChanged(hasNewLeader: boolean): void;
   statusChanged(): void;
 }
@@ -83,7 +101,8 @@ export class Group {
   readonly #stop: () => void;
   readonly #stallDetector: StallDetector;
   /** The open calls to leaders. */
-  readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
+  readonly #leaderCalls = new Set<{ readonly leader: string; ticks: number; giveUp(): void }>();
+  #isWatchingCalls = false;
   #announcement: Announcement | undefined;
   /**
    * The lowest rank that this replica announces. It is raised after each stall, or a later announcement would restore
@@ -113,7 +132,11 @@ export class Group {
       onReport: () => this.#refresh(),
     });
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
+      const { hosted } = listener;
+      const isCommands = payload.length > 21 && payload.compare(commandsStart, 0, undefined, 5, 21) === 0;
+      if (hosted !== undefined && isCommands) return hosted.forward(payload, origin);
       const request = decodeMessage<Request | StallRequest>(payload);
+      if (hosted !== undefined && request !== undefined && isForServer(request)) return hosted.forward(payload, origin);
       const reply = request === undefined ? refusal : this.#respond(request, origin);
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
@@ -150,6 +173,11 @@ export class Group {
   /** Whether this process has been a member: a replica, a worker or a listener. */
   get hasAnnounced(): boolean {
     return this.#announcement !== undefined;
+  }
+
+  /** The largest payload that every member accepts. */
+  get maxPayloadBytes(): number {
+    return this.jobMaxBytes + reservedBytes;
   }
 
   get pageBytes(): number {
@@ -240,10 +268,22 @@ export class Group {
     if (to.name === this.self) {
       // A loop of local calls must not starve the event loop.
       await this.schedule.slices.turnIfOver();
+      const { hosted } = this.#listener;
+      if (hosted !== undefined && !this.changes.isEnded && isForServer(request))
+        return this.#askUnlessReplaced(to, hosted.forward(encodeMessage(request), to.id) as Promise<Bytes>);
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
     const isWatched = to.replica?.mayPause || to.name === this.leader?.name;
-    return isWatched ? this.#askUnlessReplaced(to, request) : this.#ask(to, request);
+    return isWatched ? this.#askUnlessReplaced(to, this.#send(to, request)) : this.#ask(to, request);
+  }
+
+  /** Carries a server's request to the process with this name, which may be this one. */
+  async callClient(name: string, request: Uint8Array): Promise<Uint8Array | undefined> {
+    if (name !== this.self) return await this.hooks.ask(processOf(name).id, this.#topic, request, callTimeoutMs);
+    // A loop of local calls must not starve the event loop.
+    await this.schedule.slices.turnIfOver();
+    if (this.changes.isEnded) return undefined;
+    return encodeReply(await this.#listener.respond(decodeMessage<Request>(request as Bytes)!, this.#peer.id));
   }
 
   /** Sends `wake` to the process with this name. @returns whether it has arrived */
@@ -258,7 +298,10 @@ export class Group {
     earlierFailures: number,
     maxMs: number = Number.POSITIVE_INFINITY,
   ): Promise<boolean> {
-    return this.changes.until(() => this.leader?.name !== tried?.name, Math.min(maxMs, repeatDelayMs(earlierFailures)));
+    return this.changes.until(
+      () => leadOf(this.leader) !== leadOf(tried),
+      Math.min(maxMs, repeatDelayMs(earlierFailures)),
+    );
   }
 
   /** Asks the leader to call this member. An idle leader would not notice that this member's session has ended. */
@@ -330,28 +373,52 @@ export class Group {
    * Asks the leader, or a replica that may stall. A call to a leader is given up when that leader is replaced, because
    * neither a stalled nor a closing process answers it. The outcome is unknown, as if that process had died.
    */
-  #askUnlessReplaced<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
+  #askUnlessReplaced<Message extends object>(
+    to: Member,
+    answering: Promise<Bytes | undefined>,
+  ): Promise<Message | undefined> {
     return new Promise((resolve) => {
-      const answering = this.#send(to, request);
       const stopWatching = to.replica?.mayPause ? this.#stallDetector.watchCall(to) : undefined;
       const end = (answer?: Bytes): void => {
         stopWatching?.();
         this.#leaderCalls.delete(call);
         resolve(decodeAnswer(answer));
       };
-      const call = { leader: to.name, giveUp: end };
+      const call = { leader: to.name, giveUp: end, ticks: 0 };
       if (to.name === this.leader?.name) this.#leaderCalls.add(call);
+      if (to.replica?.term !== undefined && this.replicas.length > 1) this.#watchCalls();
       void answering.then(end);
+    });
+  }
+
+  /**
+   * An idle deployment sends no heartbeats, so only a call that waits shows that its leader has stalled. The caller then
+   * asks the other replicas to check it. A stall of this process counts as one tick.
+   */
+  #watchCalls(): void {
+    if (this.#isWatchingCalls) return;
+    this.#isWatchingCalls = true;
+    this.schedule.after(doubtMs / 2, () => {
+      this.#isWatchingCalls = false;
+      if (this.#leaderCalls.size === 0 || this.changes.isEnded) return;
+      let isLate = false;
+      for (const call of this.#leaderCalls) isLate = ++call.ticks % 2 === 0 || isLate;
+      const other = isLate ? this.replicas.find((one) => one !== this.leader) : undefined;
+      if (other !== undefined && this.#listener.hosted !== undefined) this.#listener.hosted.doubt();
+      else if (other !== undefined) for (const one of this.replicas.slice(1)) void this.#ask(one, { op: "check" });
+      this.#watchCalls();
     });
   }
 
   #respond(request: Request | StallRequest, from: string): Reply | Promise<Reply> {
     if (!isStallRequest(request)) return this.#listener.respond(request, from);
-    if (request.op === "check") this.#stallDetector.check();
+    if (request.op === "check" && this.#listener.hosted !== undefined) this.#listener.hosted.doubt();
+    else if (request.op === "check") this.#stallDetector.check();
     return { ok: true };
   }
 
   #completed(replica: ReplicaTraits): ReplicaTraits {
+    if (replica.term !== undefined) return replica;
     const mayPause = this.hooks.pause.mayPause || undefined;
     const { dataDirectory, serviceNames } = this.hooks;
     const createdAt = replica.kind === "directory" ? dataDirectory?.profile.createdAt : undefined;
@@ -421,6 +488,8 @@ export class Group {
    * because no other process could answer them.
    */
   #isReplaced(leader: string): boolean {
+    if ((this.leader?.replica.term ?? 0) > 0 && this.leader!.name !== leader)
+      return this.replicas.find(({ name }) => name === leader)?.replica.term !== 0;
     return this.isStalled(leader) || (this.leader !== undefined && !this.members.some(({ name }) => name === leader));
   }
 
@@ -428,7 +497,7 @@ export class Group {
     if (!this.isReady || this.changes.isEnded) return;
     const members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
     if (this.#announceStalls(members)) return;
-    const before = this.leader?.name;
+    const before = leadOf(this.leader);
     if (this.members.some(({ name, listens }) => listens && this.isDead(name)))
       this.#writable.listenerLostAt = this.schedule.now;
     this.#writable.members = members;
@@ -437,7 +506,7 @@ export class Group {
     for (const { leader, giveUp } of this.#leaderCalls) if (this.#isReplaced(leader)) giveUp();
     const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
     this.#writable.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
-    const hasNewLeader = this.leader?.name !== before;
+    const hasNewLeader = leadOf(this.leader) !== before;
     // The loops that start here must not inherit the async context of whoever has called the queue.
     this.schedule.runner.isolated(() => this.#listener.membersChanged(hasNewLeader));
     if (hasNewLeader) void this.greet();

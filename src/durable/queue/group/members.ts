@@ -44,6 +44,8 @@ export interface ReplicaTraits {
    * all that it sees, even if its clock is behind.
    */
   readonly rank: number;
+  /** The term in which the replica leads, or 0. Only the replicas of a deployment announce it. */
+  readonly term?: number | undefined;
   /** The `copies` in force, as far as the replica knows. */
   readonly copies: number;
   /** The `copies` in the replica's own options, if that differs. */
@@ -167,6 +169,11 @@ function namesIn(value: unknown): string[] | undefined {
   return names.length > 0 ? names : undefined;
 }
 
+/** Changes when another replica leads, or the same one in another term. */
+export function leadOf(member: Member | undefined): string | undefined {
+  return member && `${member.name} ${member.replica?.term}`;
+}
+
 /** Whether a replica has no seat in a binding list, and can take one. */
 export function isStandby({ kind, isVoter, isRetiring }: ReplicaTraits): boolean {
   return !isVoter && !isRetiring && kind === "directory";
@@ -207,7 +214,7 @@ export function replicasOf(members: readonly Member[]): ReplicaMember[] {
     .filter((member): member is ReplicaMember => member.replica !== undefined)
     .sort(
       (one, other) =>
-        Number(one.replica.isDraining) - Number(other.replica.isDraining) ||
+        (one.replica.term === undefined ? Number(one.replica.isDraining) - Number(other.replica.isDraining) : 0) ||
         one.replica.rank - other.replica.rank ||
         (one.name < other.name ? -1 : 1),
     );

@@ -70,6 +70,8 @@ export interface ProcessTraits {
   readonly isRetiring?: boolean | undefined;
   /** The holder from which the process has last taken the lock, because that holder had ended or stalled. */
   readonly replaced?: string | undefined;
+  /** The services of its data directory, sorted. */
+  readonly services?: readonly string[] | undefined;
 }
 
 /** What a folder says about its list of tombstones, unless that is empty. */

@@ -5,6 +5,8 @@ import { closedError, HearsayError } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { Directory } from "../../engine/directory.ts";
+import { portOf, usesRaft } from "../../engine/switch.ts";
 import type { QueueFolder } from "../file/queue-folder.ts";
 import { memberOf, queuePrefix } from "../group/members.ts";
 import {
@@ -76,8 +78,11 @@ export class DirectoryStorage implements StoragePolicy {
   /** Makes a peer take part in holding its directory. A second call does nothing. */
   static start(peer: Peer, hooks: ExtensionHooks, diskFolder: QueueFolder): void {
     const { folder = diskFolder }: AnyDirectory = hooks.dataDirectory!;
-    if (!(storageKey in peer))
-      Object.defineProperty(peer, storageKey, { value: new DirectoryStorage(peer, hooks, folder) });
+    if (storageKey in peer) return;
+    const value = usesRaft()
+      ? new Directory(peer, hooks, folder, portOf(hooks))
+      : new DirectoryStorage(peer, hooks, folder);
+    Object.defineProperty(peer, storageKey, { value });
   }
 
   /** Whether the directory has shared a queue or its catalog with another, and has not been recovered to one copy since. */

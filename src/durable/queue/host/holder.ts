@@ -16,7 +16,6 @@ import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
 import type { Writable } from "../../../protocol/core/writable.ts";
 import { Condition, repeatDelayMs } from "../group/condition.ts";
 import type { ProcessTraits, Published, Requests } from "../group/storage-requests.ts";
-import type { StoredQueues } from "./stored-queues.ts";
 
 /**
  * How long a process waits for a more suitable process to take a free lock. The wait is short, because that process may
@@ -52,7 +51,15 @@ export interface HolderParts {
   readonly hooks: ExtensionHooks;
   readonly requests: Requests;
   readonly directory: DataDirectory;
-  readonly queues: StoredQueues;
+  readonly queues: {
+    readonly hasUnsavedJobs: boolean;
+    start(): void;
+    stop(): Promise<void>;
+    close(): Promise<void>;
+    handOver(): Promise<void>;
+    checkFiles(): void;
+    openNewFiles(): void;
+  };
   traits(): ProcessTraits;
   /** Whether this process would take a free lock. */
   isWilling(): boolean;
@@ -87,16 +94,19 @@ export class Holder {
     this.#parts = parts;
     this.changes = new Condition(hooks.schedule);
     requests.onChange(() => this.changes.notify());
-    directory.onCheck(() => {
-      this.#checks++;
-      this.changes.notify();
-    });
+    directory.onCheck(() => this.checkNow());
     directory.onAsk(() => this.changes.notify());
     hooks.onClose(() => this.#close());
     hooks.schedule.whenEnded(() => this.changes.end());
     // The start waits for one turn, because the code that has awaited `createPeer` may be about to opt out, or to open
     // a queue with options.
     void hooks.schedule.runner.nextTurn().then(() => hooks.schedule.runner.isolated(() => void this.#run()));
+  }
+
+  /** Reads the lock again, as at each check of the directory. */
+  checkNow(): void {
+    this.#checks++;
+    this.changes.notify();
   }
 
   /** Whether the lock names this process now. `state` follows it only at the next check. */

@@ -1,0 +1,124 @@
+/**
+ * The messages between a replica and its host, which is the peer's side of it. A replica on a disk runs in a worker
+ * thread, so these are plain data. Only the field `bytes` may hold binary data.
+ */
+import type { MachineClocks } from "./clock.ts";
+import type { History } from "./history.ts";
+import type { ResourceOptions } from "./resources.ts";
+import type { Client, ProcessStatus, Summary } from "./service.ts";
+import type { FoundingWait, RecoveryResult } from "./status.ts";
+import type { Host, HostTraits, ReplicaState } from "./survey.ts";
+
+/** What a replica starts with. */
+export interface ReplicaOptions {
+  readonly network: string;
+  /** Begins each ID that the replica draws. No other replica has it. */
+  readonly idPrefix: string;
+  readonly randomSeed: number;
+}
+
+/** What the host knows of the network and of its own process. */
+export interface View {
+  readonly self: Omit<Host, keyof ReplicaState> & HostTraits;
+  /** The running replicas of other processes, of any deployment. */
+  readonly others: readonly Host[];
+  /** The processes of those replicas that the failure detector suspects. */
+  readonly suspects: readonly string[];
+  /** Whether the peer was given seeds or peers. */
+  readonly hasContacts: boolean;
+  /** Whether the process is about to give up the files, so that another voter should lead. */
+  readonly isExiting: boolean;
+  /** The earlier name of the network, whose data this replica may take over. */
+  readonly adoptFrom?: string | undefined;
+  /** What keeps an empty directory from beginning a deployment. */
+  readonly founding?: FoundingWait | undefined;
+}
+
+/** What the processes that have a name open ask for. */
+export interface Wish extends ResourceOptions {
+  /** Whether one of them passes no `copies`, and so relies on what is stored. */
+  readonly hasDefaultCopies: boolean;
+  /** Whether the name is this deployment's to create. */
+  readonly mayCreate: boolean;
+}
+
+/** From the host to the replica. */
+export type Input =
+  /** The replica takes no part before it has a view. */
+  | { readonly type: "view"; readonly view: View }
+  /** Without a wish, no process has the name open. */
+  | { readonly type: "wish"; readonly name: string; readonly wish: Wish | undefined }
+  /** The host is ready to carry the calls of a name. Without clients, it no longer is. */
+  | {
+      readonly type: "clients";
+      readonly name: string;
+      readonly clients:
+        | { readonly self: string; readonly all: readonly Client[]; readonly maxPayloadBytes: number }
+        | undefined;
+    }
+  | { readonly type: "process"; readonly process: string; readonly status: ProcessStatus }
+  | {
+      readonly type: "request";
+      readonly id: number;
+      readonly name: string;
+      readonly from: string;
+      readonly bytes: Uint8Array;
+    }
+  /** The answer to a `call`. */
+  | { readonly type: "answer"; readonly id: number; readonly bytes: Uint8Array | undefined }
+  /** A message of the replica at that peer. */
+  | { readonly type: "message"; readonly from: string; readonly bytes: Uint8Array }
+  /** A call has waited for the leader. */
+  | { readonly type: "doubt" }
+  /** Comes every few seconds. The replica then looks at its disk and its clock, so it needs no timer of its own for that. */
+  | { readonly type: "check" }
+  /** Begins a new deployment, unless the replica has met one. */
+  | { readonly type: "found" }
+  /** `call` is the same in a resend. */
+  | { readonly type: "recover"; readonly id: number; readonly call: string; readonly copies: number | undefined }
+  | { readonly type: "stop" };
+
+/** From the replica to the host. */
+export type Output =
+  | { readonly type: "state"; readonly state: ReplicaState }
+  /** The replica has a name, with these `copies` in force. Without them, it no longer has the name. */
+  | { readonly type: "resource"; readonly name: string; readonly copies: number | undefined }
+  | { readonly type: "summary"; readonly name: string; readonly summary: Summary | undefined }
+  /** Without bytes, no server has answered the request. It may have had an effect only if `isInDoubt`. */
+  | {
+      readonly type: "reply";
+      readonly id: number;
+      readonly bytes: Uint8Array | undefined;
+      readonly isInDoubt?: boolean;
+    }
+  /** A request to the client `to` of a name. */
+  | {
+      readonly type: "call";
+      readonly id: number;
+      readonly name: string;
+      readonly to: string;
+      readonly bytes: Uint8Array;
+    }
+  /** A message for the replica at that peer. */
+  | { readonly type: "message"; readonly to: string; readonly bytes: Uint8Array }
+  /** `needless`: a majority is in reach. `later`: the caller should ask again, perhaps another replica. */
+  | { readonly type: "recovered"; readonly id: number; readonly result: RecoveryResult | "needless" | "later" }
+  /** The files of a history that has lost were moved to this folder. */
+  | { readonly type: "superseded"; readonly path: string; readonly loser: History; readonly winner: History }
+  /** A `storage` event for the application. */
+  | { readonly type: "report"; readonly code: string; readonly path: string; readonly message: string }
+  /** The code has a bug. The replica has refused the command, or has started again. */
+  | { readonly type: "fault"; readonly message: string }
+  /** Another process has taken the files, or they were deleted. The replica does nothing more until it is stopped. */
+  | { readonly type: "fenced" }
+  /** The replica has closed its files, and says nothing more. With an error, its thread has ended unasked. */
+  | { readonly type: "stopped"; readonly error?: string };
+
+/** The event loop on which a replica runs: a thread's, or that of a real or simulated peer. */
+export interface Runtime extends MachineClocks {
+  /** @returns a function that cancels the timer */
+  after(delayMs: number, code: () => void): () => void;
+  /** Runs code when the inputs that are waiting have been handled. */
+  nextTurn(code: () => void): void;
+  post(outputs: readonly Output[]): void;
+}

@@ -1,0 +1,543 @@
+/** A peer's part in its data directory: it may hold the files, and then runs the directory's replica. */
+import { type DataDirectory, optOutKey } from "../../peer/api/data-directory.ts";
+import { closedError, HearsayError } from "../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../peer/api/extension.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { fileTrouble } from "../../peer/storage/file-trouble.ts";
+import type { PeerId } from "../../protocol/core/model/identity.ts";
+import type { FoundingWait } from "../deployment/status.ts";
+import { type Affiliation, areKin, type Host, type HostTraits, Survey } from "../deployment/survey.ts";
+import type { QueueFolder } from "../queue/file/queue-folder.ts";
+import { type Condition, repeatDelayMs } from "../queue/group/condition.ts";
+import { describeFoundingWait } from "../queue/group/founding.ts";
+import { memberOf, queuePrefix } from "../queue/group/members.ts";
+import {
+  mergedOptions,
+  type ProcessTraits,
+  type Published,
+  type QueueRequest,
+  Requests,
+} from "../queue/group/storage-requests.ts";
+import { recoverAloneRemedy } from "../queue/group/voter-shortage.ts";
+import { Holder } from "../queue/host/holder.ts";
+import { registryOf } from "../queue/local-queues.ts";
+import { titleOf } from "../queue/model/store-name.ts";
+import { Announcements } from "./announcements.ts";
+import { Departure } from "./departure.ts";
+import type { DirectoryView } from "./directory-view.ts";
+import { firstStartWait, founderFor } from "./first-start.ts";
+import { awaitVote } from "./readiness.ts";
+import { ReplicaHost } from "./replica-host.ts";
+import type { PortOpener } from "./replica-port.ts";
+import { Retirement } from "./retirement.ts";
+import { wishFor } from "./wishes.ts";
+
+/** The presence list of the replicas of data directories, and the topic of their calls. */
+const replicasTopic = "\u0001hearsay/replicas";
+/** A process that has run for this long is assumed to be a service, and not a short-lived script. */
+const settledMs = 5_000;
+/** How long a listing waits for the holder, which may be stalled or have another secret. It then lists what is known. */
+const openMaxMs = 30_000;
+
+/** The data directory of one peer. */
+export class Directory implements DirectoryView {
+  readonly retirement: Retirement;
+  readonly peer: Peer;
+  readonly hooks: ExtensionHooks;
+  readonly requests: Requests;
+  readonly announcements: Announcements;
+  readonly #directory: DataDirectory;
+  readonly #folder: QueueFolder;
+  readonly #openPort: PortOpener;
+  readonly #holder: Holder;
+  readonly #departure: Departure;
+  /** Whether each process is listed in the directory. A process is listed before it joins, and again after a deletion. */
+  readonly #isListed = new Map<string, boolean>();
+  /** The replaced holders that are still members, and that this process has checked. */
+  #checked = new Set<string>();
+  /** Set while this process holds the files, and there is anything to store. */
+  #host: ReplicaHost | undefined;
+  #isHolding = false;
+  #isFenced = false;
+  #threadError: string | undefined;
+  #isSettled = false;
+  #founder: string | undefined;
+  #founding: FoundingWait | undefined;
+  #isAskingToFound = false;
+  /** The other deployments, as far as the wishes depend on them. */
+  #neighbors = "";
+  /** The error that this process has last reported, for each name. */
+  readonly #reported = new Map<string, string>();
+  #hasWarnedOfCutOff = false;
+
+  constructor(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder, openPort: PortOpener) {
+    const directory = hooks.dataDirectory!;
+    const requests = Requests.of(peer, hooks);
+    this.peer = peer;
+    this.hooks = hooks;
+    this.requests = requests;
+    this.#directory = directory;
+    this.#folder = folder;
+    this.#openPort = openPort;
+    this.announcements = new Announcements(peer, hooks, replicasTopic);
+    this.retirement = new Retirement(this);
+    // This must come before the `Holder`, whose close hook frees the lock that the departure reads in its own.
+    this.#departure = new Departure(this);
+    this.#holder = new Holder({
+      peer,
+      hooks,
+      requests,
+      directory,
+      queues: {
+        hasUnsavedJobs: false,
+        start: () => this.#hold(),
+        stop: () => this.#release(),
+        close: () => this.#close(),
+        handOver: () => this.#departure.passLead(),
+        checkFiles: () => this.#checkFiles(),
+        openNewFiles: () => this.review(),
+      },
+      traits: () => this.#processTraits(),
+      // A draining process with open queues still takes the lock, because it may have results to store, and be the
+      // directory's last process.
+      isWilling: () => !this.#hasOptedOut && (!peer.isDraining || requests.hasOpenQueues),
+      siblings: () => this.siblings,
+    });
+    const publish = (): void => this.publishTraits();
+    publish();
+    Object.assign(registryOf(peer), {
+      onFirstWorker: publish,
+      awaitSeats: () => (hooks.hasContacts ? awaitVote(this) : undefined),
+      explainFirstStart: () => this.#explainFirstStart(),
+      hasHeldFile: () => this.#holder.isTaken && this.hasDatabase && this.error === undefined,
+    });
+    peer.onDrain(publish);
+    directory.onProfileChange(publish);
+    directory.onCheck(() => {
+      const running = new Set(requests.processes.map(({ process }) => process));
+      for (const [process, isListed] of this.#isListed)
+        if (!isListed || !running.has(process)) this.#isListed.delete(process);
+      this.retirement.check();
+    });
+    // The process that changes the mark of retirement publishes its traits, so the holder need not wait for its next check.
+    requests.onChange((names) => {
+      this.retirement.check();
+      this.#checkReplacedHolders();
+      this.review(names);
+    });
+    this.announcements.onChange(hooks.schedule.once(() => this.review()));
+    if (hooks.peer(peer.id)!.isObserver) return;
+    hooks.schedule.after(settledMs, () => {
+      this.#isSettled = true;
+      publish();
+    });
+  }
+
+  get changes(): Condition {
+    return this.#holder.changes;
+  }
+
+  get replica(): Host | undefined {
+    const local = this.announcements.all.filter(({ peer, process }) => this.isLocal({ id: peer, process }));
+    return local.sort((one, other) => other.openedAt - one.openedAt)[0];
+  }
+
+  get host(): ReplicaHost | undefined {
+    return this.#host;
+  }
+
+  get survey(): Survey {
+    return new Survey(this.announcements.all, this.#affiliation);
+  }
+
+  get siblings(): Published<ProcessTraits>[] {
+    return this.requests.processes.filter((one) => one.id !== this.peer.id && this.isLocal(one));
+  }
+
+  get names(): string[] {
+    const peers = new Set(this.survey.hosts.flatMap(({ peer, hasData }) => (hasData ? peer : [])));
+    const entries = this.peer.presence(`${queuePrefix}*`).list();
+    const stored = entries.filter((entry) => peers.has(entry.peer.id!) && memberOf(entry)?.replica?.hasFile);
+    return [
+      ...new Set([...stored.map(({ map }) => map.slice(queuePrefix.length)), ...(this.#host?.names.keys() ?? [])]),
+    ].sort();
+  }
+
+  get error(): string | undefined {
+    const { error } = this.replica ?? {};
+    return (
+      this.#holder.failure ??
+      this.#threadError ??
+      (error && `cannot use the data directory ${this.#directory.path}: ${error}`)
+    );
+  }
+
+  /** Whether the directory has shared a deployment with another, and has not been recovered to one copy since. */
+  get isOneOfSeveral(): boolean {
+    return this.#folder.readCopies?.() === 2;
+  }
+
+  get queues(): { replicas: { secure(isForced: boolean): Promise<void> }[] } {
+    return {
+      replicas: [{ secure: async (isForced) => (isForced ? undefined : this.#departure.handOverIfDraining()) }],
+    };
+  }
+
+  get #hasOptedOut(): boolean {
+    return optOutKey in this.peer;
+  }
+
+  get #affiliation(): Affiliation {
+    return { services: this.hooks.serviceNames, history: this.replica?.history };
+  }
+
+  get hasDatabase(): boolean {
+    try {
+      return this.#directory.hasQueueFiles();
+    } catch {
+      // The holder reports a directory that can't be read.
+      return false;
+    }
+  }
+
+  errorOf(_name: string): string | undefined {
+    return this.error;
+  }
+
+  /** Whether the directory may have a name. That is not known while its holder changes. */
+  hasFile(name: string): boolean {
+    return this.replica?.isListed ? this.names.includes(name) : this.hasDatabase;
+  }
+
+  /** Whether a process is one of the directory's. */
+  isLocal({ id, process }: Published<object>): boolean {
+    if (id === this.peer.id) return true;
+    if (!this.#isListed.has(process)) this.#isListed.set(process, this.#directory.maxPauseMsOf(process) !== undefined);
+    return this.#isListed.get(process)!;
+  }
+
+  publishTraits(): void {
+    this.requests.setTraits(this.#processTraits());
+    this.#host?.refresh();
+  }
+
+  /** See {@link Departure.offer}. */
+  offerSeats(): Promise<void> {
+    return this.#departure.offer();
+  }
+
+  withdrawOffers(): void {
+    this.#departure.withdrawOffer();
+  }
+
+  /** Opens the files if this process is the holder. @throws HearsayError as a rejection: `storage`, `closed` */
+  async store(name: string): Promise<void> {
+    const holder = this.#holder;
+    if (!(await holder.changes.until(() => holder.state !== "starting"))) throw closedError();
+    if (holder.failure !== undefined) throw new HearsayError("storage", holder.failure);
+    if (holder.state !== "holding") return;
+    this.#startHost();
+    if (this.#threadError !== undefined) throw new HearsayError("storage", this.#threadError);
+    this.review([name]);
+    // Before the peer has joined, the replica can't know whether it may use its files.
+    if (!this.announcements.isReady || !this.requests.isReady) return;
+    await holder.changes.until(() => this.#host === undefined || this.#host.state !== undefined);
+    // A process that has just lost the lock is a client, and the next holder serves its request.
+    const error = this.#host?.state?.error && this.error;
+    if (error && !this.#isFenced && !this.survey.hasMajority) throw new HearsayError("storage", error);
+  }
+
+  async whenOpen(): Promise<boolean> {
+    const isOpen = (): boolean => {
+      const { replica } = this;
+      if (this.#hasOptedOut || this.error !== undefined) return true;
+      if (replica === undefined) return !this.hasDatabase;
+      return replica.isListed === true && (this.#host?.hasJoinedAll ?? true);
+    };
+    await this.changes.until(isOpen, openMaxMs);
+    return !this.changes.isEnded;
+  }
+
+  /** Brings the replica into line with the network. @param names - those whose requests have changed */
+  review(names: Iterable<string> = []): void {
+    const { requests, announcements, hooks } = this;
+    if (hooks.schedule.isEnded || !requests.isReady || !announcements.isReady) return;
+    const changed = new Set(names);
+    const isNew = this.#host === undefined;
+    if (isNew && this.#isHolding && this.#needsReplica()) this.#startHost();
+    const host = this.#host;
+    const neighbors = JSON.stringify(
+      announcements.all.map((one) => [one.services, one.isDedicated, one.history?.deployment]).sort(),
+    );
+    if (isNew || neighbors !== this.#neighbors) for (const name of requests.byQueue.keys()) changed.add(name);
+    this.#neighbors = host === undefined ? "" : neighbors;
+    if (host !== undefined) {
+      for (const name of changed) this.#wish(host, name);
+      this.#considerFirstStart();
+      host.refresh();
+      this.#rememberCompany();
+    }
+    this.#reportError();
+    this.changes.notify();
+  }
+
+  #hold(): void {
+    this.#isHolding = true;
+    this.hooks.schedule.soon(() => this.review());
+  }
+
+  /** A directory that only keeps maps needs no thread, and a command that only looks at it must create no files. */
+  #needsReplica(): boolean {
+    if (this.hasDatabase || this.#isWanted()) return true;
+    return (
+      !this.hooks.peer(this.peer.id)!.isObserver && (this.hooks.hasContacts || this.announcements.others.length > 0)
+    );
+  }
+
+  #isWanted(passes = (_copies: number | undefined): boolean => true): boolean {
+    return this.requests.byQueue.keys().some((name) => {
+      const wish = this.#wishOf(name);
+      return wish?.mayCreate === true && passes(wish.copies);
+    });
+  }
+
+  #startHost(): void {
+    if (this.#host !== undefined || !this.#isHolding || this.changes.isEnded || this.#threadError !== undefined) return;
+    this.#isFenced = false;
+    this.#neighbors = "";
+    try {
+      this.#host = this.#newHost();
+    } catch (error) {
+      this.#threadFailed((error as Error).message);
+    }
+  }
+
+  /** The next check of the directory tries again. */
+  #threadFailed(cause: string): void {
+    this.#host = undefined;
+    this.#threadError = `cannot run the thread that stores the queues of ${this.#directory.path}: ${cause}`;
+    this.#reportError();
+  }
+
+  #newHost(): ReplicaHost {
+    const { peer, hooks, announcements } = this;
+    return new ReplicaHost({
+      peer,
+      hooks,
+      announcements,
+      topic: replicasTopic,
+      hasFile: true,
+      openPort: this.#openPort,
+      traits: () => this.#hostTraits(),
+      circumstances: () => ({
+        isExiting: this.#departure.isExiting,
+        adoptFrom: mergedOptions([...this.requests.byQueue.values()].flat()).adoptFrom,
+        founding: this.#founding,
+      }),
+      changed: () => this.#changed(),
+      take: (output) => {
+        if (output.type === "stopped") this.#threadFailed(output.error!);
+        if (output.type !== "fenced") return;
+        this.#isFenced = true;
+        this.#holder.checkNow();
+      },
+    });
+  }
+
+  #changed(): void {
+    this.changes.notify();
+    this.#departure.changed();
+  }
+
+  async #release(): Promise<void> {
+    const host = this.#host;
+    this.#isHolding = false;
+    this.#host = undefined;
+    await host?.stop();
+  }
+
+  /** The lock is still this process's. So if the replica has lost its files, they were deleted, and it starts again. */
+  #checkFiles(): void {
+    this.#threadError = undefined;
+    if (!this.#isFenced) return void this.#host?.send({ type: "check" });
+    this.#isFenced = false;
+    void this.#release().then(() => this.#holder.state === "holding" && this.#hold());
+  }
+
+  /** A closing peer takes no more calls. So a follower stops at once, and a leader serves its own last calls. */
+  async #close(): Promise<void> {
+    const host = this.#host;
+    if (host !== undefined) await Promise.race([host.whenClientsEnded(), this.#departure.whenFollowing()]);
+    await this.#release();
+  }
+
+  #requestsFor(name: string): Published<QueueRequest>[] {
+    const { requests, peer, announcements } = this;
+    const others = (requests.byQueue.get(name) ?? []).filter(({ id }) => id !== peer.id);
+    return [{ ...requests.own(name), id: peer.id, process: announcements.self.process }, ...others];
+  }
+
+  #wishOf(name: string): ReturnType<typeof wishFor> {
+    const own = this.#affiliation;
+    const hosts = this.announcements.all;
+    return wishFor(name, this.#requestsFor(name), {
+      own,
+      hosts,
+      isLocal: (request) => this.isLocal(request),
+      servicesOf: ({ process }) => this.requests.processes.find((one) => one.process === process)?.services,
+      isElsewhere: () => {
+        const strangers = hosts.filter((host) => host.hasData && !areKin(host, own));
+        if (strangers.length === 0) return false;
+        const members = this.peer.presence(queuePrefix + name).list();
+        return members.some(
+          (entry) => memberOf(entry)?.replica && strangers.some(({ peer }) => peer === entry.peer.id),
+        );
+      },
+    });
+  }
+
+  #wish(host: ReplicaHost, name: string): void {
+    host.setWish(name, this.#wishOf(name));
+  }
+
+  #hostTraits(): HostTraits {
+    const { hooks, requests } = this;
+    const isDedicated = requests.byQueue
+      .values()
+      .some((all) => all.some((one) => one.isDedicated && this.isLocal(one)));
+    return {
+      services: hooks.serviceNames,
+      createdAt: this.#directory.profile.createdAt,
+      maxPayloadBytes: hooks.maxPayloadBytes,
+      isDedicated: isDedicated || undefined,
+      isDraining: this.#departure.isDraining || undefined,
+      isOffering: this.#departure.isOffering || undefined,
+      isRetiring: this.retirement.isMarked || undefined,
+      founder: this.#founder,
+    };
+  }
+
+  #processTraits(): ProcessTraits {
+    return {
+      hasWorked: registryOf(this.peer).hasWorked,
+      isSettled: this.#isSettled,
+      isLeaving: this.#hasOptedOut || this.hooks.hasDrainBegun,
+      isRetiring: this.#directory.readRetiring(),
+      replaced: this.#holder.replaced,
+      services: this.hooks.serviceNames,
+    };
+  }
+
+  /** The empty directories of this service, unless one of them knows of a deployment. */
+  get #emptyKin(): readonly Host[] | undefined {
+    const { own } = this.announcements;
+    const { history, kin } = this.survey;
+    return own === undefined || own.error !== undefined || history !== undefined ? undefined : kin;
+  }
+
+  #considerFirstStart(): void {
+    const kin = this.#emptyKin?.filter(({ error }) => error === undefined);
+    const { process } = this.announcements.self;
+    this.#founder = kin && founderFor({ process, founder: this.#founder }, kin);
+    if (kin === undefined) this.#founding = undefined;
+    else if (!this.#isAskingToFound) void this.#askToFound();
+  }
+
+  /** Every empty directory asks, because any of them may be the one that explains the wait. */
+  async #askToFound(): Promise<void> {
+    const { hooks, announcements, requests, peer } = this;
+    const { process } = announcements.self;
+    this.#isAskingToFound = true;
+    for (let round = 0; this.#emptyKin !== undefined && !this.changes.isEnded; round++) {
+      const seen = announcements.others;
+      // An application that passes `copies: 1` has accepted that its machine works alone.
+      const needsNoConsent = this.#isWanted((copies) => copies === 1);
+      const peers = requests.processes.filter(({ id }) => id !== peer.id).map(({ id }) => id);
+      const wait = needsNoConsent ? undefined : await firstStartWait(hooks, () => announcements.all, peers);
+      const kin = this.#emptyKin;
+      if (kin === undefined || this.changes.isEnded) break;
+      this.#founding = wait;
+      this.#host?.refresh();
+      const isNamed = kin.every(({ founder, error }) => founder === process || error !== undefined);
+      const mayCreateFiles = !hooks.peer(peer.id)!.isObserver || this.#isWanted();
+      if (wait === undefined && isNamed && mayCreateFiles) this.#host?.send({ type: "found" });
+      const own = announcements.own;
+      // An address that begins to answer changes no announcement, so that wait needs a timer.
+      const pauseMs = wait?.cause === "unanswered" ? repeatDelayMs(round) : Number.POSITIVE_INFINITY;
+      const { byQueue } = requests;
+      const [size, mayFound] = [byQueue.size, needsNoConsent];
+      await this.changes.until(
+        () => announcements.others !== seen || announcements.own !== own || (byQueue.size !== size && !mayFound),
+        pauseMs,
+      );
+    }
+    this.#isAskingToFound = false;
+  }
+
+  #explainFirstStart(): string | undefined {
+    for (const name of registryOf(this.peer).byName.keys()) {
+      const entries = this.peer.presence(queuePrefix + name).list();
+      const wait = entries.map((entry) => memberOf(entry)?.replica?.founding).find((one) => one !== undefined);
+      if (wait === undefined) continue;
+      const { text, remedy } = describeFoundingWait(name, wait);
+      return `${titleOf(name)} ${text}: ${remedy}`;
+    }
+    return undefined;
+  }
+
+  /** Elections must know of the other machines before the files are open, and even after a restart without peers. */
+  #rememberCompany(): void {
+    const { hooks } = this;
+    const { own } = this.announcements;
+    const { voters, kin, leader } = this.survey;
+    if (own?.history === undefined) return;
+    const hasCompany = voters.some(({ id }) => id !== own.id);
+    const isSingle = leader === own && !hasCompany && this.#host!.names.values().every((copies) => copies === 1);
+    const { path } = this.#directory;
+    try {
+      if (hasCompany && !this.isOneOfSeveral) this.#folder.writeCopies?.(2);
+      else if (isSingle && this.#host!.names.size > 0 && this.isOneOfSeveral) this.#folder.writeCopies?.(1);
+    } catch (error) {
+      const message = `cannot record in ${path} how many copies its queues have: ${fileTrouble(error as Error)}`;
+      if (this.#reported.get("") !== message)
+        hooks.emit({ type: "storage", code: "directory-unusable", path, message });
+      this.#reported.set("", message);
+    }
+    if (!hasCompany || hooks.hasContacts || kin.length > 1 || this.#hasWarnedOfCutOff) return;
+    this.#hasWarnedOfCutOff = true;
+    const where = voters.map(({ address }) => address).join(", ");
+    const message = `the data directory ${path} is one of several that store its queues (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. ${recoverAloneRemedy(false)}`;
+    hooks.emit({ type: "storage", code: "peers-missing", path, message });
+  }
+
+  /** Repeats the replica's error in each process that uses a queue, because the holder's log may go unread. */
+  #reportError(): void {
+    const { error } = this;
+    const { path } = this.#directory;
+    const before = this.#reported.get("files");
+    if (this.#holder.state === "failing" || this.#isFenced || error === before) return;
+    if (error === undefined && this.replica === undefined) return;
+    if (!this.#isHolding && !this.requests.hasOpenQueues) return;
+    if (error === undefined) this.#reported.delete("files");
+    else this.#reported.set("files", error);
+    const event =
+      error === undefined
+        ? ({ code: "file-recovered", message: `the data directory ${path} can be used again` } as const)
+        : ({ code: "file-unusable", message: error } as const);
+    this.hooks.emit({ type: "storage", path, ...event });
+  }
+
+  /**
+   * Calls go to a killed holder until their process has declared it dead. A process that had no link to the holder, such as
+   * its successor under a supervisor, would take seconds to find out. So each process checks a holder that was replaced.
+   */
+  #checkReplacedHolders(): void {
+    const { processes } = this.requests;
+    const before = this.#checked;
+    const replaced = new Set(processes.map((one) => one.replaced));
+    const listed = processes.filter(({ id, process }) => id !== this.peer.id && replaced.has(process));
+    this.#checked = new Set(listed.map(({ process }) => process));
+    for (const { id, process } of listed)
+      if (!before.has(process)) this.hooks.schedule.runner.call((core, now) => core.check(now, id as PeerId));
+  }
+}

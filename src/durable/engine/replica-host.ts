@@ -1,0 +1,343 @@
+/**
+ * Connects a replica with its peer. It announces the replica, carries Raft's messages, and joins each of the replica's
+ * queues and stores as a member, so that their clients find it.
+ */
+import type { StorageCode } from "../../peer/api/events/storage-event.ts";
+import type { ExtensionHooks } from "../../peer/api/extension.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import type { Writable } from "../../protocol/core/writable.ts";
+import type { Input, Output, View, Wish } from "../deployment/channel.ts";
+import { severalCopies } from "../deployment/copies.ts";
+import { votingOf } from "../deployment/replication-status.ts";
+import type { Summary } from "../deployment/service.ts";
+import { type HostTraits, type ReplicaState, Survey } from "../deployment/survey.ts";
+import { Endpoint } from "../queue/endpoint/endpoint.ts";
+import type { HostedName } from "../queue/endpoint/hosted-name.ts";
+import type { ReplicaTraits } from "../queue/group/members.ts";
+import { voterShortageOf } from "../queue/group/voter-shortage.ts";
+import { encodeMessage, type Reply, refusal } from "../queue/protocol/messages.ts";
+import type { Announcements } from "./announcements.ts";
+import { ProcessStatuses } from "./process-status.ts";
+import type { PortOpener, ReplicaPort } from "./replica-port.ts";
+import { Transport } from "./transport.ts";
+
+/** What a host needs of the directory or handle for which it runs. */
+export interface HostOwner {
+  readonly peer: Peer;
+  readonly hooks: ExtensionHooks;
+  readonly announcements: Announcements;
+  /** The topic of the calls between the replicas. */
+  readonly topic: string;
+  readonly hasFile: boolean;
+  readonly openPort: PortOpener;
+  traits(): HostTraits;
+  circumstances(): Pick<View, "isExiting" | "adoptFrom" | "founding">;
+  /** The replica's state or names have changed. */
+  changed(): void;
+  /** Gets the outputs that concern the files. */
+  take(output: Extract<Output, { type: "fenced" | "superseded" | "stopped" }>): void;
+}
+
+/** A queue or store that the host is a member of. */
+interface Joined {
+  readonly endpoint: Endpoint;
+  summary: Summary | undefined;
+  /** What the group and the replica were last told, in JSON. */
+  traits?: string;
+  clients?: string;
+}
+
+/** How many replicas each peer has started, which keeps their IDs apart. */
+const startsByPeer = new WeakMap<Peer, number>();
+
+/** One run of a replica. */
+export class ReplicaHost {
+  readonly #writable: Writable<ReplicaHost> = this;
+  /** Undefined until the replica has opened its files, or has failed to. */
+  readonly state: ReplicaState | undefined;
+  /** Resolves when the replica has closed its files. */
+  readonly stopped: Promise<void>;
+  /** The replica's queues and stores, with their `copies`. */
+  readonly names: Map<string, number> = new Map();
+  readonly #owner: HostOwner;
+  readonly #port: ReplicaPort;
+  readonly #transport: Transport;
+  readonly #wishes = new Map<string, Wish>();
+  readonly #joined = new Map<string, Joined>();
+  /** By number, the requests that the replica has yet to answer. */
+  readonly #requests = new Map<number, (output: Output | undefined) => void>();
+  readonly #cleanUps: (() => void)[];
+  readonly #announceSoon: () => void;
+  #markStopped!: () => void;
+  #lastRequest = 0;
+  #view = "";
+  #isListed = false;
+  #isStopping = false;
+
+  constructor(owner: HostOwner) {
+    const { peer, hooks, announcements } = owner;
+    const { schedule } = hooks;
+    const starts = (startsByPeer.get(peer) ?? 0) + 1;
+    startsByPeer.set(peer, starts);
+    const [id, epoch] = announcements.self.process.split("-") as [string, string];
+    const options = {
+      network: peer.network,
+      idPrefix: `${id.slice(0, 10)}-${epoch}-${starts.toString(36)}-`,
+      randomSeed: Number.parseInt(id.slice(-8), 36) + Number.parseInt(epoch, 36) + starts,
+    };
+    this.#owner = owner;
+    this.stopped = new Promise((resolve) => {
+      this.#markStopped = schedule.resuming(resolve);
+    });
+    this.#announceSoon = schedule.once(() => this.#announce());
+    this.#port = owner.openPort(options, (output) => this.#take(output));
+    this.#transport = new Transport(hooks, owner.topic, {
+      receive: (from, bytes) => this.send({ type: "message", from, bytes }),
+      maxPayloadBytesOf: (other) => announcements.others.find((host) => host.peer === other)?.maxPayloadBytes,
+    });
+    const statuses = new ProcessStatuses(peer, hooks, (process, status) =>
+      this.send({ type: "process", process, status }),
+    );
+    this.#cleanUps = [
+      () => statuses.end(),
+      () => this.#transport.end(),
+      peer.on("suspect", () => this.refresh()),
+      peer.on("alive", () => this.refresh()),
+      schedule.whenEnded(() => this.#finish()),
+    ];
+  }
+
+  /** The deployment as this process knows it. */
+  get survey(): Survey {
+    const { announcements, traits } = this.#owner;
+    return new Survey(announcements.all, announcements.own ?? traits());
+  }
+
+  /** Whether each name that the replica has shows in the presence lists. */
+  get hasJoinedAll(): boolean {
+    return this.names.keys().every((name) => this.#joined.has(name));
+  }
+
+  send(input: Input): void {
+    if (!this.#isStopping) this.#port.send(input);
+  }
+
+  /** Passes on a change of the announcements, or of anything that the owner says. */
+  refresh(): void {
+    const { hooks, announcements, traits, circumstances } = this.#owner;
+    if (this.#isStopping || hooks.schedule.isEnded || !announcements.isReady) return;
+    const { others, self } = announcements;
+    const suspects = others.filter(({ peer }) => hooks.peer(peer)?.status !== "alive").map(({ process }) => process);
+    const view = {
+      self: { ...self, ...traits() },
+      others,
+      suspects,
+      hasContacts: hooks.hasContacts,
+      ...circumstances(),
+    };
+    const text = JSON.stringify(view);
+    if (text === this.#view) return;
+    this.#view = text;
+    this.send({ type: "view", view });
+    this.#transport.keepOnly((peer) => others.some((host) => host.peer === peer));
+    this.#announceSoon();
+  }
+
+  setWish(name: string, wish: Wish | undefined): void {
+    if (JSON.stringify(wish) === JSON.stringify(this.#wishes.get(name))) return;
+    if (wish === undefined) this.#wishes.delete(name);
+    else this.#wishes.set(name, wish);
+    this.send({ type: "wish", name, wish });
+    if (!this.names.has(name)) this.#announceSoon();
+  }
+
+  /** Resolves when this process's own clients have ended, which may need the replica until then. */
+  async whenClientsEnded(): Promise<void> {
+    await Promise.all(Array.from(this.#joined.values(), ({ endpoint }) => endpoint.group.changes.until(() => false)));
+  }
+
+  /** Stops the replica at once. Calls that it has not answered go to the next one. */
+  stop(): Promise<void> {
+    this.send({ type: "stop" });
+    this.#isStopping = true;
+    return this.stopped;
+  }
+
+  #take(output: Output): void {
+    const { hooks, changed, take } = this.#owner;
+    switch (output.type) {
+      case "reply":
+      case "recovered":
+        this.#requests.get(output.id)?.(output);
+        return void this.#requests.delete(output.id);
+      case "message":
+        return void this.#transport.send(output.to, output.bytes);
+      case "call": {
+        const answering = this.#joined.get(output.name)?.endpoint.group.callClient(output.to, output.bytes);
+        return void Promise.resolve(answering).then((bytes) => this.send({ type: "answer", id: output.id, bytes }));
+      }
+      case "summary":
+        return void this.#summarize(output.name, output.summary);
+      case "state":
+        this.#writable.state = output.state;
+        return void this.#announce();
+      case "resource":
+        if (output.copies === undefined) this.names.delete(output.name);
+        else this.names.set(output.name, output.copies);
+        return void this.#announceSoon();
+      case "report":
+        return void hooks.emit({ ...output, type: "storage", code: output.code as StorageCode });
+      case "fault":
+        if (hooks.schedule.runner.brokenInvariant === undefined) throw new Error(output.message);
+        return void hooks.schedule.runner.brokenInvariant(`a replica runs without errors: ${output.message}`);
+      case "stopped":
+        this.#finish();
+        if (output.error !== undefined) take(output);
+        return void changed();
+      default:
+        return void take(output);
+    }
+  }
+
+  #summarize(name: string, summary: Summary | undefined): void {
+    const joined = this.#joined.get(name);
+    if (joined === undefined) return;
+    joined.summary = summary;
+    joined.endpoint.statusChanged();
+    if (this.#owner.peer.isDraining) joined.endpoint.group.changes.notify();
+  }
+
+  #finish(): void {
+    this.#isStopping = true;
+    for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
+    for (const answer of this.#requests.values()) answer(undefined);
+    this.#requests.clear();
+    for (const name of this.#joined.keys()) this.#leave(name);
+    this.#owner.announcements.announce(undefined);
+    this.#port.end();
+    this.#markStopped();
+  }
+
+  /** Announces the replica, and then each of its names. */
+  #announce(): void {
+    const { announcements, traits, changed, circumstances, hooks } = this.#owner;
+    const { state } = this;
+    if (state === undefined || this.#cleanUps.length === 0 || hooks.schedule.isEnded) return;
+    const announce = (): void =>
+      announcements.announce({ ...state, ...traits(), isListed: this.#isListed || undefined });
+    announce();
+    const { survey } = this;
+    const isFirst = survey.hosts[0]?.process === announcements.self.process;
+    const founding = survey.history === undefined ? circumstances().founding : undefined;
+    const shortage = voterShortageOf(votingOf(survey, severalCopies));
+    // Nobody has a name that waits to be created. So the replica that knows most joins it, and says what it waits for.
+    const explains = isFirst && state.error === undefined && (founding ?? shortage) !== undefined;
+    const names = new Map(this.names);
+    for (const [name, { mayCreate, copies = severalCopies }] of explains ? this.#wishes : [])
+      if (mayCreate && !names.has(name)) names.set(name, copies);
+    for (const name of this.#joined.keys()) if (!names.has(name)) this.#leave(name);
+    const { services, isDraining = false, isOffering, isRetiring } = traits();
+    const isVoter = survey.isVoter(state.id);
+    const isLeading = state.leadership !== undefined;
+    const shared: Omit<ReplicaTraits, "copies"> = {
+      // Clients call the lowest rank. A later leader outranks an earlier one that has not noticed its successor.
+      rank: isLeading ? -state.term : explains ? 0 : isVoter ? 1 : 2,
+      term: isLeading ? state.term : 0,
+      kind: this.#owner.hasFile ? "directory" : "temporary",
+      hasFile: this.#owner.hasFile,
+      services: services.length > 0 ? services : undefined,
+      isVoter: isVoter || undefined,
+      isDraining,
+      isOffering: isOffering || isRetiring,
+      isRetiring,
+      damagedFiles: state.damagedFiles,
+      ...(explains && { shortage, founding }),
+    };
+    for (const [name, copies] of names) this.#join(name, { ...shared, copies });
+    // A leader's last entries may create names, so they are complete only once it leads, or if it never will.
+    const isComplete = survey.leader !== undefined || !survey.hasMajority;
+    if (!this.#isListed && isComplete) {
+      this.#isListed = true;
+      announce();
+    }
+    changed();
+  }
+
+  #join(name: string, traits: ReplicaTraits): void {
+    const { peer, hooks } = this.#owner;
+    let joined = this.#joined.get(name);
+    if (joined === undefined) {
+      if (hooks.isClosing) return;
+      joined = { endpoint: Endpoint.acquire(peer, hooks, name), summary: undefined };
+      this.#joined.set(name, joined);
+      joined.endpoint.hosted = this.#hostedName(name, joined);
+      joined.endpoint.hosted.membersChanged();
+    }
+    const text = JSON.stringify(traits);
+    if (text !== joined.traits) joined.endpoint.group.announce({ replica: traits });
+    joined.traits = text;
+  }
+
+  #leave(name: string): void {
+    const { endpoint } = this.#joined.get(name)!;
+    this.#joined.delete(name);
+    this.send({ type: "clients", name, clients: undefined });
+    endpoint.hosted = undefined;
+    if (!this.#owner.hooks.schedule.isEnded) endpoint.group.announce({ replica: undefined });
+    // An endpoint reports what goes wrong at its end as an event too, and no caller could take the error.
+    endpoint.release().catch(() => {});
+  }
+
+  #hostedName(name: string, joined: Joined): HostedName {
+    const { group } = joined.endpoint;
+    const host = this;
+    return {
+      get role(): HostedName["role"] {
+        return host.state?.leadership !== undefined ? "leader" : host.names.has(name) ? "follower" : "standby";
+      },
+      get error(): string | undefined {
+        return host.state?.error;
+      },
+      summary: () => (this.#port.summaryOf === undefined ? joined.summary : this.#port.summaryOf(name)),
+      forward: (bytes, from) =>
+        this.#ask((id) => ({ type: "request", id, name, from, bytes })).then((output) => {
+          if (output?.type === "reply" && output.bytes !== undefined) return output.bytes;
+          const reply: Reply = { ok: false, isApplied: output?.type !== "reply" || output.isInDoubt === true };
+          return encodeMessage(reply);
+        }),
+      recover: async ({ call, copies }) => {
+        const output = await this.#ask((id) => ({ type: "recover", id, call, copies }));
+        if (output?.type !== "recovered" || output.result === "later") return refusal;
+        return output.result === "needless" ? { ok: true } : { ok: true, result: output.result };
+      },
+      doubt: () => this.send({ type: "doubt" }),
+      membersChanged: () => {
+        if (!group.isReady) return;
+        const all = group.members
+          .filter(({ worker, listens }) => worker !== undefined || listens)
+          .map(({ name, id, address, maxPayloadBytes, listens, worker }) => ({
+            name,
+            id,
+            address,
+            maxPayloadBytes,
+            listens,
+            worker,
+          }));
+        const clients = { self: group.self, all, maxPayloadBytes: group.maxPayloadBytes };
+        const text = JSON.stringify(clients);
+        if (text !== joined.clients) this.send({ type: "clients", name, clients });
+        joined.clients = text;
+      },
+    };
+  }
+
+  /** @returns undefined if the replica stops first */
+  #ask(inputFor: (id: number) => Input): Promise<Output | undefined> {
+    if (this.#isStopping) return Promise.resolve({ type: "reply", id: 0, bytes: undefined });
+    const { schedule } = this.#owner.hooks;
+    return new Promise((resolve) => {
+      this.#requests.set(++this.#lastRequest, schedule.resuming(resolve));
+      this.send(inputFor(this.#lastRequest));
+    });
+  }
+}

@@ -1,0 +1,6 @@
+/** The kinds of data that a deployment stores. */
+import type { Service } from "../deployment/service.ts";
+import { keyService } from "../keys/server/key-server.ts";
+
+/** Every replica runs all of them, whatever its own process has imported. */
+export const services: readonly Service[] = [keyService];

@@ -1,0 +1,21 @@
+/** Chooses between the two engines, while there are two. */
+import type { ExtensionHooks } from "../../peer/api/extension.ts";
+import { lockFileOf } from "../../peer/storage/data-directory/lock.ts";
+import { volumeOf } from "../storage/simulated-volume.ts";
+import { localPort, type PortOpener } from "./replica-port.ts";
+import { threadPort } from "./thread-port.ts";
+
+/** Whether queues and stores use the Raft log. */
+export function usesRaft(): boolean {
+  return process.env.HEARSAY_ENGINE === "raft";
+}
+
+/** How a peer runs the replica of its data directory. */
+export function portOf({ dataDirectory, schedule }: ExtensionHooks): PortOpener {
+  const directory = dataDirectory!;
+  const simulated = volumeOf(directory);
+  if (simulated !== undefined) return localPort(schedule, simulated);
+  return threadPort(directory.path, () =>
+    lockFileOf(directory.path, { ...directory.readLock(), holder: directory.self }),
+  );
+}

@@ -1,0 +1,44 @@
+/** The worker thread of a data directory's replica, so that the application's event loop never waits for a disk. */
+import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
+import type { Input, Runtime } from "../deployment/channel.ts";
+import { Replica } from "../deployment/replica.ts";
+import { DiskVolume } from "../storage/disk-volume.ts";
+import { services } from "./services.ts";
+import { asBuffers, Parcel, type ThreadData } from "./thread-messages.ts";
+
+/** The longest delay that a timer takes. A longer one would ring at once. */
+const timerMaxMs = 2 ** 31 - 1;
+
+const port = parentPort!;
+const { path, lockFile, options } = workerData as ThreadData;
+
+const runtime: Runtime = {
+  monotonicMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  after(delayMs, code) {
+    const dueAt = performance.now() + delayMs;
+    const ring = (): void => {
+      const leftMs = dueAt - performance.now();
+      if (leftMs > 0) timer = setTimeout(ring, Math.min(timerMaxMs, leftMs));
+      else code();
+    };
+    let timer = setTimeout(ring, Math.min(timerMaxMs, Math.max(0, delayMs)));
+    return () => clearTimeout(timer);
+  },
+  nextTurn: (code) => void setImmediate(code),
+  post(outputs) {
+    const parcel = new Parcel();
+    for (const output of outputs) parcel.add(output);
+    parcel.post(port);
+  },
+};
+
+const replica = new Replica(new DiskVolume(path, lockFile), services, runtime, options);
+
+// All that has arrived during a sync shares the next one.
+port.on("message", (first: Input[]) => {
+  const inputs = first;
+  for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port))
+    for (const input of next.message as Input[]) inputs.push(input);
+  replica.handle(asBuffers(inputs));
+});
