@@ -57,8 +57,8 @@ function importKeys(
   store.raiseVersions(floor);
   for (const one of keys) {
     const { key, value, version, expiresAt } = one;
-    const old = store.read(key);
-    const oldValue = old && store.tables.valueIn(old);
+    const old = store.read(key, true);
+    const oldValue = old && store.tables.valueIn(store.id, old);
     const isSame = oldValue !== undefined && Buffer.compare(oldValue, value) === 0;
     if (old !== undefined && (isSame || !overwrites)) {
       // A store that was begun anew under a slow clock has given the key a lower version than it once had.
@@ -95,9 +95,9 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
 
     incrementKey({ key: text, by, ifVersion, ttlMs }) {
       const key = bytesOfKey(text);
-      const old = store.read(key);
+      const old = store.read(key, true);
       if (!matches(old, ifVersion)) return unchanged;
-      const before = old === undefined ? 0 : Number(asBuffer(tables.valueIn(old)).toString());
+      const before = old === undefined ? 0 : Number(asBuffer(tables.valueIn(id, old)).toString());
       const sum = before + by;
       if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) {
         const what = Number.isSafeInteger(before) ? "sum for" : "value of";

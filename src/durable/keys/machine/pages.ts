@@ -89,7 +89,7 @@ export function* pagesOfStore(sql: Sql, store: number, options: PagingOptions = 
     }
   }
   for (;;) {
-    const { records, after } = pageOf(rows(), pageBytes, (row) => unlessDamaged(() => tables.valueIn(row)));
+    const { records, after } = pageOf(rows(), pageBytes, (row) => unlessDamaged(() => tables.valueIn(store, row)));
     yield { op: "restore", floor, records };
     if (after === undefined) return;
   }

@@ -90,8 +90,8 @@ export class StoreWriter {
   }
 
   /** A key's row, unless it is absent or has expired. An expired key is deleted. */
-  read(key: Uint8Array): KeyRow | undefined {
-    const row = this.tables.key(this.id, key);
+  read(key: Uint8Array, needsValue = false): KeyRow | undefined {
+    const row = this.tables.key(this.id, key, needsValue);
     if (row === undefined || !hasExpired(row, this.now)) return row;
     this.delete(row);
     return undefined;

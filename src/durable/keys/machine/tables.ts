@@ -1,8 +1,9 @@
 /**
- * The tables of all stores, which are a stored format. Each row has a checksum of its other columns, and this is the
- * only code that reads or writes them.
+ * The tables of all stores, which are a stored format. Each row has a checksum, and this is the only code that reads or
+ * writes them. A value has a checksum of its own in the row of its key, so that a write need not load the old value.
  */
 import type { StatementSync } from "node:sqlite";
+import { crc32 } from "node:zlib";
 import { asBuffer } from "../../queue/protocol/codec.ts";
 import { checksumOf, DamageError } from "../../storage/damage.ts";
 import type { Sql } from "../../storage/types.ts";
@@ -22,13 +23,11 @@ export function createTables(sql: Sql): void {
     ) strict;
     create table if not exists keys (
       store integer not null, key blob not null, version integer not null, expires_at integer not null,
-      value_bytes integer not null, value_id integer not null, value blob, checksum integer not null,
-      primary key (store, key)
+      value_bytes integer not null, value_id integer not null, value_checksum integer not null,
+      checksum integer not null, value blob, primary key (store, key)
     ) strict, without rowid;
     create index if not exists keys_by_expiry on keys (store, expires_at) where expires_at > 0;
-    create table if not exists key_values (
-      id integer primary key, checksum integer not null, value blob not null
-    ) strict;
+    create table if not exists key_values (id integer primary key, value blob not null) strict;
     create table if not exists locks (
       store integer not null, name blob not null, token integer not null, claim text not null, holder text not null,
       directory text not null, ttl_ms integer not null, left_ms integer not null, checksum integer not null,
@@ -74,9 +73,11 @@ export interface KeyRow {
   /** By the deployment's clock. 0 if the key never expires. */
   readonly expiresAt: number;
   readonly valueBytes: number;
-  /** The row of `key_values`, or 0 if {@link value} is set. */
+  /** The row of `key_values`, or 0 if the value is in this one. */
   readonly valueId: number;
-  readonly value: Uint8Array | null;
+  readonly valueChecksum: number;
+  /** Unchecked, so use `Tables.valueIn`. Null if it is in `key_values`, and undefined if it was not loaded. */
+  readonly value?: Uint8Array | null;
 }
 
 /** Whether a key's time is over. */
@@ -102,14 +103,23 @@ export interface LockRow {
 type Checked<Row> = Row & { readonly checksum: number };
 type StoredLock = Checked<Omit<LockRow, "name"> & { readonly name: Uint8Array }>;
 
-/** The columns that {@link checkedKeyRow} needs. */
-export const keyColumns =
-  "key, version, expires_at as expiresAt, value_bytes as valueBytes, value_id as valueId, value, checksum";
+const headColumns = `version, expires_at as expiresAt, value_bytes as valueBytes, value_id as valueId,
+  value_checksum as valueChecksum, checksum`;
+/** The columns of a {@link KeyRow} with its value. */
+export const keyColumns = `key, ${headColumns}, value`;
 const lockColumns = "name, token, claim, holder, directory, ttl_ms as ttlMs, left_ms as leftMs, checksum";
 
-/** The checksum of a row of `keys`. */
+const numbers = new DataView(new ArrayBuffer(48));
+
+/** The checksum of a row of `keys`. Each call needs one or two, and `checksumOf` would take three times as long. */
 export function checksumOfKey(store: number, row: KeyRow): number {
-  return checksumOf(store, row.key, row.version, row.expiresAt, row.valueBytes, row.valueId, row.value);
+  numbers.setFloat64(0, store);
+  numbers.setFloat64(8, row.version);
+  numbers.setFloat64(16, row.expiresAt);
+  numbers.setFloat64(24, row.valueBytes);
+  numbers.setFloat64(32, row.valueId);
+  numbers.setFloat64(40, row.valueChecksum);
+  return crc32(row.key, crc32(numbers));
 }
 
 const checksumOfStore = (store: number, { highest, keys, locks, bytes, isErased }: StoreRow): number =>
@@ -120,8 +130,9 @@ const damageIn = (table: string): DamageError => new DamageError(`a row of the t
 
 /** @throws DamageError */
 export function checkedKeyRow(store: number, row: unknown): KeyRow {
-  if ((row as Checked<KeyRow>).checksum !== checksumOfKey(store, row as KeyRow)) throw damageIn("keys");
-  return row as KeyRow;
+  const found = row as Checked<KeyRow>;
+  if (!(found.key instanceof Uint8Array) || found.checksum !== checksumOfKey(store, found)) throw damageIn("keys");
+  return found;
 }
 
 function checkedLockRow(store: number, row: unknown): LockRow {
@@ -140,20 +151,22 @@ const statements = {
   store: "select highest, keys, locks, bytes, is_erased as isErased, checksum from key_stores where store = ?",
   putStore: "replace into key_stores values (?, ?, ?, ?, ?, ?, ?)",
   deleteStore: "delete from key_stores where store = ?",
-  key: `select ${keyColumns} from keys where store = ? and key = ?`,
+  key: `select ${headColumns} from keys where store = ? and key = ?`,
+  keyWithValue: `select ${headColumns}, value from keys where store = ? and key = ?`,
+  inlineValue: "select value from keys where store = ? and key = ?",
   keysFrom: `select ${keyColumns} from keys where store = ? and key >= ? order by key`,
-  expired: `select ${keyColumns} from keys indexed by keys_by_expiry
+  expired: `select key, ${headColumns} from keys indexed by keys_by_expiry
     where store = ? and expires_at > 0 and expires_at <= ? order by expires_at, key limit +?`,
   nextExpiry: "select min(expires_at) as at from keys indexed by keys_by_expiry where store = ? and expires_at > 0",
-  insertKey: `insert into keys (version, expires_at, value_bytes, value_id, value, checksum, store, key)
-    values (?, ?, ?, ?, ?, ?, ?, ?)`,
-  updateKey: `update keys set version = ?, expires_at = ?, value_bytes = ?, value_id = ?, value = ?, checksum = ?
-    where store = ? and key = ?`,
+  insertKey: `insert into keys (version, expires_at, value_bytes, value_id, value_checksum, checksum, value, store, key)
+    values (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+  updateKey: `update keys set version = ?, expires_at = ?, value_bytes = ?, value_id = ?, value_checksum = ?,
+    checksum = ?, value = ? where store = ? and key = ?`,
   deleteKey: "delete from keys where store = ? and key = ?",
-  value: "select checksum, value from key_values where id = ?",
+  value: "select value from key_values where id = ?",
   lastValueId: "select max(id) as id from key_values",
-  insertValue: "insert into key_values (checksum, value, id) values (?, ?, ?)",
-  updateValue: "update key_values set checksum = ?, value = ? where id = ?",
+  insertValue: "insert into key_values (value, id) values (?, ?)",
+  updateValue: "update key_values set value = ? where id = ?",
   deleteValue: "delete from key_values where id = ?",
   lock: `select ${lockColumns} from locks where store = ? and name = ?`,
   locks: `select ${lockColumns} from locks where store = ? order by name`,
@@ -190,9 +203,12 @@ export class Tables {
     this.#run.deleteStore.run(store);
   }
 
-  key(store: number, key: Uint8Array): KeyRow | undefined {
-    const row = this.#run.key.get(store, key);
-    return row && checkedKeyRow(store, row);
+  /** @param needsValue - saves {@link valueIn} a second search. Loading a value costs half as much as finding its key */
+  key(store: number, key: Uint8Array, needsValue = false): KeyRow | undefined {
+    const row = (needsValue ? this.#run.keyWithValue : this.#run.key).get(store, key);
+    if (row === undefined) return undefined;
+    row.key = key as Uint8Array<ArrayBuffer>;
+    return checkedKeyRow(store, row);
   }
 
   /**
@@ -215,12 +231,12 @@ export class Tables {
     return (this.#run.nextExpiry.get(store)!.at as number | null) ?? Number.POSITIVE_INFINITY;
   }
 
-  valueIn(row: KeyRow): Uint8Array {
-    if (row.value !== null) return row.value;
-    const found = this.#run.value.get(row.valueId) as Checked<{ readonly value: Uint8Array }> | undefined;
-    if (found === undefined || found.checksum !== checksumOf(row.valueId, row.version, found.value))
-      throw damageIn("key_values");
-    return found.value;
+  valueIn(store: number, row: KeyRow): Uint8Array {
+    const run = this.#run;
+    const value =
+      row.value ?? (row.valueId === 0 ? run.inlineValue.get(store, row.key) : run.value.get(row.valueId))?.value;
+    if (value instanceof Uint8Array && crc32(value) === row.valueChecksum) return value;
+    throw damageIn(row.valueId === 0 ? "keys" : "key_values");
   }
 
   /** @param old - the row that the key has now */
@@ -235,11 +251,22 @@ export class Tables {
     let valueId = 0;
     if (!isInline(key.length, value.length)) {
       valueId = oldId || ((run.lastValueId.get()!.id as number | null) ?? 0) + 1;
-      (oldId === 0 ? run.insertValue : run.updateValue).run(checksumOf(valueId, version, value), value, valueId);
+      (oldId === 0 ? run.insertValue : run.updateValue).run(value, valueId);
     } else if (oldId !== 0) run.deleteValue.run(oldId);
-    const row = { key, version, expiresAt, valueBytes: value.length, valueId, value: valueId === 0 ? value : null };
+    const row = { key, version, expiresAt, valueBytes: value.length, valueId, valueChecksum: crc32(value) };
+    const inline = valueId === 0 ? value : null;
     const statement = old === undefined ? run.insertKey : run.updateKey;
-    statement.run(version, expiresAt, value.length, valueId, row.value, checksumOfKey(store, row), store, key);
+    statement.run(
+      version,
+      expiresAt,
+      value.length,
+      valueId,
+      row.valueChecksum,
+      checksumOfKey(store, row),
+      inline,
+      store,
+      key,
+    );
     return row;
   }
 

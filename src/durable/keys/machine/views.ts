@@ -4,12 +4,17 @@
  * A view is the store at one version, its floor. A key with a higher version is not part of it. Before a later change
  * replaces or deletes a key that is, its row is copied to a temporary table. That table belongs to this connection
  * alone, so it is no part of the replicated state, and takes no heap. A rollback undoes the copy together with the
- * change, and the replay makes both again.
+ * change, and the replay makes both again. A key that the export has passed is not copied.
  */
 import type { StatementSync } from "node:sqlite";
 import type { Sql } from "../../storage/types.ts";
 import { bytesAfter, type Page, pageOf } from "./pages.ts";
 import { checkedKeyRow, checksumOfKey, hasExpired, type KeyRow, keyColumns, type Tables } from "./tables.ts";
+
+/** Temporary tables are in memory, so a view ends when writes have made it keep this much. Its export then fails. */
+export const preservedMaxBytes = 268_435_456;
+/** What a preserved row takes besides its key and value. */
+const rowOverheadBytes = 64;
 
 /** A store at one moment. */
 export interface View {
@@ -20,12 +25,18 @@ export interface View {
   readonly now: number;
 }
 
+interface Progress {
+  /** Where the furthest page has begun. Only that page can be asked for again. */
+  from: Uint8Array;
+  preservedBytes: number;
+}
+
 /** The open views of all stores. */
 export class Views {
   readonly #sql: Sql;
   readonly #tables: Tables;
   /** Oldest first. */
-  readonly #open = new Set<View>();
+  readonly #open = new Map<View, Progress>();
   readonly #preserve: StatementSync;
   readonly #rowsFrom: StatementSync;
   #lastId = 0;
@@ -35,14 +46,14 @@ export class Views {
     sql.exec(`
       create temp table if not exists viewed_keys (
         view integer not null, key blob not null, version integer not null, expires_at integer not null,
-        value_bytes integer not null, value_id integer not null, checksum integer not null, value blob not null,
-        primary key (view, key)
+        value_bytes integer not null, value_id integer not null, value_checksum integer not null,
+        checksum integer not null, value blob not null, primary key (view, key)
       ) strict;
       delete from temp.viewed_keys;
     `);
     this.#sql = sql;
     this.#tables = tables;
-    this.#preserve = sql.prepare("insert or ignore into temp.viewed_keys values (?, ?, ?, ?, ?, 0, ?, ?)");
+    this.#preserve = sql.prepare("insert or ignore into temp.viewed_keys values (?, ?, ?, ?, ?, 0, ?, ?, ?)");
     this.#rowsFrom = sql.prepare(`
       select ${keyColumns} from temp.viewed_keys where view = ? and key >= ?
       union all select ${keyColumns} from keys where store = ? and key >= ?
@@ -52,7 +63,7 @@ export class Views {
 
   open(store: number, floor: number, now: number): View {
     const view = { id: ++this.#lastId, store, floor, now };
-    this.#open.add(view);
+    this.#open.set(view, { from: bytesAfter(""), preservedBytes: 0 });
     return view;
   }
 
@@ -63,7 +74,7 @@ export class Views {
 
   /** Ends the views of a store, because it gets keys with old versions, which they could not tell from their own. */
   closeAll(store: number): void {
-    for (const view of this.#open) if (view.store === store) this.close(view);
+    for (const view of this.#open.keys()) if (view.store === store) this.close(view);
   }
 
   /**
@@ -72,23 +83,37 @@ export class Views {
    * @param version - that of the change. A replay repeats changes from before a view's moment, which it must ignore
    */
   preserve(store: number, row: KeyRow, version: number): void {
-    for (const view of this.#open) {
+    for (const [view, progress] of this.#open) {
       if (view.store !== store || row.version > view.floor || version <= view.floor) continue;
-      const value = this.#tables.valueIn(row);
-      const checksum = checksumOfKey(store, { ...row, valueId: 0, value });
-      this.#preserve.run(view.id, row.key, row.version, row.expiresAt, row.valueBytes, checksum, value);
+      if (hasExpired(row, view.now) || Buffer.compare(row.key, progress.from) < 0) continue;
+      const value = this.#tables.valueIn(store, row);
+      const checksum = checksumOfKey(store, { ...row, valueId: 0 });
+      this.#preserve.run(
+        view.id,
+        row.key,
+        row.version,
+        row.expiresAt,
+        row.valueBytes,
+        row.valueChecksum,
+        checksum,
+        value,
+      );
+      progress.preservedBytes += rowOverheadBytes + 2 * row.key.length + row.valueBytes;
+      if (progress.preservedBytes > preservedMaxBytes) this.close(view);
     }
   }
 
-  /** @returns undefined if the view has been closed */
+  /** @returns undefined if the view has been closed, or a later page has been read */
   page(view: View, after: string | undefined, pageBytes: number): Page | undefined {
-    if (!this.#open.has(view)) return undefined;
+    const progress = this.#open.get(view);
     const { id, store, floor, now } = view;
     const from = bytesAfter(after ?? "");
+    if (progress === undefined || Buffer.compare(from, progress.from) < 0) return undefined;
+    progress.from = from;
     // A preserved row sorts before the row that has replaced it, so a page that ends between the two loses nothing.
     const rows = Iterator.from(this.#rowsFrom.iterate(id, from, store, from)).map((row) => checkedKeyRow(store, row));
     return pageOf(rows, pageBytes, (row) =>
-      row.version > floor || hasExpired(row, now) ? undefined : this.#tables.valueIn(row),
+      row.version > floor || hasExpired(row, now) ? undefined : this.#tables.valueIn(store, row),
     );
   }
 
@@ -96,7 +121,7 @@ export class Views {
   tidy(): void {
     if (!this.#hasLeftovers) return;
     this.#hasLeftovers = false;
-    const [oldest] = this.#open;
+    const [oldest] = this.#open.keys();
     this.#sql.prepare("delete from temp.viewed_keys where view < ?").run(oldest?.id ?? this.#lastId + 1);
   }
 }

@@ -7,7 +7,7 @@ import type { QueueStatus } from "../../queue/types.ts";
 import type { KeyMachine } from "../machine/key-machine.ts";
 import { bytesAfter, pageOf, recordOf } from "../machine/pages.ts";
 import { bytesOfKey, checkedKeyRow, type KeyRow } from "../machine/tables.ts";
-import type { View } from "../machine/views.ts";
+import { preservedMaxBytes, type View } from "../machine/views.ts";
 
 /** Each view makes writes copy the values that they replace, so few are kept, and none for long without a request. */
 const viewsMax = 4;
@@ -33,16 +33,16 @@ export function keyReads(
   }
   return {
     getKey({ key, isBare }) {
-      const row = tables.key(resource.id, bytesOfKey(key));
+      const row = tables.key(resource.id, bytesOfKey(key), !isBare);
       if (row === undefined || isGone(row)) return { value: 0 };
       if (isBare) return { value: row.version };
       const ttlMs = row.expiresAt === 0 ? undefined : Math.max(1, row.expiresAt - now);
-      return { value: ttlMs, records: [recordOf(key, row, tables.valueIn(row))] };
+      return { value: ttlMs, records: [recordOf(key, row, tables.valueIn(resource.id, row))] };
     },
 
     listKeys({ prefix, after = "" }) {
       const rows = rowsOf(bytesOfKey(prefix), after < prefix ? bytesOfKey(prefix) : bytesAfter(after));
-      const page = pageOf(rows, pageBytes, (row) => (isGone(row) ? undefined : tables.valueIn(row)));
+      const page = pageOf(rows, pageBytes, (row) => (isGone(row) ? undefined : tables.valueIn(resource.id, row)));
       return { value: { now, after: page.after }, records: page.records };
     },
   };
@@ -117,7 +117,7 @@ export class Exports {
         : this.#kept.get(cursor.view)?.view;
     const page = view && views.page(view, cursor?.after, pageBytes);
     if (view === undefined || page === undefined) {
-      const reason = `its leader has changed during the export, or the export was not read for ${unusedMs / 1_000} s. Repeat it`;
+      const reason = `its leader has changed during the export, the export was not read for ${unusedMs / 1_000} s, or writes have replaced ${preservedMaxBytes / 2 ** 20} MiB of the keys that it had yet to read. Repeat it`;
       return { refusal: "failed", reason };
     }
     const { now, floor } = view;
