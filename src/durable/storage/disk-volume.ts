@@ -170,7 +170,6 @@ class DiskFiles implements Files {
   }
 
   open(name: string): ReadableFile | undefined {
-    // Windows syncs only a file that is open for writing.
     const descriptor = openIfPresent(join(this.path, name), "r+");
     if (descriptor === undefined) return undefined;
     return {
@@ -178,7 +177,11 @@ class DiskFiles implements Files {
         return fstatSync(descriptor).size;
       },
       read: (offset, length) => readInto(descriptor, Buffer.allocUnsafe(length), offset),
-      syncNow: () => syncFile(descriptor),
+      syncAgain: (bytes, offset) =>
+        this.#reserve.spendOn(() => {
+          writeAt(descriptor, bytes, offset);
+          syncFile(descriptor);
+        }),
       close: () => closeSync(descriptor),
     };
   }

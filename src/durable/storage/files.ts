@@ -11,7 +11,11 @@ export interface Source {
 
 /** A segment of the log that an earlier holder may have written. */
 export interface ReadableFile extends Source {
-  syncNow(): void;
+  /**
+   * Makes the file durable. After a failed sync, Linux keeps the unwritten pages readable, but no longer writes them. So
+   * the bytes that were read and are not known to be synced are written once more.
+   */
+  syncAgain(bytes: Uint8Array, offset: number): void;
 }
 
 /** The segment of the log that this holder is writing. */

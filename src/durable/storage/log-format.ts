@@ -41,8 +41,14 @@ export interface Header {
   readonly number: number;
   readonly state: LogState;
   readonly lastIndex: number;
-  /** How many bytes of the previous segment count. A fenced holder may write more. Null if the log begins here. */
-  readonly previousBytes: number | null;
+  /** The segment that this one continues. Null if the log begins here. */
+  readonly previous: Extent | null;
+}
+
+/** A segment, and how many of its bytes count. A fenced holder may write more. */
+export interface Extent {
+  readonly number: number;
+  readonly bytes: number;
 }
 
 /** Where an entry is stored, and what is known of it without reading it. */
@@ -148,12 +154,17 @@ export interface SegmentReader {
  * A power failure may keep any of the unsynced blocks, so a good record after a bad one doesn't show that the bad one
  * was ever synced. Only a mark does.
  *
- * @returns how many bytes count. The rest is a torn write
+ * @returns how many bytes are known to be synced, and how many count. The rest is a torn write
  * @throws DamageError if the bad record was synced
  */
-export function readSegment(bytes: Buffer, id: number, path: string, reader: SegmentReader): number {
+export function readSegment(
+  bytes: Buffer,
+  id: number,
+  path: string,
+  reader: SegmentReader,
+): { readonly syncedBytes: number; readonly wholeBytes: number } {
   let offset = prefixBytes + bytes.readUInt32LE(prefixBytes + 4);
-  let wholeBytes = offset;
+  let [syncedBytes, wholeBytes] = [offset, offset];
   const entries: EntryRecord[] = [];
   for (let record = recordAt(bytes, offset, id); record !== undefined; record = recordAt(bytes, offset, id)) {
     const recordBytes = record.length;
@@ -163,6 +174,7 @@ export function readSegment(bytes: Buffer, id: number, path: string, reader: Seg
       const index = record.readDoubleLE(frameBytes);
       entries.push({ index, term, members, offset, recordBytes, dataBytes: data?.length ?? 0 });
     } else if (record[8] === kinds.change) reader.onChange(JSON.parse(record.toString("utf8", frameBytes)));
+    else syncedBytes = record.readDoubleLE(frameBytes + 8);
     offset += recordBytes;
     if (isEntry && record[frameBytes + 16]! & flags.isContinued) continue;
     for (const entry of entries) reader.onEntry(entry);
@@ -170,7 +182,7 @@ export function readSegment(bytes: Buffer, id: number, path: string, reader: Seg
     wholeBytes = offset;
   }
   if (wasSynced(bytes, offset, id)) throw damageAt(path, offset);
-  return wholeBytes;
+  return { syncedBytes, wholeBytes };
 }
 
 function wasSynced(bytes: Buffer, offset: number, id: number): boolean {

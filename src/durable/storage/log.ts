@@ -12,6 +12,7 @@ import {
   type Change,
   damageAt,
   decodeEntry,
+  type Extent,
   encodeChange,
   encodeEntry,
   encodeHeader,
@@ -55,11 +56,12 @@ export class Log implements RaftStorage {
 
   /** The segment that is being written. All earlier ones are synced. */
   #segment: number;
-  #oldestSegment: number;
+  /** The segments that make up the log, with that one. The oldest is first. */
+  #segments: number[];
   #file: WritableFile | undefined;
   #unwritten: Buffer[] = [];
   /** Offsets in that segment: its end with the unwritten records, the end of the last change, and of what is synced. */
-  #size: number;
+  #size = 0;
   #changedSize = 0;
   #syncedSize = 0;
 
@@ -83,10 +85,16 @@ export class Log implements RaftStorage {
       this.#slots.push({ term, segment, offset, recordBytes, dataBytes, cached: undefined });
       if (members !== undefined) this.#configurations.push({ index, members });
     }
-    this.#segment = recovered?.segment ?? 0;
-    this.#size = recovered?.segmentBytes ?? 0;
-    this.#oldestSegment = 0;
-    this.#beginSegment();
+    const segments = recovered?.segments ?? [];
+    this.#segment = segments.at(-1)?.number ?? 0;
+    try {
+      const moved = this.#takeSmallSegments();
+      const previous = segments.find(({ number }) => number === this.#slots.at(-1)?.segment) ?? null;
+      this.#segments = segments.map(({ number }) => number).filter((number) => number <= (previous?.number ?? 0));
+      this.#beginSegment(previous, moved);
+    } finally {
+      this.#closeReader();
+    }
   }
 
   get state(): LogState {
@@ -167,7 +175,7 @@ export class Log implements RaftStorage {
     this.change({ base: { index, term: this.termAt(index)!, members: this.configurationAt(index).members } });
     for (const slot of this.#slots.splice(0, count)) this.#uncache(slot);
     this.#configurations = this.#configurations.filter((each) => each.index > index);
-    if (this.#firstNeededSegment === this.#oldestSegment) return;
+    if (this.#firstNeededSegment === this.#segments[0]) return;
     // Without the new base, the deleted segments would be missed after a crash.
     this.syncNow();
     this.removeUnneededSegments();
@@ -183,28 +191,26 @@ export class Log implements RaftStorage {
   /** Switches to another database, durably. With a base, the same step drops all entries. */
   switchDatabase(database: number, base?: Base): void {
     this.#guard(() => {
-      this.#seal();
+      const previous = this.#seal();
       if (base !== undefined) this.#dropAfter(this.base.index);
       this.#state = { ...this.#state, database, ...(base && { base, firstBaseIndex: 0 }) };
-      this.#beginSegment();
+      this.#beginSegment(previous);
     });
   }
 
   /** Deletes the segments that have no entry after the base, which must be durable. */
   removeUnneededSegments(): void {
-    const unneeded = segmentsAmong(this.#files.list()).filter((number) => number < this.#firstNeededSegment);
+    this.#segments = this.#segments.filter((number) => number >= this.#firstNeededSegment);
+    const unneeded = segmentsAmong(this.#files.list()).filter((number) => !this.#segments.includes(number));
     mustHold(this.#files);
     this.#closeReader();
     for (const number of unneeded) this.#files.remove(segmentName(number));
-    this.#oldestSegment = this.#firstNeededSegment;
   }
 
   write(): void {
     this.#guard(() => {
       this.#flush();
-      if (this.#size < this.#files.segmentBytes) return;
-      this.#seal();
-      this.#beginSegment();
+      if (this.#size >= this.#files.segmentBytes) this.#beginSegment(this.#seal());
     });
   }
 
@@ -297,20 +303,47 @@ export class Log implements RaftStorage {
   }
 
   /** Makes the whole segment durable, as the next one's header will claim. */
-  #seal(): void {
+  #seal(): Extent {
     this.#flush();
     if (this.#size > this.#syncedSize) this.#file!.syncNow();
+    return { number: this.#segment, bytes: this.#size };
   }
 
-  #beginSegment(): void {
-    const number = this.#segment + 1;
-    const previousBytes = this.#slots.length === 0 ? null : this.#size;
-    const header = encodeHeader({ number, state: this.#state, lastIndex: this.lastIndex, previousBytes });
-    const previous = this.#file;
-    this.#file = this.#files.create(segmentName(number), header);
-    this.#segment = number;
-    this.#size = this.#changedSize = this.#syncedSize = header.length;
-    previous?.close();
+  /**
+   * A command that runs every minute would leave thousands of tiny segments, one for each start. So a new holder moves
+   * the entries of the last segments to its own, if they are small. @returns those entries, which it has dropped
+   */
+  #takeSmallSegments(): Entry[] {
+    const slots = this.#slots;
+    let kept = slots.length;
+    for (let at = kept - 1, bytes = 0; at >= 0; at--) {
+      bytes += slots[at]!.recordBytes;
+      if (bytes > this.#files.segmentBytes / 64) break;
+      if (slots[at - 1]?.segment !== slots[at]!.segment) kept = at;
+    }
+    const entries = this.read(this.base.index + kept, Number.POSITIVE_INFINITY);
+    this.#dropAfter(this.base.index + kept);
+    return entries;
+  }
+
+  #beginSegment(sealed: Extent | null, entries: readonly Entry[] = []): void {
+    const number = ++this.#segment;
+    const previous = this.#slots.length === 0 ? null : sealed;
+    this.#segments.push(number);
+    this.#size = 0;
+    this.#add(encodeHeader({ number, state: this.#state, lastIndex: this.lastIndex, previous }));
+    this.append(this.lastIndex, entries);
+    this.#addMark(this.#size);
+    const old = this.#file;
+    this.#file = this.#files.create(segmentName(number), Buffer.concat(this.#unwritten.splice(0)));
+    old?.close();
+  }
+
+  #addMark(syncedSize: number): void {
+    const mark = encodeMark(this.#size, syncedSize, this.#state.id);
+    this.#unwritten.push(mark);
+    this.#size += mark.length;
+    this.#syncedSize = syncedSize;
   }
 
   /**
@@ -320,10 +353,7 @@ export class Log implements RaftStorage {
   #confirm(segment: number, size: number): void {
     mustHold(this.#files);
     if (segment !== this.#segment || size <= this.#syncedSize || this.#changedSize <= this.#syncedSize) return;
-    this.#syncedSize = size;
-    const mark = encodeMark(this.#size, size, this.#state.id);
-    this.#unwritten.push(mark);
-    this.#size += mark.length;
+    this.#addMark(size);
     this.#flush();
   }
 

@@ -119,7 +119,7 @@ export class MemoryFiles implements Files {
 
   open(name: string): ReadableFile | undefined {
     const file = this.files.get(name);
-    return file && { ...sourceOf(file), syncNow: () => this.syncNow(file) };
+    return file && { ...sourceOf(file), syncAgain: () => this.syncNow(file) };
   }
 
   create(name: string, bytes: Uint8Array): WritableFile {

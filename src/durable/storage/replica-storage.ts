@@ -53,6 +53,7 @@ export class ReplicaStorage implements Storage {
   constructor(files: Files) {
     this.#files = files;
     let log: CheckedLog | undefined;
+    let opened: DatabaseFile | DatabaseDraft | undefined;
     try {
       const recovered = recoverLog(files);
       const databases = databasesAmong(files.list());
@@ -61,15 +62,17 @@ export class ReplicaStorage implements Storage {
         throw new DamageError(`${pathOf(files, databaseName(databases.at(-1)!))} has lost its log`);
       if (number !== null && !databases.includes(number))
         throw new DamageError(`${pathOf(files, databaseName(number))} is missing, but its log is there`);
+      // A copy may fail again and again for lack of space, and those attempts must not each begin a segment.
+      opened = number === null ? files.draftDatabase() : files.openDatabase(databaseName(number));
       this.#log = log = new CheckedLog(files, recovered);
-      if (number === null) this.#switchTo(files.draftDatabase(), log.base);
-      else this.#connect();
+      this.#connect(opened, number === null ? log.base : undefined);
       this.#removeUnneeded();
       files.adjustReserve(this.#databaseBytes);
     } catch (error) {
       // Files that vanish while they are being read are not damaged if a successor has deleted them.
       const isHeld = files.isHeld();
       ignoreFailure(() => this.#database?.close());
+      if (log === undefined) ignoreFailure(() => (opened && "publish" in opened ? opened.discard() : opened?.close()));
       log?.close();
       files.close();
       throw isHeld ? asDamage(error, `the database in ${files.path}`) : fencedError(files.path);
@@ -273,11 +276,10 @@ export class ReplicaStorage implements Storage {
     }
   }
 
-  /** Opens the database that the log names, and checks that the two belong together. */
-  #connect(): void {
+  /** Uses a database, and checks that it belongs to the log. A draft first takes the place of the one that the log names. */
+  #connect(opened: DatabaseFile | DatabaseDraft, base?: Base): void {
     const files = this.#files;
-    const opened = files.openDatabase(databaseName(this.#log.state.database!));
-    if ("publish" in opened) return void this.#switchTo(opened);
+    if ("publish" in opened) return void this.#switchTo(opened, base);
     const path = this.#databasePath;
     this.#database = opened;
     this.#connection = new Connection(opened.connection, {
@@ -341,7 +343,7 @@ export class ReplicaStorage implements Storage {
     }
     this.#disconnect(new Error("the database has been replaced"));
     this.#log.switchDatabase(number, base);
-    this.#connect();
+    this.#connect(this.#files.openDatabase(databaseName(number)));
   }
 
   #removeUnneeded(): void {

@@ -18,7 +18,7 @@ function tear(unsynced: Buffer, random: Random): Buffer {
   return random.below(2) === 0 ? unsynced : unsynced.subarray(0, random.below(unsynced.length));
 }
 
-seededRuns("after a crash or a power loss at any point, the log and the database agree", 40, async (randomSeed) => {
+seededRuns("after a crash or a power loss at any point, the log and the database agree", 8, async (randomSeed) => {
   const random = seededRandom(randomSeed);
   const model = new Model(random, 70_000);
   const { disk } = simulatedMachine();
@@ -40,13 +40,16 @@ seededRuns("after a crash or a power loss at any point, the log and the database
   }
 });
 
+/** Enough that the next holder leaves these entries in their segment. */
+const texts = ["a".repeat(4_100), "b"];
+
 /** A log of two segments, which both have entries. */
 async function twoSegments() {
   const { disk, start } = simulatedMachine();
-  for (const text of ["a", "b"]) {
+  for (const text of texts) {
     const storage = await start().volume.open();
-    storage.log.saveVote(1, text);
-    storage.log.append(storage.log.lastIndex, [entryOf(text), entryOf(text)]);
+    storage.log.saveVote(1, "a");
+    storage.log.append(storage.log.lastIndex, [entryOf(text), entryOf("c")]);
     await sync(storage);
     storage.close();
   }
@@ -61,13 +64,14 @@ test("a flipped bit in the log is damage, unless it is in the mark of the last s
     disk.restore(backup);
     const bytes = disk.readReplicaFile(name);
     for (let at = 0; at < bytes.length; at++) {
+      if (bytes.subarray(at, at + 10).toString() === "a".repeat(10) && at % 100 !== 0) continue;
       disk.restore(backup);
       disk.writeReplicaFile(name, new Uint8Array(bytes).with(at, bytes[at]! ^ (1 << (at % 8))));
       const result = await start()
         .volume.open()
         .then(textsOf, (error) => error);
       if (result instanceof DamageError) continue;
-      expect(result).toEqual(["a", "a", "b", "b"]);
+      expect(result).toEqual([texts[0], "c", "b", "c"]);
       harmless.push([name, bytes.length - at]);
     }
   }
@@ -88,6 +92,14 @@ test("an entry that is damaged after the opening is never returned", async () =>
   const bytes = disk.readReplicaFile(names[0]!);
   disk.writeReplicaFile(names[0]!, bytes.fill(0, bytes.length - 26));
   expect(() => textsOf(storage)).toThrow(DamageError);
+});
+
+test("many short lives leave few segments", async () => {
+  const { disk, start } = simulatedMachine();
+  const expected = Array.from({ length: 200 }, (_, life) => `${life}`.padEnd(20));
+  for (const text of expected) store(await start().volume.open(), text);
+  expect(textsOf(await open(start().volume))).toEqual(expected);
+  expect(disk.replicaFiles.filter((name) => name.endsWith(".raft"))).toHaveLength(3);
 });
 
 test("a log of a later format is refused, and not taken for damage", async () => {

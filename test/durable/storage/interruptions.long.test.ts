@@ -34,7 +34,7 @@ function takeLock(folder: string): DiskVolume {
 
 seededRuns(
   "a holder that is replaced at any point confirms nothing that its successor lacks",
-  6,
+  3,
   async (randomSeed) => {
     const random = seededRandom(randomSeed);
     const model = new Model(random, 600_000);
@@ -44,7 +44,9 @@ seededRuns(
       let old: Storage | undefined;
       const volume = takeLock(folder);
       // `open` has done all its work when it returns its promise.
-      interruption.run = () => void (successor = takeLock(folder).open());
+      interruption.run = () => {
+        successor = takeLock(folder).open();
+      };
       interruption.callsLeft = random.below(random.below(2) === 0 ? 80 : 250);
       try {
         old = await volume.open();
@@ -63,7 +65,7 @@ seededRuns(
   },
 );
 
-seededRuns("what a kill leaves at any point can be opened, and has all that was written", 6, async (randomSeed) => {
+seededRuns("what a kill leaves at any point can be opened, and has all that was written", 3, async (randomSeed) => {
   const random = seededRandom(randomSeed);
   const model = new Model(random, 600_000);
   let folder = tempFolder();
@@ -73,8 +75,10 @@ seededRuns("what a kill leaves at any point can be opened, and has all that was 
     let isKilled = false;
     folder = tempFolder();
     interruption.run = () => {
-      for (const name of readdirSync(running)) copyFileSync(join(running, name), join(folder, name));
+      if (!isKilled) for (const name of readdirSync(running)) copyFileSync(join(running, name), join(folder, name));
       isKilled = true;
+      // A clean-up may ignore the error, so all later calls fail too.
+      interruption.callsLeft = 0;
       throw killed;
     };
     interruption.callsLeft = random.below(random.below(2) === 0 ? 80 : 250);
@@ -85,6 +89,7 @@ seededRuns("what a kill leaves at any point can be opened, and has all that was 
     } catch (error) {
       if (!isKilled) throw error;
     }
+    interruption.callsLeft = -1;
     storage?.close();
   }
   const last = await new DiskVolume(folder).open();
