@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
@@ -5,6 +6,7 @@ import { describe, expect, test } from "vitest";
 import { DamageError, FencedError, isDamage } from "../../../src/durable/storage/damage.ts";
 import { DiskVolume } from "../../../src/durable/storage/disk-volume.ts";
 import { MemoryVolume } from "../../../src/durable/storage/memory-volume.ts";
+import { updateGitIgnore } from "../../../src/peer/storage/data-directory/git-ignore.ts";
 import { lockFileOf, passLock, readLock } from "../../../src/peer/storage/data-directory/lock.ts";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 import { testContract } from "./contract.ts";
@@ -40,6 +42,28 @@ test.skipIf(process.platform === "win32")("all files are only for their owner", 
   (await open(volume)).draftSnapshot();
   const names = readdirSync(folder, { recursive: true, encoding: "utf8" });
   expect(names.filter((name) => statSync(join(folder, name)).mode & 0o077)).toEqual([]);
+});
+
+test("the .gitignore of an earlier release learns all names once, and hides no file of the application", async () => {
+  const { folder, volume, storage } = await begun();
+  const path = join(folder, ".gitignore");
+  writeFileSync(path, "# The files of Hearsay's data directory.\n/.gitignore\n/*.keys");
+  await updateGitIgnore(path);
+  const updated = readFileSync(path, "utf8");
+  await updateGitIgnore(path);
+  expect(readFileSync(path, "utf8")).toBe(updated);
+
+  const snapshot = bytesOf(storage.openSnapshot());
+  storage.close();
+  volume.setAside("damaged");
+  const next = await open(volume);
+  const git = (...args: string[]) => execFileSync("git", args, { cwd: folder, encoding: "utf8" });
+  git("init", "-q");
+  writeFileSync(join(folder, "hearsay.config.ts"), "");
+  expect(git("ls-files", "--others", "--exclude-standard")).toBe("hearsay.config.ts\n");
+  install(next, snapshot, baseAt(1));
+  next.draftSnapshot();
+  expect(git("ls-files", "--others", "--exclude-standard")).toBe("hearsay.config.ts\n");
 });
 
 test("a process that has lost the directory's lock can't fence its successor", async () => {
@@ -143,6 +167,7 @@ test.each<[string, (folder: string, earlier: string, other: string) => void]>([
   const later = await open(volume);
   store(later, "b");
   later.log.compact(later.checkpoint(true));
+  await sync(later);
   later.close();
   spoil(folder, earlier, other.folder);
   for (let attempt = 0; attempt < 2; attempt++) await expect(volume.open()).rejects.toThrow(DamageError);
