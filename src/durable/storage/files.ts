@@ -85,7 +85,7 @@ export interface Files {
 }
 
 /** The folder in which each `setAside` creates a subfolder. */
-export const asideFolder = "hearsay.aside";
+const asideFolder = "hearsay.aside";
 
 /** The name of a segment of the log. */
 export const segmentName = (number: number): string => `hearsay.${number}.raft`;
