@@ -46,6 +46,8 @@ export interface DriverParts {
   /** {@link RaftDriver.isLeading} has changed, or the state has been replaced. No earlier callback will run. */
   restarted(): void;
   onFault(error: unknown): void;
+  /** The database has been committed. */
+  committed(): void;
 }
 
 interface Pending extends EncodedChange, Proposal<unknown> {
@@ -369,6 +371,7 @@ export class RaftDriver {
     const wasDirty = state.isDirty;
     if (wasDirty) {
       state.commit();
+      this.#parts.committed();
       raft.compact(storage.checkpoint());
     }
     this.#isUntidy = wasDirty || storage.tidy();

@@ -1,99 +1,48 @@
 /**
- * One replica of a deployment, from the opening of its files to their close. It decides to which history the files
- * belong, runs Raft and the servers on them, and tells its host what to announce.
+ * One replica of a deployment. It decides to which history its files belong, runs Raft and the servers on them, and tells
+ * its host what to announce.
  *
  * Specification: docs/internals/protocol/queues.md.
  */
-import { type Random, seededRandom } from "../../protocol/core/random.ts";
-import { backoffMs } from "../../protocol/core/timing/backoff.ts";
-import { emptyBase, firstBase, recoverAsOnlyVoter } from "../raft/bootstrap.ts";
+import { seededRandom } from "../../protocol/core/random.ts";
 import type { ReplicaId } from "../raft/types.ts";
-import { DamageError, FencedError, mustHold } from "../storage/damage.ts";
-import type { Storage, Volume } from "../storage/types.ts";
+import { isDamage, mustHold } from "../storage/damage.ts";
+import type { Volume } from "../storage/types.ts";
 import type { Input, Output, ReplicaOptions, Runtime, View, Wish } from "./channel.ts";
-import { DeploymentClock } from "./clock.ts";
 import { copiesOf, severalCopies } from "./copies.ts";
-import { decodeEntry, machineVersion } from "./entry.ts";
-import { type History, idOfHistory, isSameHistory, recovered, splitOf } from "./history.ts";
-import { Links } from "./links.ts";
-import { isAtRest } from "./placement.ts";
-import { RaftDriver } from "./raft-driver.ts";
-import { followsFromEntry } from "./replicated-state.ts";
-import { missingCopiesOf, replicationOf, votersOf } from "./replication-status.ts";
+import { machineVersion } from "./entry.ts";
+import { type History, isSameHistory, splitOf } from "./history.ts";
+import { Recoveries } from "./recoveries.ts";
+import { ReplicaFiles, type Running } from "./replica-files.ts";
+import { missingCopiesOf, replicationOf } from "./replication-status.ts";
 import type { StoredResource } from "./resources.ts";
 import { Servers } from "./servers.ts";
 import type { Service, Summary } from "./service.ts";
-import type { ReplicationStatus, VoterStatus } from "./status.ts";
-import { type Host, type ReplicaState, Survey, type Voter } from "./survey.ts";
+import type { ReplicationStatus } from "./status.ts";
+import { type Host, type ReplicaState, Survey } from "./survey.ts";
 import { Upkeep } from "./upkeep.ts";
 
-/** The backoff after the files have failed. They may stay unusable until an operator repairs them. */
-const retryFirstMs = 250;
-const retryMaxMs = 10_000;
-/** The stored difference between the two clocks is written again once it is this far off. */
-const skewToleranceMs = 250;
 /** The announced space changes only by more than this share, so that a busy disk causes no gossip. */
 const spaceTolerance = 1 / 16;
-/** How long the reply to a recovery waits for the voters on which the deployment settles. */
-const settleMaxMs = 2_000;
 
-/** What belongs to one copy, and is stored with its log. */
-interface Label {
-  readonly id: ReplicaId;
-  readonly network: string;
-  readonly history?: History | undefined;
-  /** How far the deployment's clock was ahead of the machine's. */
-  readonly skewMs: number;
-  /** What a replica without data remembers of the voters, so that it can say whom it waits for. */
-  readonly voters?: readonly Voter[] | undefined;
-}
-
-/** What runs on open files. */
-interface Running {
-  readonly storage: Storage;
-  readonly driver: RaftDriver;
-  readonly links: Links;
-  readonly clock: DeploymentClock;
-}
-
-/** A call of `recover` that has been granted. */
-interface OpenRecovery {
-  readonly call: string;
-  readonly missing: readonly VoterStatus[];
-  copies: number | undefined;
-  /** The requests that wait for the result. */
-  readonly ids: number[];
-  isOverdue: boolean;
-}
-
-/** The replica. It is driven only by {@link handle} and by the timers of its runtime. */
+/** The replica. It is driven only by {@link handle}, and by its timers and its disk. */
 export class Replica {
-  readonly #volume: Volume;
-  readonly #services: readonly Service[];
   readonly #runtime: Runtime;
-  readonly #options: ReplicaOptions;
-  readonly #random: Random;
+  readonly #files: ReplicaFiles;
   readonly #servers: Servers;
+  readonly #recoveries: Recoveries;
   readonly #wishes = new Map<string, Wish>();
   #view: View | undefined;
-  #label: Label;
-  #running: Running | undefined;
+  /** Set while this replica leads, and takes part. */
   #upkeep: Upkeep | undefined;
-  #recovery: OpenRecovery | undefined;
-  /** The deployment as of the last review, with this replica. */
+  /** What this replica says about itself, and the deployment with it, as of the last review. */
+  #state: ReplicaState | undefined;
   #survey: Survey = new Survey([], { services: [] });
-  #self: Host | undefined;
   /** Whether this replica's history wins, and no earlier process with its ID is known to run. */
   #takesPart = false;
-  #isServing = false;
-  /** Whether the files are being opened, synced for a new history, or closed. */
-  #isBusy = false;
-  #failure: { readonly message: string; readonly count: number; cancelRetry(): void } | undefined;
-  #openedAt = 0;
-  #spaceBytes = 0;
+  #spaceBytes: number | undefined;
   #twins: readonly string[] = [];
   readonly #damagedFiles: string[] = [];
-  #draws = 0;
   /** The applied index at which a follower's summaries were last refreshed. */
   #summarizedIndex = 0;
   /** What the host has been told: the state in JSON, and the `copies` of each name. */
@@ -105,32 +54,45 @@ export class Replica {
   #isStopped = false;
 
   constructor(volume: Volume, services: readonly Service[], runtime: Runtime, options: ReplicaOptions) {
-    this.#volume = volume;
-    this.#services = services;
+    const shared = { runtime, run: this.#run, emit: this.#emit, changed: this.#changed };
+    const files = new ReplicaFiles({
+      ...shared,
+      volume,
+      services,
+      options,
+      random: seededRandom(options.randomSeed),
+      adoptFrom: () => this.#view!.adoptFrom,
+      peerOf: (id) => this.#survey.hostOf(id)?.peer,
+      flush: () => this.#flush(),
+      restarted: () => this.#endTerm(),
+    });
     this.#runtime = runtime;
-    this.#options = options;
-    this.#random = seededRandom(options.randomSeed);
-    this.#label = this.#newLabel();
+    this.#files = files;
     this.#servers = new Servers({
-      runtime,
-      path: () => this.#running?.storage.path ?? "",
-      running: () => this.#running,
-      isServing: () => this.#isServing,
+      ...shared,
+      path: () => files.running?.storage.path ?? "",
+      running: () => files.running,
+      isServing: () => this.#upkeep !== undefined,
       isWindingDown: () => this.#survey.healthyVoters.every(({ isDraining }) => isDraining),
       copiesOf: (resource) => this.#copiesOf(resource),
       missingCopiesOf: (resource) => missingCopiesOf(this.#survey, this.#copiesOf(resource)),
       replicationOf: (resource) => this.#replicationOf(resource),
       applied: ({ name }) => this.#wishes.has(name) || this.#upkeep?.touch(name),
-      run: this.#run,
-      emit: (output) => this.#outputs.push(output),
+    });
+    this.#recoveries = new Recoveries({
+      ...shared,
+      files,
+      survey: () => this.#survey,
+      view: () => this.#view!,
+      upkeep: () => this.#upkeep,
     });
   }
 
   /** Takes inputs that have arrived together. Their changes share an entry and a sync. */
   handle(inputs: readonly Input[]): void {
     this.#run(() => {
-      this.#running?.clock.checkMachine();
-      for (const input of inputs) this.#guarded(() => this.#take(input));
+      this.#files.running?.clock.checkMachine();
+      for (const input of inputs) if (!this.#isStopped) this.#guarded(() => this.#take(input));
     });
   }
 
@@ -151,28 +113,36 @@ export class Replica {
     this.#flush();
   };
 
+  readonly #emit = (output: Output): void => void this.#outputs.push(output);
+
+  readonly #changed = (): void => {
+    this.#needsReview = true;
+  };
+
   #guarded<Value>(code: () => Value): Value | undefined {
     try {
       return code();
     } catch (error) {
-      this.#fail(error);
+      if (isDamage(error) && this.#survey.voters.some(({ id }) => id !== this.#files.label.id))
+        this.#guarded(() => this.#refill(error as Error));
+      else this.#files.fail(error);
       return undefined;
     }
   }
 
   /** @returns whether more may be left to do */
   #step(): boolean {
-    if (this.#running?.clock.hasStepped) this.#clockStepped(this.#running);
-    if (this.#needsReview) {
-      this.#needsReview = false;
-      this.#review();
-      return true;
+    const { running } = this.#files;
+    if (running?.clock.hasStepped) {
+      running.clock.hasStepped = false;
+      this.#files.storeSkew();
+      this.#servers.changed();
     }
-    if (this.#servers.step()) return true;
-    if (this.#takesPart && (this.#upkeep?.step() || this.#running?.driver.step())) return true;
+    if (this.#reviewIfDue() || this.#servers.step()) return true;
+    if (this.#takesPart && (this.#upkeep?.step() || running?.driver.step())) return true;
     const isLeaving = this.#survey.isMajorityLeaving;
     this.#servers.postSummaries(isLeaving || this.#view?.isExiting === true);
-    if (isLeaving && this.#isServing && this.#servers.awaited !== this.#self?.leadership?.awaits) this.#changed();
+    if (isLeaving && this.#upkeep && this.#servers.awaited !== this.#state?.leadership?.awaits) this.#changed();
     return this.#needsReview;
   }
 
@@ -183,20 +153,17 @@ export class Replica {
     this.#runtime.post(outputs);
   }
 
-  readonly #changed = (): void => {
-    this.#needsReview = true;
-  };
-
   #take(input: Input): void {
+    const files = this.#files;
+    // A view that has come in the same batch may decide what the input does.
+    if (input.type !== "view" && input.type !== "wish") while (this.#reviewIfDue());
     switch (input.type) {
       case "request":
         return void this.#servers.respond(input);
       case "answer":
         return void this.#servers.takeAnswer(input.id, input.bytes);
       case "message":
-        // The view that says whether this replica takes part may have come in the same batch.
-        if (this.#needsReview) this.#review();
-        if (this.#takesPart) this.#running?.links.receive(input.from, input.bytes);
+        if (this.#takesPart) files.running?.links.receive(input.from, input.bytes);
         return;
       case "view":
         return void this.#takeView(input.view);
@@ -209,15 +176,20 @@ export class Replica {
       case "process":
         return void this.#servers.setStatus(input.process, input.status);
       case "doubt":
-        return void this.#running?.driver.raft.doubt();
+        return void files.running?.driver.raft.doubt();
       case "check":
-        return void this.#check();
+        return void (files.running && this.#check(files.running));
       case "found":
-        return void this.#found();
+        if (files.running !== undefined && this.#survey.history === undefined) files.beginHistory();
+        return;
       case "recover":
-        return void this.#recover(input);
+        return void this.#recoveries.take(input);
       case "stop":
-        return void this.#stop();
+        this.#isStopped = true;
+        files.close(() => {
+          this.#emit({ type: "stopped" });
+          this.#flush();
+        });
     }
   }
 
@@ -226,348 +198,154 @@ export class Replica {
     this.#view = view;
     this.#changed();
     this.#servers.changed();
-    if (before === undefined || (this.#failure !== undefined && view.adoptFrom !== before.adoptFrom)) this.#open();
-  }
-
-  // The files
-
-  #newLabel(): Label {
-    return { id: this.#drawId(), network: this.#options.network, skewMs: 0 };
-  }
-
-  #drawId(): string {
-    return `${this.#options.idPrefix}${(++this.#draws).toString(36)}`;
-  }
-
-  /** @param next - the label of new files. Default: that of a directory which knows nothing */
-  #open(next?: Label): void {
-    if (this.#isBusy || this.#running !== undefined) return;
-    this.#failure?.cancelRetry();
-    this.#isBusy = true;
-    this.#volume.open().then(
-      (storage) => {
-        if (this.#isStopped) return storage.close();
-        this.#run(() => this.#opened(storage, next));
-      },
-      (error) => this.#run(() => this.#fail(error)),
-    );
-  }
-
-  #opened(storage: Storage, next: Label | undefined): void {
-    const { network } = this.#options;
-    try {
-      const stored: Label | undefined = storage.label === undefined ? undefined : JSON.parse(storage.label);
-      if (stored !== undefined && stored.network !== network && stored.network !== this.#view!.adoptFrom)
-        throw new StorageRefusal(
-          `${storage.path} belongs to the network ${JSON.stringify(stored.network)}, and not to ${JSON.stringify(network)}. If you have renamed the network, pass adoptFrom or --adopt-from with the old name`,
-        );
-      this.#label = stored ?? next ?? this.#newLabel();
-      this.#openedAt = this.#runtime.wallMs();
-      this.#spaceBytes = spaceOf(storage);
-      this.#start(storage, { ...this.#label, network });
-    } catch (error) {
-      storage.close();
-      throw error;
-    }
-  }
-
-  /** Stores a label, and starts Raft once that and all earlier changes of the log are durable. */
-  #start(storage: Storage, label: Label, clock = new DeploymentClock(this.#runtime, label.skewMs)): void {
-    this.#halt();
-    this.#isBusy = true;
-    this.#label = label;
-    const text = JSON.stringify(label);
-    if (label.history !== undefined && text !== storage.label) storage.setLabel(text);
-    storage.sync((error) => {
-      if (this.#isStopped) return storage.close();
-      this.#run(() => {
-        try {
-          if (error !== undefined) throw error;
-          this.#running = this.#assemble(storage, clock);
-        } catch (cause) {
-          storage.close();
-          throw cause;
-        }
-        this.#isBusy = false;
-        this.#failure = undefined;
-        this.#changed();
-      });
-    });
-  }
-
-  #assemble(storage: Storage, clock: DeploymentClock): Running {
-    const { id, history } = this.#label;
-    const shared = { storage, clock, runtime: this.#runtime, run: this.#run };
-    const links = new Links({
-      ...shared,
-      history: history === undefined ? "" : idOfHistory(history),
-      driver: () => driver,
-      peerOf: (member) => this.#survey.hostOf(member)?.peer,
-      post: (to, bytes) => this.#outputs.push({ type: "message", to, bytes }),
-    });
-    const driver: RaftDriver = new RaftDriver({
-      ...shared,
-      id,
-      services: this.#services,
-      random: this.#random,
-      send: (message) => links.send(message),
-      sendSnapshot: (to) => links.sendSnapshot(to),
-      flush: () => this.#flush(),
-      changed: this.#changed,
-      restarted: () => this.#endTerm(),
-      onFault: (error) => this.#reportFault(error),
-    });
-    return { storage, driver, links, clock };
+    if (before === undefined || view.adoptFrom !== before.adoptFrom) this.#files.open();
   }
 
   #endTerm(): void {
     this.#upkeep?.end();
     this.#upkeep = undefined;
-    this.#isServing = false;
+    this.#takesPart &&= this.#files.running !== undefined;
     this.#servers.restart();
     this.#changed();
   }
 
-  /** Stops all that runs on the files, and leaves them open. */
-  #halt(): Running | undefined {
-    const running = this.#running;
-    this.#running = undefined;
-    this.#takesPart = false;
-    running?.driver.end();
-    this.#endTerm();
-    running?.links.end();
-    return running;
-  }
-
-  /** Moves the files out of the way, and continues as an empty replica under a new ID. @returns where they are now */
-  #setAside(reason: string, history: History | undefined): string {
-    const { voters } = this.#self ?? this.#label;
-    this.#halt()?.storage.close();
-    this.#isBusy = false;
-    const path = this.#volume.setAside(reason);
-    this.#label = { ...this.#newLabel(), history, voters };
-    this.#open(this.#label);
-    return path;
-  }
-
-  /** Any error stops the replica, and never the process. It starts again from its files, which are the truth. */
-  #fail(error: unknown): void {
-    const path = this.#running?.storage.path ?? "";
-    try {
-      this.#halt()?.storage.close();
-      this.#isBusy = false;
-      if (error instanceof DamageError && this.#hasOtherVoters) return void this.#refill(path, error);
-    } catch (cause) {
-      this.#running = undefined;
-      error = cause;
-    }
-    if (followsFromEntry(error) && !(error instanceof StorageRefusal)) this.#reportFault(error);
-    const count = (this.#failure?.count ?? 0) + 1;
-    this.#failure?.cancelRetry();
-    // Only the host knows whether this process may take the files again.
-    const delayMs =
-      error instanceof FencedError ? Number.POSITIVE_INFINITY : backoffMs(count - 1, retryFirstMs, retryMaxMs);
-    const cancelRetry = this.#runtime.after(delayMs, () => this.#run(() => this.#open()));
-    this.#failure = { message: (error as Error).message, count, cancelRetry };
-    if (error instanceof FencedError) this.#outputs.push({ type: "fenced" });
-    this.#changed();
-  }
-
-  get #hasOtherVoters(): boolean {
-    return this.#survey.voters.some(({ id }) => id !== this.#label.id);
-  }
-
-  #refill(file: string, { message }: Error): void {
-    const path = this.#setAside("damaged", this.#label.history ?? this.#survey.history);
-    this.#damagedFiles.push(path);
-    const text = `${file || path} is damaged (${message}), and was set aside as ${path}. The other voters fill this data directory again`;
-    this.#outputs.push({ type: "report", code: "file-damaged", path, message: text });
-  }
-
-  #reportFault(error: unknown): void {
-    this.#outputs.push({ type: "fault", message: (error as Error).stack ?? String(error) });
-  }
-
-  #check(): void {
-    const running = this.#running;
-    if (running === undefined) return;
+  #check(running: Running): void {
     mustHold(running.storage);
-    this.#measureSpace(running.storage);
-    this.#storeSkew(running);
-    if (!this.#isServing && this.#summarizedIndex !== running.driver.state.appliedIndex)
-      this.#servers.refreshSummaries();
-    this.#summarizedIndex = running.driver.state.appliedIndex;
+    const bytes = spaceOf(running);
+    if (Math.abs(bytes - (this.#spaceBytes ?? 0)) > spaceTolerance * (this.#spaceBytes ?? 0)) {
+      this.#spaceBytes = bytes;
+      this.#changed();
+    }
+    this.#files.storeSkew();
+    const { appliedIndex } = running.driver.state;
+    if (this.#upkeep === undefined && this.#summarizedIndex !== appliedIndex) this.#servers.refreshSummaries();
+    this.#summarizedIndex = appliedIndex;
   }
 
-  #measureSpace(storage: Storage): void {
-    const bytes = spaceOf(storage);
-    if (Math.abs(bytes - this.#spaceBytes) <= spaceTolerance * this.#spaceBytes) return;
-    this.#spaceBytes = bytes;
-    this.#changed();
+  #refill({ message: cause }: Error): void {
+    const { history, voters } = this.#survey;
+    const path = this.#files.setAside("damaged", { history, voters });
+    this.#damagedFiles.push(path);
+    const message = `the files of this data directory are damaged (${cause}), and were set aside as ${path}. The other voters fill it again`;
+    this.#emit({ type: "report", code: "file-damaged", path, message });
   }
 
-  #clockStepped(running: Running): void {
-    running.clock.hasStepped = false;
-    this.#storeSkew(running);
-    this.#servers.changed();
-  }
-
-  #storeSkew({ storage, clock }: Running): void {
-    if (this.#label.history === undefined || Math.abs(clock.skewMs - this.#label.skewMs) < skewToleranceMs) return;
-    this.#relabel(storage, { skewMs: clock.skewMs });
-  }
-
-  /** Changes a part of the label on which no promise depends, so that it need not be synced. */
-  #relabel(storage: Storage, change: Partial<Label>): void {
-    this.#label = { ...this.#label, ...change };
-    storage.setLabel(JSON.stringify(this.#label));
-    storage.write();
-  }
-
-  #stop(): void {
-    const running = this.#running;
-    const finish = (): void => {
-      running?.storage.close();
-      this.#outputs.push({ type: "stopped" });
-      this.#flush();
-    };
-    if (running !== undefined) this.#storeSkew(running);
-    this.#halt();
-    this.#isStopped = true;
-    this.#failure?.cancelRetry();
-    if (running === undefined) finish();
-    else running.driver.close(finish);
-  }
-
-  // The deployment
-
-  /** Brings everything into line with the announcements, and with this replica's role. */
-  #review(): void {
+  /** Brings everything into line with the announcements, and with this replica's role. @returns whether that was due */
+  #reviewIfDue(): boolean {
     const view = this.#view;
-    if (view === undefined) return;
-    const running = this.#running;
+    if (!this.#needsReview) return false;
+    this.#needsReview = false;
+    if (view === undefined) return false;
+    const { running } = this.#files;
     this.#resurvey(view);
-    if (running !== undefined && !this.#followHistory(running, view)) return void this.#changed();
-    const survey = this.#survey;
+    if (running !== undefined) this.#followHistory(running, view);
+    if (running !== this.#files.running) return true;
     if (running !== undefined) this.#steer(running, view);
     const isServing = this.#takesPart && running?.driver.isLeading === true;
-    if (isServing !== this.#isServing) {
+    if (isServing !== (this.#upkeep !== undefined)) {
       this.#endTerm();
-      this.#isServing = isServing;
-      const parts = {
-        ...running!,
-        runtime: this.#runtime,
-        wishes: this.#wishes,
-        run: this.#run,
-        changed: this.#changed,
-      };
-      if (isServing) this.#upkeep = new Upkeep(parts);
-      if (isServing) this.#servers.restart();
-      return;
+      if (!isServing) return true;
+      const parts = { runtime: this.#runtime, wishes: this.#wishes, run: this.#run, changed: this.#changed };
+      this.#upkeep = new Upkeep({ ...running!, ...parts });
+      this.#resurvey(view);
+      this.#servers.restart();
     }
-    if (this.#upkeep !== undefined) this.#upkeep.operatorsCopies ??= this.#recovery?.copies;
-    if (this.#upkeep !== undefined && this.#recovery !== undefined) this.#recovery.copies = undefined;
-    this.#upkeep?.review(survey, view);
+    if (this.#upkeep !== undefined) this.#recoveries.instruct(this.#upkeep);
+    this.#upkeep?.review(this.#survey, view);
     this.#announce();
-    this.#finishRecovery();
+    this.#recoveries.review();
+    return true;
   }
 
   #resurvey(view: View): void {
     const surveyWith = (state: ReplicaState): Survey => {
-      this.#self = { ...state, ...view.self };
-      return new Survey([this.#self, ...view.others], this.#self);
+      const self = { ...state, ...view.self };
+      this.#state = state;
+      return new Survey([self, ...view.others], self);
     };
-    const state = this.#state(view);
     const before = this.#survey;
+    const state = this.#describe(view);
     this.#survey = surveyWith(state);
-    const log = this.#running?.storage.log;
+    const log = this.#files.running?.storage.log;
     if (log !== undefined && (this.#survey.leader === undefined || !this.#survey.hasMajority))
       this.#survey = surveyWith({ ...state, position: [log.termAt(log.lastIndex)!, log.lastIndex] });
-    if (
-      before.healthyVoters.length !== this.#survey.healthyVoters.length ||
-      before.voters.length !== this.#survey.voters.length
-    )
+    const { healthyVoters, voters } = this.#survey;
+    if (before.healthyVoters.length !== healthyVoters.length || before.voters.length !== voters.length)
       this.#servers.changed();
   }
 
-  #state({ self, others }: View): ReplicaState {
-    const { id, history, voters: remembered = [] } = this.#label;
-    const { storage, driver } = this.#running ?? {};
-    const hasData = storage === undefined ? this.#self?.id === id && this.#self.hasData : storage.log.lastIndex > 0;
+  #describe({ self, others }: View): ReplicaState {
+    const { label, running, openedAt, error } = this.#files;
+    const { id, history } = label;
+    // While the files are closed, the last description still says what they have.
+    const before = this.#state?.id === id ? this.#state : undefined;
+    const hasData = running === undefined ? before?.hasData === true : running.storage.log.lastIndex > 0;
     const addressOf = (voter: ReplicaId): string =>
       (voter === id ? self : others.findLast((host) => host.id === voter))?.address ??
-      driver!.state.resources.settings.voters[voter]?.address ??
-      this.#self?.voters.find((known) => known.id === voter)?.address ??
+      running!.driver.state.resources.settings.voters[voter]?.address ??
+      this.#survey.voters.find((known) => known.id === voter)?.address ??
       "";
-    const voters = hasData
-      ? driver?.members.voters.map((voter) => ({ id: voter, address: addressOf(voter) }))
-      : remembered;
+    const stored = running?.driver.members.voters.map((voter) => ({ id: voter, address: addressOf(voter) }));
     const upkeep = this.#upkeep;
+    if (running !== undefined) this.#spaceBytes ??= spaceOf(running);
     return {
       id,
       version: machineVersion,
-      openedAt: this.#openedAt,
+      openedAt,
       history,
       hasData,
-      term: driver?.raft.term ?? 0,
-      voters: voters ?? this.#self?.voters ?? [],
+      term: running?.driver.raft.term ?? 0,
+      voters: (hasData ? (stored ?? before?.voters) : label.voters) ?? [],
       leadership: upkeep && {
-        learners: driver!.members.learners,
+        learners: running!.driver.members.learners,
         votersMax: upkeep.votersMax,
         hasShrunk: upkeep.hasShrunk,
-        lost: [...driver!.lost],
+        lost: [...running!.driver.lost],
         awaits: this.#survey.isMajorityLeaving ? this.#servers.awaited : undefined,
       },
-      spaceBytes: this.#spaceBytes,
-      error: this.#failure?.message,
+      spaceBytes: this.#spaceBytes ?? 0,
+      error,
       twins: this.#twins.length > 0 ? this.#twins : undefined,
       damagedFiles: this.#damagedFiles.length > 0 ? this.#damagedFiles.slice(-4) : undefined,
     };
   }
 
-  /**
-   * Joins the history that wins, and gives up files that can't be part of it.
-   *
-   * @returns false if the replica starts again
-   */
-  #followHistory({ storage, driver, clock }: Running, view: View): boolean {
-    const { history, leader, voters } = this.#survey;
-    const { id, history: own } = this.#label;
-    const { hasData, position } = this.#self!;
-    if (history === undefined) return true;
+  /** Joins the history that wins, and gives up files that can't be part of it. */
+  #followHistory(running: Running, view: View): void {
+    const files = this.#files;
+    const { history, leader, leadership, voters } = this.#survey;
+    const { id, history: own } = files.label;
+    const { hasData } = this.#state!;
+    if (history === undefined) return;
     if (!isSameHistory(own, history)) {
-      if (!hasData) this.#start(storage, { ...this.#newLabel(), history, voters }, clock);
-      else if (leader !== undefined) this.#giveWay(driver, storage, own!, history);
-      return hasData && leader === undefined;
+      if (!hasData) files.join(history, voters);
+      else if (leader !== undefined) this.#giveWay(running, own!, history);
+      return;
     }
     const twin = view.others.find((host) => host.id === id && host.twins?.includes(view.self.process));
-    if (twin !== undefined || this.#survey.leadership?.lost.includes(id)) {
-      const path = this.#setAside("outdated", history);
+    if (twin !== undefined || leadership?.lost.includes(id)) {
+      const path = files.setAside("outdated", { history, voters });
       const cause = twin
         ? `is a copy of the one at ${twin.address}`
-        : "has less than it has confirmed, as after the restore of an old disk";
+        : "does not have what it has confirmed, as after the restore of an old disk";
       const message = `this data directory ${cause}. Its files were set aside as ${path}, and the other voters fill it again`;
-      this.#outputs.push({ type: "report", code: "file-set-aside", path, message });
-      return false;
+      this.#emit({ type: "report", code: "file-set-aside", path, message });
+    } else if (!hasData && leader !== undefined && JSON.stringify(voters) !== JSON.stringify(files.label.voters)) {
+      files.relabel({ voters });
+      this.#changed();
     }
-    if (!hasData && position === undefined && JSON.stringify(voters) !== JSON.stringify(this.#label.voters))
-      this.#relabel(storage, { voters });
-    return true;
   }
 
-  #giveWay(driver: RaftDriver, storage: Storage, loser: History, winner: History): void {
-    const { log } = storage;
+  #giveWay({ driver, storage: { log } }: Running, loser: History, winner: History): void {
+    const { voters } = this.#survey;
     const split = splitOf(loser, winner);
     const hasMore = split === undefined || (log.termAt(log.lastIndex)! - split.term || log.lastIndex - split.index) > 0;
     const hasNames = driver.state.resources.byName.size > 0;
-    this.#halt();
-    this.#isBusy = true;
-    // The database gets all that is applied, because it alone is read afterwards.
-    driver.close(() =>
+    // Only the database is read afterwards, so it gets all that is applied.
+    this.#files.commitAndClose(() =>
       this.#run(() => {
-        storage.close();
-        const path = this.#setAside("superseded", winner);
-        if (hasMore && hasNames) this.#outputs.push({ type: "superseded", path, loser, winner });
+        const path = this.#files.setAside("superseded", { history: winner, voters });
+        if (hasMore && hasNames) this.#emit({ type: "superseded", path, loser, winner });
       }),
     );
   }
@@ -576,29 +354,23 @@ export class Replica {
   #steer({ storage, driver, links, clock }: Running, view: View): void {
     const survey = this.#survey;
     const { raft } = driver;
-    const { id, history } = this.#label;
+    const { label, openedAt: ownOpenedAt } = this.#files;
+    const { id, history } = label;
     // Two processes with one ID are a stalled holder and its successor, or a directory and its copy. Only the earlier one
     // can tell, by checking its files. The later one stays silent until then, unless the earlier one seems to stall.
     const namesakes = view.others.filter((host) => host.id === id);
     const isEarlier = ({ openedAt, process }: Host): boolean =>
-      (openedAt - this.#openedAt || (process < view.self.process ? -1 : 1)) < 0;
+      (openedAt - ownOpenedAt || (process < view.self.process ? -1 : 1)) < 0;
+    if (namesakes.length > 0) mustHold(storage);
     const twins = namesakes.filter((host) => !isEarlier(host)).map(({ process }) => process);
-    if (twins.length > 0) mustHold(storage);
     if (twins.join() !== this.#twins.join()) this.#changed();
     this.#twins = twins;
     const isSilent = namesakes.some((host) => isEarlier(host) && !view.suspects.includes(host.process));
-    this.#takesPart = history !== undefined && isSameHistory(history, survey.history) && !isSilent;
-    const { leader } = survey;
+    this.#takesPart = isSameHistory(history, survey.history) && !isSilent;
+    const { leader, leadership } = survey;
     driver.isDormant =
-      leader !== undefined &&
-      leader.term >= raft.term &&
-      !survey.isVoter(id) &&
-      !leader.leadership!.learners.includes(id);
-    for (const member of [
-      ...raft.members.voters,
-      ...raft.members.learners,
-      ...(raft.leader === undefined ? [] : [raft.leader]),
-    ])
+      leader !== undefined && leader.term >= raft.term && !survey.isVoter(id) && !leadership!.learners.includes(id);
+    for (const member of [...raft.members.voters, ...raft.members.learners, raft.leader ?? id])
       raft.setAlive(member, survey.isHealthy(member));
     const leading = raft.leader === undefined || raft.isLeader ? undefined : survey.hostOf(raft.leader);
     // A leader that has restarted, or stalls, may get no call that would reveal it. Its delayed jobs must still start.
@@ -609,20 +381,15 @@ export class Replica {
   }
 
   #announce(): void {
-    const { driver } = this.#running ?? {};
-    if (this.#isBusy && this.#failure === undefined) return;
-    const { self } = this.#view!;
-    const state = Object.fromEntries(
-      Object.entries(this.#self!).filter(([key]) => !(key in self)),
-    ) as unknown as ReplicaState;
-    const text = JSON.stringify(state);
+    const { running, isBusy, error } = this.#files;
+    if (isBusy && error === undefined) return;
     // A replica that the leader has left out gets no more entries, so its names may have been deleted since.
-    const resources =
-      driver === undefined || driver.isDormant || !this.#takesPart ? undefined : driver.state.resources.byName;
+    const isCurrent = running !== undefined && !running.driver.isDormant && this.#takesPart;
+    const resources = isCurrent ? running.driver.state.resources.byName : undefined;
     const tell = (name: string, copies: number | undefined): void => {
       if (copies === undefined) this.#names.delete(name);
       else this.#names.set(name, copies);
-      this.#outputs.push({ type: "resource", name, copies });
+      this.#emit({ type: "resource", name, copies });
       this.#servers.review(name);
     };
     for (const name of this.#names.keys()) if (!resources?.has(name)) tell(name, undefined);
@@ -630,130 +397,32 @@ export class Replica {
       const copies = this.#copiesOf(resource);
       if (this.#names.get(name) !== copies) tell(name, copies);
     }
-    if (text !== this.#announced) this.#outputs.push({ type: "state", state });
+    const text = JSON.stringify(this.#state);
+    if (text !== this.#announced) this.#emit({ type: "state", state: this.#state! });
     this.#announced = text;
   }
 
   #copiesOf({ id, row, name }: StoredResource): number {
-    const { settings } = this.#running!.driver.state.resources;
+    const { settings } = this.#files.running!.driver.state.resources;
     if (id >= 0) return copiesOf(row, settings);
-    return this.#wishes.get(name)?.copies ?? (this.#self?.hasData ? copiesOf(row, settings) : severalCopies);
+    return this.#wishes.get(name)?.copies ?? (this.#state?.hasData ? copiesOf(row, settings) : severalCopies);
   }
 
   #replicationOf(resource: StoredResource): ReplicationStatus {
-    const { storage, driver } = this.#running!;
+    const { storage, driver } = this.#files.running!;
+    const { self, founding } = this.#view!;
     return replicationOf(this.#survey, this.#copiesOf(resource), {
-      self: this.#self!,
+      self: { ...this.#state!, ...self },
       hasFile: storage.path !== "",
-      founding: this.#view!.founding,
-      isCaughtUp: ({ id, hasData }) => (driver.raft.isLeader ? driver.raft.isCaughtUp(id) : hasData),
+      founding,
+      isCaughtUp: ({ id, hasData }) =>
+        driver.raft.isLeader && id !== driver.raft.id ? driver.raft.isCaughtUp(id) : hasData,
     });
-  }
-
-  // New histories
-
-  #found(): void {
-    if (this.#needsReview) this.#review();
-    if (this.#running === undefined || this.#survey.history !== undefined) return;
-    this.#beginHistory(this.#running);
-  }
-
-  /** Makes this replica the only voter of a new history: a first start, or a recovery. */
-  #beginHistory({ storage, clock, driver }: Running): void {
-    const { log } = storage;
-    const { id, history } = this.#label;
-    const at = this.#runtime.wallMs();
-    const point = { index: log.lastIndex, term: log.termAt(log.lastIndex)!, now: lastTimeIn(storage, driver) };
-    const next: History =
-      history === undefined
-        ? { deployment: this.#drawId(), startedAt: at, recoveries: [] }
-        : recovered(history, { id: this.#drawId(), at, ...point });
-    const label = { ...this.#label, history: next, voters: undefined };
-    this.#halt();
-    try {
-      // The label comes first. Otherwise a crash could leave a second lone voter in the old history.
-      storage.setLabel(JSON.stringify(label));
-      if (log.lastIndex === emptyBase.index) storage.begin(firstBase(id));
-      else recoverAsOnlyVoter(log, id);
-      this.#start(storage, label, clock);
-    } catch (error) {
-      storage.close();
-      throw error;
-    }
-  }
-
-  #recover({ id, call, copies }: Extract<Input, { type: "recover" }>): void {
-    const answer = (result: "needless" | "later"): void => void this.#outputs.push({ type: "recovered", id, result });
-    if (this.#needsReview) this.#review();
-    const [running, survey, view] = [this.#running, this.#survey, this.#view!];
-    const grant = (): void => {
-      const missing = votersOf(survey).filter(({ isPresent }) => !isPresent);
-      const isLone = !view.hasContacts && survey.kin.length === 1;
-      const recovery = { call, missing, copies: copies ?? (isLone ? 1 : undefined), ids: [id], isOverdue: false };
-      for (const waiting of this.#recovery?.ids ?? [])
-        this.#outputs.push({ type: "recovered", id: waiting, result: "later" });
-      this.#recovery = recovery;
-      this.#runtime.after(settleMaxMs, () =>
-        this.#run(() => {
-          recovery.isOverdue = true;
-          this.#changed();
-        }),
-      );
-      this.#changed();
-    };
-    this.#changed();
-    if (this.#recovery?.call === call) return void this.#recovery.ids.push(id);
-    if (running === undefined || survey.hosts[0]?.process !== view.self.process) return void answer("later");
-    if (!survey.hasMajority) {
-      // The survivor with the most recent log continues, so every survivor must have said how far its log goes.
-      if (survey.hosts.some(({ error, position }) => error === undefined && position === undefined))
-        return void answer("later");
-      grant();
-      return void this.#beginHistory(running);
-    }
-    if (!this.#isServing) return void answer("later");
-    // Voters that have just ended are still announced, so only their answers show that they are in reach.
-    const cancel = this.#runtime.after(settleMaxMs, () => this.#run(() => answer("later")));
-    running.driver.read(() => {
-      cancel();
-      if (this.#highestCopies > this.#survey.kin.length && this.#highestCopies > this.#survey.voters.length) grant();
-      else answer("needless");
-    });
-  }
-
-  get #highestCopies(): number {
-    const { byId, settings } = this.#running!.driver.state.resources;
-    const all = Array.from(byId.values(), ({ row }) => copiesOf(row, settings));
-    return all.reduce((most, copies) => Math.max(most, copies), all.length === 0 ? copiesOf({}, settings) : 0);
-  }
-
-  #finishRecovery(): void {
-    const [recovery, survey] = [this.#recovery, this.#survey];
-    if (recovery === undefined || recovery.ids.length === 0) return;
-    const isDone = this.#upkeep?.isSettled === true;
-    const hasSettled = isAtRest(survey) && survey.hosts.length === survey.kin.length;
-    if (!recovery.isOverdue && !(isDone && hasSettled)) return;
-    const copies = isDone ? this.#highestCopies : 0;
-    const missingReplicas = Math.max(0, copies - survey.kin.length);
-    const result = isDone ? { missing: recovery.missing, voters: votersOf(survey), copies, missingReplicas } : "later";
-    for (const id of recovery.ids.splice(0)) this.#outputs.push({ type: "recovered", id, result });
   }
 }
-
-/** The files are sound, but are not this replica's to use. */
-class StorageRefusal extends Error {}
 
 /** Half of what the database could grow to, because a snapshot or a takeover may need a second copy. */
-function spaceOf(storage: Storage): number {
+function spaceOf({ storage }: Running): number {
   const { freeBytes, databaseBytes } = storage.space();
   return Math.min(Number.MAX_SAFE_INTEGER, Math.floor((freeBytes + databaseBytes) / 2));
-}
-
-/** The time of the last entry in a log, on the deployment's clock. */
-function lastTimeIn({ log }: Storage, { state }: RaftDriver): number {
-  for (let index = log.lastIndex; index > state.appliedIndex; index--) {
-    const { data } = log.read(index - 1, 0)[0]!;
-    if (data !== undefined) return Math.max(state.resources.now, decodeEntry(data).now);
-  }
-  return state.resources.now;
 }

@@ -100,7 +100,7 @@ export class Servers {
 
   /** Ends all servers, and starts those of the replica's present role. */
   restart(): void {
-    for (const { end } of this.#running.values()) end();
+    for (const { end } of [...this.#running.values()]) end();
     for (const name of this.#clients.keys()) this.review(name);
   }
 

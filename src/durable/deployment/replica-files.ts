@@ -1,0 +1,297 @@
+/**
+ * The files of a replica, and what runs on them. Any error stops that, and never the process. It then starts again from
+ * the files, which are the truth.
+ */
+import type { Random } from "../../protocol/core/random.ts";
+import { backoffMs } from "../../protocol/core/timing/backoff.ts";
+import { emptyBase, firstBase, recoverAsOnlyVoter } from "../raft/bootstrap.ts";
+import type { ReplicaId } from "../raft/types.ts";
+import { FencedError } from "../storage/damage.ts";
+import type { Storage, Volume } from "../storage/types.ts";
+import type { Output, ReplicaOptions, Runtime } from "./channel.ts";
+import { DeploymentClock } from "./clock.ts";
+import { decodeEntry } from "./entry.ts";
+import { type History, idOfHistory, recovered } from "./history.ts";
+import { Links } from "./links.ts";
+import { RaftDriver } from "./raft-driver.ts";
+import { followsFromEntry } from "./replicated-state.ts";
+import type { Service } from "./service.ts";
+import type { Voter } from "./survey.ts";
+
+/** The backoff after the files have failed. They may stay unusable until an operator repairs them. */
+const retryFirstMs = 250;
+const retryMaxMs = 10_000;
+/** The stored difference between the two clocks is written again once it is this far off. */
+const skewToleranceMs = 250;
+
+/** What belongs to one copy, and is stored with its log. */
+export interface Label {
+  readonly id: ReplicaId;
+  readonly network: string;
+  readonly history?: History | undefined;
+  /** How far the deployment's clock was ahead of the machine's. */
+  readonly skewMs: number;
+  /** What a replica without data remembers of the voters, so that it can say whom it waits for. */
+  readonly voters?: readonly Voter[] | undefined;
+}
+
+/** What runs on open files. */
+export interface Running {
+  readonly storage: Storage;
+  readonly driver: RaftDriver;
+  readonly links: Links;
+  readonly clock: DeploymentClock;
+}
+
+/** What the files need of their replica. */
+export interface FileParts {
+  readonly volume: Volume;
+  readonly services: readonly Service[];
+  readonly runtime: Runtime;
+  readonly options: ReplicaOptions;
+  readonly random: Random;
+  /** The earlier name of the network, whose files may be taken over. */
+  adoptFrom(): string | undefined;
+  peerOf(id: ReplicaId): string | undefined;
+  /** Runs code that a timer or the disk has started. What it throws comes back to {@link ReplicaFiles.fail}. */
+  run(code: () => void): void;
+  emit(output: Output): void;
+  flush(): void;
+  changed(): void;
+  /** The leadership has begun or ended, or the state has been replaced or closed. */
+  restarted(): void;
+}
+
+/** The files are sound, but are not this replica's to use. */
+class StorageRefusal extends Error {}
+
+/** Opens, relabels and gives up the files of one replica. */
+export class ReplicaFiles {
+  label: Label;
+  /** Undefined while the files are busy, and after a failure. */
+  running: Running | undefined;
+  /** Whether the files are being opened, synced for a new history, or closed. */
+  isBusy = false;
+  /** Why the files can't be used. */
+  error: string | undefined;
+  /** When they were last opened, by the machine's clock. */
+  openedAt = 0;
+  readonly #parts: FileParts;
+  #failures = 0;
+  #cancelRetry: (() => void) | undefined;
+  #draws = 0;
+  #isClosed = false;
+
+  constructor(parts: FileParts) {
+    this.#parts = parts;
+    this.label = this.#newLabel();
+  }
+
+  /** Does nothing if they are open. Files that turn out to be new get the present {@link label}, under a new ID. */
+  open(): void {
+    const { volume, run } = this.#parts;
+    if (this.isBusy || this.running !== undefined) return;
+    this.#cancelRetry?.();
+    this.isBusy = true;
+    volume.open().then(
+      (storage) => (this.#isClosed ? storage.close() : run(() => closingOnError(storage, () => this.#opened(storage)))),
+      (error) =>
+        run(() => {
+          throw error;
+        }),
+    );
+  }
+
+  /** Makes a replica without data a standby of this history. */
+  join(history: History, voters: readonly Voter[]): void {
+    const { storage, clock } = this.#halt()!;
+    closingOnError(storage, () => this.#start(storage, { ...this.#newLabel(), history, voters }, clock));
+  }
+
+  /** Makes this replica the only voter of a new history: a first start, or a recovery. */
+  beginHistory(): void {
+    const { storage, clock, driver } = this.#halt()!;
+    const { log } = storage;
+    const { id, history } = this.label;
+    const at = this.#parts.runtime.wallMs();
+    closingOnError(storage, () => {
+      const point = { index: log.lastIndex, term: log.termAt(log.lastIndex)!, now: lastTimeIn(storage, driver) };
+      const next: History =
+        history === undefined
+          ? { deployment: this.#drawId(), startedAt: at, recoveries: [] }
+          : recovered(history, { id: this.#drawId(), at, ...point });
+      const label = { ...this.label, history: next, voters: undefined };
+      // The label comes first. Otherwise a crash could leave a second lone voter in the old history.
+      storage.setLabel(JSON.stringify(label));
+      if (log.lastIndex === emptyBase.index) storage.begin(firstBase(id));
+      else recoverAsOnlyVoter(log, id);
+      this.#start(storage, label, clock);
+    });
+  }
+
+  /** Changes a part of the label on which no promise depends, so that it need not be synced. */
+  relabel(change: Partial<Label>): void {
+    const { storage } = this.running!;
+    this.label = { ...this.label, ...change };
+    storage.setLabel(JSON.stringify(this.label));
+    storage.write();
+  }
+
+  /** Stores how far the deployment's clock is from the machine's, if that has changed. */
+  storeSkew(): void {
+    const { skewMs } = this.running?.clock ?? this.label;
+    if (this.label.history !== undefined && Math.abs(skewMs - this.label.skewMs) >= skewToleranceMs)
+      this.relabel({ skewMs });
+  }
+
+  /**
+   * Moves the files out of the way, and continues as an empty replica under a new ID.
+   *
+   * @param known - what the empty replica remembers, so that it begins no other deployment
+   * @returns where the files are now
+   */
+  setAside(reason: string, known: Pick<Label, "history" | "voters">): string {
+    this.#halt()?.storage.close();
+    this.isBusy = false;
+    const path = this.#parts.volume.setAside(reason);
+    this.label = { ...this.#newLabel(), ...known };
+    this.open();
+    return path;
+  }
+
+  /** Commits all that is applied to the database, and closes the files. */
+  commitAndClose(done: () => void): void {
+    const running = this.#halt();
+    if (running === undefined) return void done();
+    this.isBusy = true;
+    running.driver.close(() => {
+      running.storage.close();
+      done();
+    });
+  }
+
+  /** Closes the files for good. */
+  close(done: () => void): void {
+    try {
+      this.storeSkew();
+    } finally {
+      this.#isClosed = true;
+      this.#cancelRetry?.();
+      this.commitAndClose(done);
+    }
+  }
+
+  /** Stops after an error, and opens the files again later. */
+  fail(error: unknown): void {
+    const { runtime, run, emit, changed } = this.#parts;
+    this.#halt()?.storage.close();
+    this.isBusy = false;
+    this.error = (error as Error).message;
+    this.#cancelRetry?.();
+    if (followsFromEntry(error) && !(error instanceof StorageRefusal)) this.#reportFault(error);
+    // Only the host knows whether this process may take the files again.
+    if (error instanceof FencedError) emit({ type: "fenced" });
+    else if (!this.#isClosed)
+      this.#cancelRetry = runtime.after(backoffMs(this.#failures++, retryFirstMs, retryMaxMs), () =>
+        run(() => this.open()),
+      );
+    changed();
+  }
+
+  #reportFault(error: unknown): void {
+    this.#parts.emit({ type: "fault", message: (error as Error).stack ?? String(error) });
+  }
+
+  #newLabel(): Label {
+    return { id: this.#drawId(), network: this.#parts.options.network, skewMs: 0 };
+  }
+
+  #drawId(): string {
+    return `${this.#parts.options.idPrefix}${(++this.#draws).toString(36)}`;
+  }
+
+  #opened(storage: Storage): void {
+    const { options, runtime, adoptFrom } = this.#parts;
+    const { network } = options;
+    const { history, voters } = this.label;
+    // Files that have vanished may have had acknowledged entries, so their ID must not come back.
+    const label: Label =
+      storage.label === undefined ? { ...this.#newLabel(), history, voters } : JSON.parse(storage.label);
+    if (label.network !== network && label.network !== adoptFrom())
+      throw new StorageRefusal(
+        `its queues and stores belong to the network ${JSON.stringify(label.network)}, and not to ${JSON.stringify(network)}. If you have renamed the network, pass adoptFrom or --adopt-from with the old name`,
+      );
+    this.openedAt = runtime.wallMs();
+    this.#start(storage, { ...label, network }, new DeploymentClock(runtime, label.skewMs));
+  }
+
+  /** Stores a label, and starts Raft once that and all earlier changes of the log are durable. */
+  #start(storage: Storage, label: Label, clock: DeploymentClock): void {
+    const { run, changed } = this.#parts;
+    this.isBusy = true;
+    this.label = label;
+    const text = JSON.stringify(label);
+    if (label.history !== undefined && text !== storage.label) storage.setLabel(text);
+    const assemble = (error: Error | undefined): void => {
+      if (error !== undefined) throw error;
+      this.running = this.#assemble(storage, clock);
+      this.isBusy = false;
+      this.error = undefined;
+      changed();
+    };
+    storage.sync((error) =>
+      this.#isClosed ? storage.close() : run(() => closingOnError(storage, () => assemble(error))),
+    );
+  }
+
+  #assemble(storage: Storage, clock: DeploymentClock): Running {
+    const { id, history } = this.label;
+    const parts = { ...this.#parts, storage, clock };
+    const links = new Links({
+      ...parts,
+      history: history === undefined ? "" : idOfHistory(history),
+      driver: () => driver,
+      post: (to, bytes) => parts.emit({ type: "message", to, bytes }),
+    });
+    const driver: RaftDriver = new RaftDriver({
+      ...parts,
+      id,
+      send: (message) => links.send(message),
+      sendSnapshot: (to) => links.sendSnapshot(to),
+      onFault: (error) => this.#reportFault(error),
+      // A disk may take the small writes of a start, and fail at the first real one. So only a commit ends the backoff.
+      committed: () => {
+        this.#failures = 0;
+      },
+    });
+    return { storage, driver, links, clock };
+  }
+
+  /** Stops all that runs on the files, and leaves them open. */
+  #halt(): Running | undefined {
+    const { running } = this;
+    this.running = undefined;
+    running?.driver.end();
+    this.#parts.restarted();
+    running?.links.end();
+    return running;
+  }
+}
+
+function closingOnError(storage: Storage, code: () => void): void {
+  try {
+    code();
+  } catch (error) {
+    storage.close();
+    throw error;
+  }
+}
+
+/** The time of the last entry in a log, on the deployment's clock. */
+function lastTimeIn({ log }: Storage, { state }: RaftDriver): number {
+  for (let index = log.lastIndex; index > state.appliedIndex; index--) {
+    const { data } = log.read(index - 1, 0)[0]!;
+    if (data !== undefined) return Math.max(state.resources.now, decodeEntry(data).now);
+  }
+  return state.resources.now;
+}
