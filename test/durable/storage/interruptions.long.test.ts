@@ -11,14 +11,15 @@ import { tempFolder } from "../../support/cleanup.ts";
 import { seededRuns } from "../../support/seeded.ts";
 import { Model } from "./model.ts";
 
-const interruption = vi.hoisted(() => ({ callsLeft: -1, run() {} }));
+const interruption = vi.hoisted(() => ({ callsLeft: -1, counted: /Sync/, run() {} }));
 
 vi.mock("node:fs", async (original) => {
   const fs = await original<Record<string, (...args: unknown[]) => unknown>>();
   const interrupted =
     (name: string) =>
     (...args: unknown[]) => {
-      if (interruption.callsLeft >= 0 && interruption.callsLeft-- === 0) interruption.run();
+      if (interruption.callsLeft >= 0 && interruption.counted.test(name) && interruption.callsLeft-- === 0)
+        interruption.run();
       return fs[name]!(...args);
     };
   const names = Object.keys(fs).filter((name) => name.endsWith("Sync"));
@@ -47,7 +48,9 @@ seededRuns(
       interruption.run = () => {
         successor = takeLock(folder).open();
       };
-      interruption.callsLeft = random.below(random.below(2) === 0 ? 80 : 250);
+      // Most calls belong to the opening or to a commit, so every second round aims at the log's writes.
+      interruption.counted = round % 2 === 0 ? /Sync/ : /writeSync/;
+      interruption.callsLeft = random.below(round % 2 === 0 ? 150 : 20);
       try {
         old = await volume.open();
         if (successor === undefined) model.adopt(old);
@@ -81,6 +84,7 @@ seededRuns("what a kill leaves at any point can be opened, and has all that was 
       interruption.callsLeft = 0;
       throw killed;
     };
+    interruption.counted = /Sync/;
     interruption.callsLeft = random.below(random.below(2) === 0 ? 80 : 250);
     try {
       storage = await new DiskVolume(running).open();
