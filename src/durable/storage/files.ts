@@ -9,6 +9,15 @@ export interface Source {
   close(): void;
 }
 
+/** The first `size` of some bytes, as a source. */
+export function sourceOf(bytes: Uint8Array, size = bytes.length): Source {
+  return {
+    size,
+    read: (offset, length) => Buffer.from(bytes.subarray(offset, Math.min(offset + length, size))),
+    close() {},
+  };
+}
+
 /** A segment of the log that an earlier holder may have written. */
 export interface ReadableFile extends Source {
   /**

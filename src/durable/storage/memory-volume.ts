@@ -14,7 +14,7 @@ import {
   type Files,
   freeAsideName,
   type ReadableFile,
-  type Source,
+  sourceOf,
   type WritableFile,
 } from "./files.ts";
 import { pageBytes, ReplicaStorage, readerOf } from "./replica-storage.ts";
@@ -43,14 +43,6 @@ const holders = new WeakMap<MemoryFolder["files"], ReplicaStorage>();
 
 const fileOf = (bytes: Uint8Array): MemoryFile => ({ bytes, size: bytes.length, syncedSize: bytes.length });
 
-function sourceOf(file: MemoryFile): Source {
-  return {
-    size: file.size,
-    read: (offset, length) => Buffer.from(file.bytes.subarray(offset, Math.min(offset + length, file.size))),
-    close() {},
-  };
-}
-
 function appendTo(file: MemoryFile, bytes: Uint8Array): void {
   if (file.size + bytes.length > file.bytes.length) {
     const larger = new Uint8Array(Math.max(file.size + bytes.length, 2 * file.bytes.length));
@@ -61,11 +53,6 @@ function appendTo(file: MemoryFile, bytes: Uint8Array): void {
   file.size += bytes.length;
 }
 
-/** The type declarations of Node.js may lack these methods. */
-type Serializable = DatabaseSync & { serialize(): Uint8Array; deserialize(image: Uint8Array): void };
-
-const imageOf = (database: DatabaseSync): Uint8Array => (database as Serializable).serialize();
-
 function databaseOf(file: MemoryFile): DatabaseSync {
   let database = databases.get(file);
   if (database !== undefined) return database;
@@ -75,7 +62,7 @@ function databaseOf(file: MemoryFile): DatabaseSync {
     const image = file.bytes.slice(0, file.size);
     // These two bytes of a database from a disk ask for a WAL, which SQLite can't have in memory.
     image.fill(1, 18, 20);
-    (database as Serializable).deserialize(image);
+    database.deserialize(image);
   }
   // Temporary files would need permissions, and a disk.
   database.exec("pragma temp_store = memory");
@@ -119,7 +106,10 @@ export class MemoryFiles implements Files {
 
   open(name: string): ReadableFile | undefined {
     const file = this.files.get(name);
-    return file && { ...sourceOf(file), syncAgain: () => this.syncNow(file) };
+    if (file === undefined) return undefined;
+    // The file may be the one that is still growing.
+    const read = (offset: number, length: number): Buffer => sourceOf(file.bytes, file.size).read(offset, length);
+    return { size: file.size, read, syncAgain: () => this.syncNow(file), close() {} };
   }
 
   create(name: string, bytes: Uint8Array): WritableFile {
@@ -145,14 +135,14 @@ export class MemoryFiles implements Files {
     const file = this.files.get(name)!;
     const connection = databaseOf(file);
     const checkpoint = (): boolean => {
-      this.checkpoint(file, () => imageOf(connection));
+      this.checkpoint(file, () => connection.serialize());
       return true;
     };
     checkpoint();
     return {
       connection,
       checkpoint,
-      openImage: () => sourceOf(fileOf(imageOf(connection))),
+      openImage: () => sourceOf(connection.serialize()),
       close() {
         if (connection.isTransaction) connection.exec("rollback");
       },
@@ -167,7 +157,7 @@ export class MemoryFiles implements Files {
         const connection = databaseOf(file);
         edit(connection);
         Object.assign(file, fileOf(new Uint8Array()));
-        this.checkpoint(file, () => imageOf(connection));
+        this.checkpoint(file, () => connection.serialize());
         this.publish(name, file);
       },
       discard() {},
@@ -264,7 +254,8 @@ export class MemoryVolume implements Volume {
 
   #take(): Files {
     const files = this.takeFiles();
-    holders.get(this.#folder.files)?.fence();
+    // The holder of deleted files shares nothing with us, and keeps its database, as it would on a disk.
+    if (this.#folder.files.size > 0) holders.get(this.#folder.files)?.fence();
     return files;
   }
 }

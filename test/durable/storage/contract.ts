@@ -7,6 +7,28 @@ import { baseAt, bytesOf, entryOf, install, members, open, rowsOf, store, sync, 
 
 const large = (letter: string) => letter.repeat(300_000);
 
+/** @param remove - deletes the directory, and gives the volume of a new one in its place */
+export async function expectRescue(volume: Volume, remove: () => Volume): Promise<void> {
+  const old = await open(volume);
+  store(old, large("a"), "b");
+  old.log.append(2, [entryOf("c")]);
+  await sync(old);
+  old.sql.exec("insert into rows values ('c')");
+  const renewed = remove();
+  await expect(sync(old)).rejects.toThrow(FencedError);
+  const newcomer = await open(renewed);
+  store(newcomer, "new");
+  const snapshot = old.rescue()!;
+  const entries = old.log.read(snapshot.appliedIndex, Number.POSITIVE_INFINITY);
+  old.close();
+
+  // The old database had the same name, and its closing must not touch the new one's files.
+  const next = await open(renewed);
+  expect(rowsOf(next)).toEqual(["new"]);
+  install(next, bytesOf(snapshot), baseAt(snapshot.appliedIndex));
+  expect([rowsOf(next), entries]).toEqual([[large("a"), "b"], [entryOf("c")]]);
+}
+
 export function testContract(newVolume: () => Volume): void {
   async function begun() {
     const volume = newVolume();
@@ -213,6 +235,13 @@ export function testContract(newVolume: () => Volume): void {
       ["a", "b", "c"],
       ["a", "c"],
     ]);
+  });
+
+  test("a database that a successor has continued can't be rescued", async () => {
+    const { storage, volume } = await begun();
+    store(storage, "a");
+    store(await open(volume), "b");
+    expect(storage.rescue()).toBeUndefined();
   });
 
   test("files that are set aside can still be read, and new ones take their place", async () => {

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { describe, expect, test } from "vitest";
@@ -9,7 +9,7 @@ import { MemoryVolume } from "../../../src/durable/storage/memory-volume.ts";
 import { updateGitIgnore } from "../../../src/peer/storage/data-directory/git-ignore.ts";
 import { lockFileOf, passLock, readLock } from "../../../src/peer/storage/data-directory/lock.ts";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
-import { testContract } from "./contract.ts";
+import { expectRescue, testContract } from "./contract.ts";
 import { baseAt, bytesOf, install, open, rowsOf, store, sync, textsOf } from "./support.ts";
 
 describe("the contract", () => testContract(() => new DiskVolume(tempFolder())));
@@ -91,6 +91,18 @@ test.skipIf(process.platform === "win32")("a holder notices that a backup has re
   storage.close();
   expect(rowsOf(await open(new DiskVolume(folder)))).toEqual(["a"]);
 });
+
+test.skipIf(process.platform === "win32")(
+  "the holder of a deleted directory can still rescue its database",
+  async () => {
+    const folder = tempFolder();
+    await expectRescue(new DiskVolume(folder), () => {
+      rmSync(folder, { recursive: true });
+      mkdirSync(folder);
+      return new DiskVolume(folder);
+    });
+  },
+);
 
 test("a successor continues in place after an idle holder, and on a copy after one in a transaction", async () => {
   const { folder, volume, storage: idle } = await begun();

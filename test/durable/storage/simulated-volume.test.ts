@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FencedError } from "../../../src/durable/storage/damage.ts";
-import { testContract } from "./contract.ts";
+import { expectRescue, testContract } from "./contract.ts";
 import { entryOf, open, rowsOf, simulatedMachine, store, sync, textsOf } from "./support.ts";
 
 describe("the contract", () => testContract(() => simulatedMachine().start().volume));
@@ -68,6 +68,14 @@ test("the free space is the capacity without the database", async () => {
   store(storage, "x".repeat(400_000));
   const { freeBytes, databaseBytes } = storage.space();
   expect([freeBytes + databaseBytes, databaseBytes > 400_000]).toEqual([1_000_000, true]);
+});
+
+test("the holder of a wiped disk can still rescue its database", async () => {
+  const { disk, start } = simulatedMachine();
+  await expectRescue(start().volume, () => {
+    disk.wipe();
+    return start().volume;
+  });
 });
 
 test("a wipe ends the hold, and a backup brings back the log with its last checkpoint", async () => {
