@@ -15,7 +15,13 @@ export default defineConfig({
   // Vite compiles JSX itself. No plugin is needed.
   oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
   define: { CLASSIC_FRAMES: Object.fromEntries(classicSteps.map((step) => [step.letter, framesOf(step)])) },
-  plugins: [licenses(), sourcePages([...classicSteps, ...steps].map(({ code }) => code))],
+  plugins: [
+    licenses(),
+    sourcePages(
+      [...classicSteps, ...steps].map(({ code }) => code),
+      fileURLToPath(new URL("playground/plain-page.ts", import.meta.url)),
+    ),
+  ],
   // Annotations are for bundlers, and no further one reads the worker.
   worker: {
     format: "es",

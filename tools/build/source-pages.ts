@@ -2,19 +2,28 @@
 import { readFileSync } from "node:fs";
 import type { Plugin } from "rolldown";
 
-/** Adds a page for each file to the folder `code`. Its name is the path with dashes. */
-export function sourcePages(paths: readonly string[]): Plugin {
+/**
+ * Adds a page for each file to the folder `code`. Its name is the path with dashes.
+ *
+ * @param script - the path of a module that each page runs
+ */
+export function sourcePages(paths: readonly string[], script: string): Plugin {
+  let chunk = "";
   return {
     name: "source-pages",
+    buildStart() {
+      chunk = this.emitFile({ type: "chunk", id: script });
+    },
     generateBundle() {
       for (const path of new Set(paths)) {
-        this.emitFile({ type: "asset", fileName: `code/${path.replaceAll("/", "-")}.html`, source: pageOf(path) });
+        const source = pageOf(path, this.getFileName(chunk));
+        this.emitFile({ type: "asset", fileName: `code/${path.replaceAll("/", "-")}.html`, source });
       }
     },
   };
 }
 
-function pageOf(path: string): string {
+function pageOf(path: string, script: string): string {
   const code = readFileSync(path, "utf8").replaceAll("&", "&amp;").replaceAll("<", "&lt;");
   return `<!doctype html>
 <html lang="en">
@@ -23,6 +32,7 @@ function pageOf(path: string): string {
 <meta name="color-scheme" content="light dark">
 <title>${path}</title>
 <link rel="icon" href="../icon.svg" type="image/svg+xml">
+<script type="module" src="../${script}"></script>
 <h1>${path}</h1>
 <pre>${code}</pre>
 </html>

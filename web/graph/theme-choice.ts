@@ -1,6 +1,7 @@
 /** The theme of the page: that of the system, until the user chooses one. */
 import type { Theme } from "./palette.ts";
 
+/** The documentation site keeps its theme under the same key. */
 const place = "hearsay-theme";
 const system = matchMedia("(prefers-color-scheme: light)");
 const listeners = new Set<(theme: Theme) => void>();
@@ -8,6 +9,14 @@ const listeners = new Set<(theme: Theme) => void>();
 show(storedTheme() ?? systemTheme());
 system.addEventListener("change", () => {
   if (storedTheme() === undefined) show(systemTheme());
+});
+
+// Another page has chosen a theme: in another tab, or before the Back button has restored this page.
+addEventListener("storage", ({ key }) => {
+  if (key === place) show(storedTheme() ?? systemTheme());
+});
+addEventListener("pageshow", ({ persisted }) => {
+  if (persisted) show(storedTheme() ?? systemTheme());
 });
 
 /** The theme that the page has now. */

@@ -16,6 +16,9 @@ const reference = {
   ],
 };
 
+/** Where the playground and the tutorial store the reader's theme; see web/graph/theme-choice.ts. */
+const themeKey = "hearsay-theme";
+
 export default defineConfig({
   title: "Hearsay",
   description: sentence,
@@ -24,6 +27,10 @@ export default defineConfig({
   // Otherwise, each of the pages would contain the sidebars and the list of all pages.
   metaChunk: true,
   transformHead: (page) => [["link", { rel: "icon", href: `${page.siteData.base}icon.svg`, type: "image/svg+xml" }]],
+  appearance: { storageKey: themeKey },
+  // The script that sets the theme before the first paint ignores that option.
+  transformHtml: (html) =>
+    html.replace(/(<script id="check-dark-mode">[^<]*)vitepress-theme-appearance/, `$1${themeKey}`),
   transformPageData({ relativePath, frontmatter }) {
     if (/^(reference|api)\//.test(relativePath)) frontmatter.pageClass = "reference";
     // These pages are not in the sidebar, so their next page would be its first.
