@@ -19,6 +19,18 @@ const questions = {
   "exactly once": "/guides/queues.html#idempotent-jobs",
   "exactly-once": "/guides/queues.html#idempotent-jobs",
   "leader-election": "/guides/membership.html",
+  mutex: "/guides/keys.html#locks",
+  "distributed lock": "/guides/keys.html",
+  "fencing token": "/guides/keys.html#locks",
+  "compare-and-set": "/guides/keys.html#changing-a-value-safely",
+  "compare and swap": "/guides/keys.html#changing-a-value-safely",
+  "key-value": "/guides/keys.html",
+  "key value store": "/guides/keys.html",
+  CAS: "/guides/keys.html#changing-a-value-safely",
+  kv: "/guides/keys.html",
+  RPC: "/guides/requests.html",
+  actor: "/guides/shards.html",
+  mTLS: "/operate/security.html",
   "--allow-incomplete": "/reference/commands/queue.html",
 };
 

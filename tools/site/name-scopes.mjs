@@ -1,8 +1,7 @@
 /**
- * What the names on a page mean. `listen` is a method of both `Peer` and `Queue`, and `timeoutMs` an option of many
- * calls, so each page lists its types. The first is the page's subject, and its members win. A name that several of the
- * others have gets no link, unless the page says which it means, as in `job.signal`. A page without a list gets links
- * only for compound names, and for members with a receiver.
+ * The types whose members a page may name. The first is the page's subject. A page without a list gets links only for
+ * compound names, and for members with a receiver. `name-links.mjs` says when a name that the API declares more than
+ * once gets a link.
  */
 
 const queue = ["queue/Queue", "queue/AddOptions", "queue/QueueOptions", "queue/QueueSettings", "queue/Job"];
@@ -53,7 +52,7 @@ export const scopes = {
   "operate/security.md": [start, "TlsOptions"],
 };
 
-/** The types whose compound names, such as `maxPauseMs`, mean the same on every page. */
+/** The types whose compound names, such as `waitFor`, any page may use. */
 export const everywhere = ["Peer", start, "queue/Queue"];
 
 /** The types of the variables that pages use throughout. */
@@ -61,6 +60,7 @@ export const receivers = { peer: "Peer", queue: "queue/Queue", network: "TestNet
 
 /** Further receivers of single pages. */
 export const receiversOfPages = {
+  "guides/keys.md": { keys: "keys/Keys", lock: "keys/Lock" },
   "guides/queues.md": { job: "queue/Job" },
   "guides/recipes.md": { job: "queue/Job" },
   "guides/requests.md": { question: "Question" },

@@ -16,7 +16,16 @@ export const indexOptions = {
 /** How the site ranks search results. A query keeps such names whole, because their parts are on most pages. */
 export const searchOptions = {
   tokenize: (text) => {
-    const names = text.match(/[\p{L}\p{N}]+(?:[_-][\p{L}\p{N}]+)*/gu) ?? [];
+    // Readers know these terms from other systems, and the manual spells them out or uses another word.
+    const synonyms = new Map([
+      ["actor", "stateful shards"],
+      ["cas", "compare-and-set"],
+      ["kv", "key-value"],
+      ["mtls", "mutual TLS"],
+      ["rpc", "request reply"],
+    ]);
+    const typed = text.replace(/[\w-]+/g, (word) => synonyms.get(word.toLowerCase()) ?? word);
+    const names = typed.match(/[\p{L}\p{N}]+(?:[_-][\p{L}\p{N}]+)*/gu) ?? [];
     // "leader-election" may be a name, or two words that the manual writes apart. Only a flag is surely a name.
     const words = text.includes("--") ? names : names.flatMap((name) => name.split("-"));
     // A stem is a prefix of the word's other forms, so "sharding" finds "shards", and "priority" finds "priorities".
