@@ -9,6 +9,7 @@ packages=()
 has ip && has nft && has socat || packages+=(iproute2 nftables socat)
 has curl || packages+=(curl)
 has chromium || packages+=(chromium fonts-dejavu-core)
+has firefox-esr || packages+=(firefox-esr)
 # It checks the units in deploy/.
 has systemd-analyze || packages+=(systemd)
 # A real Redis, and clients in other languages. Tests start their own servers, so the package with the service is left out.
