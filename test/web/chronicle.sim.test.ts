@@ -61,7 +61,7 @@ describe("the playground's record of a run", () => {
     stage.takeFlights();
     stage.to(4_500);
     const { chronicle } = stage;
-    expect(chronicle.last).toMatchObject({ isDirect: true, reached: 12, sent: 11, lastHop: 1 });
+    expect(chronicle.last).toMatchObject({ reachedDirectly: 11, reached: 12, sent: 11, lastHop: 1 });
     expect(chronicle.links().filter((carries, i) => i % linkFields === 2 && carries !== 0)).toHaveLength(11);
     expect(stage.takeFlights().filter((kind, i) => i % flightFields === 4 && kind === 0)).toHaveLength(11);
     expect(chronicle.reachedMs.at(-1)).toBe(10);
@@ -70,7 +70,7 @@ describe("the playground's record of a run", () => {
   test("a small network can be shown on trees", () => {
     const stage = new LiveStage(scenario({ ...twoMessages, ...onTrees }));
     stage.to(4_500);
-    expect(stage.chronicle.last).toMatchObject({ isDirect: false, reached: 12 });
+    expect(stage.chronicle.last).toMatchObject({ reachedDirectly: 0, reached: 12 });
     expect(stage.chronicle.last!.lastHop).toBeGreaterThan(1);
   });
 

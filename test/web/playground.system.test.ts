@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
-import type { Browser, BrowserContext, Page } from "playwright-core";
+import type { Browser, BrowserContext, Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { scenarioFragment } from "../../src/sim/scenario/fragment.ts";
 import { scenarioOfFragment } from "../../src/sim/scenario/fragment-reader.ts";
@@ -220,8 +220,20 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     await page.locator(".transport select").selectOption("5");
     await expect.poll(() => moment(page)).toBeGreaterThan(14_000);
     await page.keyboard.press(" ");
-    expect(await page.locator('[data-coverage="ours"]').textContent()).toMatch(/^100.%$/);
-    expect(parseInt((await page.locator('[data-coverage="classic"]').textContent())!, 10)).toBeLessThan(100);
+    await page.getByRole("button", { name: "Play" }).waitFor();
+    const chart = page.locator('[data-chart="coverage"]');
+    const percents = (await chart.locator("figcaption").textContent())!.match(/\d+/g)!.map(Number);
+    expect(percents[0]).toBe(100);
+    expect(percents[1]).toBeLessThan(100);
+    const heightOf = async (mark: Locator, name: string) => Number(await mark.getAttribute(name));
+    const [floor, ceiling] = [
+      await heightOf(chart.locator(".grid").first(), "y1"),
+      await heightOf(chart.locator(".grid").last(), "y1"),
+    ];
+    for (const [index, line] of [".measured", ".classic"].entries()) {
+      const end = await heightOf(chart.locator(`${line} circle`), "cy");
+      expect((100 * (floor - end)) / (floor - ceiling)).toBeCloseTo(percents[index]!);
+    }
     const boxes = async () => {
       const halves = page.locator(".pair .half");
       return [(await halves.nth(0).boundingBox())!, (await halves.nth(1).boundingBox())!] as const;
@@ -259,7 +271,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
     const { page, complaints } = await opened(`#${scenarioFragment(late)}`);
     await page.locator(".transport select").selectOption("20");
     await untilEnd(page);
-    const chart = page.locator(".curve", { hasText: "10 of 10 peers have the message" });
+    const chart = page.locator(".curve", { hasText: "10 of 10 peers got the message" });
     const [, lastMs] = /after (\d+) ms/.exec((await chart.locator("figcaption").textContent())!)!;
     expect(Number(lastMs)).toBeGreaterThanOrEqual(1_400);
     expect(await chart.locator("text").allTextContents()).toContain(`${lastMs} ms`);

@@ -171,6 +171,11 @@ describe("7. The older way", () => {
     return news.filter(({ hadAt }) => hadAt.has(peer)).length / news.length;
   }
 
+  test("before the reader lets the news flow, neither network has a result", () => {
+    const { ours, classic } = played(7, []);
+    expect([ours.coveragePercent, classic!.coveragePercent]).toEqual([undefined, undefined]);
+  });
+
   test("without any failure, the peers that miss news are those whose links to the rest all point away", () => {
     const { classic, unreachable, percent, classicPercent } = played(7, [1]);
     expect(percent).toBe(100);

@@ -142,6 +142,12 @@ describe.skipIf(!hasBrowser())("the story's page, in a browser", () => {
     await expect.poll(() => unreachable.count()).toBe(5);
     expect(await page.getByRole("region", { name: "Hearsay" }).locator(".one-way").count()).toBe(0);
     expect(await page.locator(".one-way.strong").count()).toBeGreaterThan(5);
+    // Before the run, only the cause is shown.
+    await page.goBack();
+    await expect.poll(() => shownOn(page)).toBe("#7");
+    expect((await page.locator("figcaption").allTextContents()).join()).not.toContain("%");
+    expect(await unreachable.count()).toBe(0);
+    expect(await page.locator(".one-way").count()).toBeGreaterThan(5);
     await page.goto(`${folder}/story.html#6`);
     await page.locator(".cable:not(.broken)").waitFor({ state: "attached" });
     expect(await page.locator(".building").count()).toBe(2);

@@ -52,7 +52,7 @@ export function App() {
       const { frame } = made;
       const isMoving = draw(now);
       if (isNew.current) made.command({ type: "drawn" });
-      const isAtRest = frame === undefined || !(frame.isPlaying || frame.isSeeking);
+      const isAtRest = frame === undefined || !(frame.isPlaying || frame.seekTo !== undefined);
       if (now - numbersShownAt.current >= numbersEveryMs || (isAtRest && isNew.current)) {
         numbersShownAt.current = now;
         refresh();
@@ -83,12 +83,12 @@ export function App() {
     redraw.observe(container.current!);
     session.command({ type: "speed", speed });
     const open = () => {
-      if (session.runAddress(location.hash) || session.scenario !== undefined) return;
+      if (session.openAddress(location.hash) || session.scenario !== undefined) return;
       // The URL is invalid. Run the first scene, but keep the error message on the page.
       const { failure } = session;
       const first = ofScene(scenes[0]!, 1);
       // Skip ahead to the first message, because there is no gossip to see before it.
-      session.run(first, true, first.workload.everyMs + 1);
+      session.open(first, first.workload.everyMs + 1);
       session.failure = failure;
     };
     open();
@@ -130,7 +130,7 @@ export function App() {
   }
 
   const play = () => session.command({ type: "play", isPlaying: !(frame?.isPlaying ?? false) });
-  const seek = (at: number) => session.command({ type: "seek", at });
+  const seek = (at: number) => session.seek(at);
 
   useEffect(() => {
     const press = (event: KeyboardEvent) => {
@@ -143,7 +143,7 @@ export function App() {
       if (event.key === " ") play();
       else if (event.key === "." || event.key === "ArrowRight") session.command({ type: "step", by: "event" });
       else if (event.key === ",") session.command({ type: "step", by: "millisecond" });
-      else if (event.key === "ArrowLeft") seek((session.frame?.at ?? 0) - rewindMs);
+      else if (event.key === "ArrowLeft") seek(session.position - rewindMs);
       else if (event.key === "Home") seek(0);
       else if (event.key === "p" && isLive) session.do(partition(share(0.5)));
       else if (event.key === "h" && isLive) session.do(heal());
@@ -297,6 +297,7 @@ export function App() {
           </form>
           <Transport
             frame={frame}
+            position={session.position}
             steps={scenario?.steps ?? []}
             speed={speed}
             onSpeed={(next) => {
@@ -306,6 +307,7 @@ export function App() {
             onPlay={play}
             onStep={(by) => session.command({ type: "step", by })}
             onSeek={seek}
+            onClear={session.hasActions ? () => session.clearActions() : undefined}
           />
         </section>
         <Side session={session} onTrace={openTrace} />

@@ -8,9 +8,14 @@ import { type MessageSpread, type Remark, type Status, statuses } from "./frames
 interface TrackedPeer {
   readonly number: number;
   status: Status;
-  /** The peer is frozen or slow until then. */
-  troubledUntil: number;
-  trouble: Status;
+  /** How many messages had been published when it started. It is expected to get only the later ones. */
+  readonly publishedBefore: number;
+  frozenUntil: number;
+  slowUntil: number;
+  /** Whether most others had declared it dead while it was killed or frozen, and have not taken that back. */
+  isKnownDead: boolean;
+  /** Whether some peer still holds it dead by a verdict that was wrong. */
+  isWronglyDead: boolean;
   side: number;
   hadMs: number;
   /** The newest epoch of this peer that any peer has named. An epoch is a start time, in milliseconds since 1970. */
@@ -35,11 +40,14 @@ const remarksMax = 200;
 
 /** Follows one run. Feed it all lines of the trace, in order. */
 export class Chronicle {
+  /** Time from publishing until each peer that {@link last} counts had it, ascending. */
   readonly reachedMs: number[] = [];
   published = 0;
   delivered = 0;
   /** Deliveries that should happen: for each message, the peers that ran when it was published. */
   expected = 0;
+  /** Those of the expected deliveries that have happened. A peer that catches up on older messages hides no loss. */
+  arrived = 0;
   falseDeaths = 0;
   /** Changes whenever the result of {@link links} changes. */
   linksTurn = 0;
@@ -52,9 +60,11 @@ export class Chronicle {
   readonly #links = new Map<number, Link>();
   /** The non-neighbors that received the last message by direct fan-out. */
   readonly #fanoutReceivers = new Set<number>();
-  readonly #falsely = new Set<number>();
+  /** The position of each message among all published ones, from 0, by its key. */
+  readonly #positions = new Map<string, number>();
+  /** For each recent message, the peers to which its publisher has sent it by direct fan-out. */
+  readonly #sentDirectly = new WeakMap<Spread, Set<number>>();
   readonly #flooders = new Set<number>();
-  readonly #known = new Set<number>();
   #suspicion:
     | { readonly at: number; readonly by: number; count: number; readonly remark: { text: string } }
     | undefined;
@@ -69,9 +79,9 @@ export class Chronicle {
     return this.recent.at(-1);
   }
 
-  /** Number of killed or frozen peers that most others consider dead. */
+  /** Number of peers that are killed or frozen now, and that most others have declared dead. */
   get deaths(): number {
-    return this.#known.size;
+    return this.#peers.filter((peer) => peer.isKnownDead && this.#isStopped(peer)).length;
   }
 
   get up(): number {
@@ -93,8 +103,8 @@ export class Chronicle {
   sent(from: number, to: number, key: string, isDirect = false): void {
     const spread = this.recent.findLast((one) => one.key === key);
     if (spread === undefined) return;
-    spread.sent++;
-    spread.isDirect ||= isDirect;
+    if (this.#isExpected(key, this.#peerOf(to))) spread.sent++;
+    if (isDirect && from === spread.by) this.#sentDirectly.get(spread)!.add(to);
     const link = this.#links.get(linkKey(from, to));
     if (link === undefined && isDirect && spread === this.last) {
       this.#fanoutReceivers.add(to);
@@ -120,9 +130,8 @@ export class Chronicle {
 
   /** Writes the state of each peer into these arrays. */
   statusesInto(into: Uint8Array, hadMs: Float32Array, sides: Uint8Array): void {
-    const up = this.up;
     for (const [index, peer] of this.#peers.entries()) {
-      into[index] = statuses.indexOf(this.#shown(peer, up));
+      into[index] = statuses.indexOf(this.#shown(peer));
       hadMs[index] = peer.hadMs;
       sides[index] = peer.side;
     }
@@ -153,12 +162,21 @@ export class Chronicle {
     );
   }
 
-  #shown(peer: TrackedPeer, up: number): Status {
-    if (peer.status === "killed") return 2 * peer.deadFor.size > up ? "dead" : "killed";
+  #shown(peer: TrackedPeer): Status {
+    if (peer.status === "killed") return peer.isKnownDead ? "dead" : "killed";
     if (peer.status === "left") return "left";
-    if (this.#at < peer.troubledUntil && peer.trouble === "frozen") return "frozen";
+    if (this.#at < peer.frozenUntil) return "frozen";
     if (this.#isSuspected(peer)) return "suspect";
-    return this.#at < peer.troubledUntil ? peer.trouble : peer.status;
+    return this.#at < peer.slowUntil ? "slow" : peer.status;
+  }
+
+  /** Whether a peer is killed or frozen, so that the others are right to declare it dead. */
+  #isStopped({ status, frozenUntil }: TrackedPeer): boolean {
+    return status === "killed" || (status !== "left" && this.#at < frozenUntil);
+  }
+
+  #isDeadForMost({ deadFor, status }: TrackedPeer): boolean {
+    return 2 * deadFor.size > this.up - (isUp(status) ? 1 : 0);
   }
 
   /** Whether any peer on the same side of a partition suspects this one, or considers it dead. */
@@ -170,18 +188,20 @@ export class Chronicle {
   }
 
   #peerOf(number: number): TrackedPeer {
-    for (let next = this.#peers.length + 1; next <= number; next++) this.#peers.push(newcomer(next));
+    for (let next = this.#peers.length + 1; next <= number; next++) this.#peers.push(newcomer(next, this.published));
     return this.#peers[number - 1]!;
   }
 
   #onPeerEvent(line: TraceLine, peer: TrackedPeer): void {
+    // No line tells that the recovery period has cut a freeze short, but a peer that acts is not frozen.
+    if (line.event !== "published") peer.frozenUntil = Math.min(peer.frozenUntil, line.at);
     switch (line.event) {
       case "started":
         this.#dropLinks(peer.number);
-        this.#peers[peer.number - 1] = { ...newcomer(peer.number), side: peer.side };
+        this.#peers[peer.number - 1] = { ...newcomer(peer.number, this.published), side: peer.side };
+        for (const spread of this.recent) spread.hasLatecomers = true;
         this.#numbers.set(String(line.id), peer.number);
         this.#numbers.set(String(line.address), peer.number);
-        this.#known.delete(peer.number);
         this.#flooders.delete(peer.number);
         break;
       case "joined":
@@ -230,6 +250,8 @@ export class Chronicle {
         const isLast = subject.deadFor.size === 0 && subject.suspectedBy.size === 0 && subject.side === by.side;
         if (isLast && isUp(subject.status)) this.#remark(`all know again that peer ${number} is alive`);
       }
+      if (subject.deadFor.size === 0) subject.isWronglyDead = false;
+      subject.isKnownDead &&= this.#isDeadForMost(subject);
     }
   }
 
@@ -247,23 +269,26 @@ export class Chronicle {
 
   #dead(subject: TrackedPeer, by: TrackedPeer): void {
     subject.deadFor.add(by.number);
-    const runs = isUp(subject.status) && !(subject.trouble === "frozen" && this.#at < subject.troubledUntil);
-    if (runs) {
-      if (this.#falsely.has(subject.number) || subject.side !== by.side) return;
-      this.#falsely.add(subject.number);
+    if (this.#isStopped(subject)) this.#noteKnownDeath(subject);
+    else if (isUp(subject.status) && !subject.isWronglyDead && subject.side === by.side) {
+      subject.isWronglyDead = true;
       this.falseDeaths++;
       this.#remark(`peer ${by.number} wrongly declares peer ${subject.number} dead`);
-    } else if (2 * subject.deadFor.size > this.up && !this.#known.has(subject.number)) {
-      this.#known.add(subject.number);
-      this.#remark(`most peers know that peer ${subject.number} is dead`);
     }
+  }
+
+  /** Peers that start later never hear of a death, so a known death stays known however many of them come. */
+  #noteKnownDeath(peer: TrackedPeer): void {
+    if (peer.isKnownDead || !this.#isStopped(peer) || !this.#isDeadForMost(peer)) return;
+    peer.isKnownDead = true;
+    this.#remark(`most peers know that peer ${peer.number} is dead`);
   }
 
   #publish({ at, id, epoch, seq }: TraceLine, peer: TrackedPeer): void {
     if (this.isFlooder(peer.number)) return;
-    this.published++;
-    this.expected += this.up;
     const key = `${id}/${epoch}/${seq}`;
+    this.#positions.set(key, this.published++);
+    this.expected += this.up;
     this.recent.push({
       key,
       publishedAt: at,
@@ -272,8 +297,10 @@ export class Chronicle {
       reached: 0,
       sent: 0,
       lastHop: 0,
-      isDirect: false,
+      reachedDirectly: 0,
+      hasLatecomers: false,
     });
+    this.#sentDirectly.set(this.last!, new Set());
     this.#fanoutReceivers.clear();
     if (this.recent.length > recentMax) this.recent.shift();
     this.reachedMs.length = 0;
@@ -286,12 +313,20 @@ export class Chronicle {
     this.delivered++;
     const key = `${origin}/${epoch}/${seq}`;
     const spread = this.recent.findLast((one) => one.key === key);
+    if (spread !== undefined && spread === this.last) peer.hadMs = at - spread.publishedAt;
+    if (!this.#isExpected(key, peer)) return;
+    this.arrived++;
     if (spread === undefined) return;
     spread.reached++;
     spread.lastHop = Math.max(spread.lastHop, Number(round));
-    if (spread !== this.last) return;
-    peer.hadMs = at - spread.publishedAt;
-    this.reachedMs.push(peer.hadMs);
+    // The direct copy can be late, and one that other peers have passed on then comes first.
+    if (round === 1 && this.#sentDirectly.get(spread)!.has(peer.number)) spread.reachedDirectly++;
+    if (spread === this.last) this.reachedMs.push(peer.hadMs);
+  }
+
+  /** Whether a peer ran when the message with this key was published. */
+  #isExpected(key: string, { publishedBefore }: TrackedPeer): boolean {
+    return (this.#positions.get(key) ?? -1) >= publishedBefore;
   }
 
   #link(number: number, { address, neighbor }: TraceLine, isUp: boolean): void {
@@ -339,11 +374,10 @@ export class Chronicle {
         break;
       case "freeze":
       case "suspend":
+        for (const peer of peers) peer.frozenUntil = line.at + Number(line.forMs);
+        break;
       case "slow":
-        for (const peer of peers) {
-          peer.trouble = line.event === "slow" ? "slow" : "frozen";
-          peer.troubledUntil = line.at + Number(line.forMs);
-        }
+        for (const peer of peers) peer.slowUntil = line.at + Number(line.forMs);
         break;
       case "corrupt":
         if (line.misdeed === "flooder") for (const peer of peers) this.#flooders.add(peer.number);
@@ -356,6 +390,8 @@ export class Chronicle {
         for (const peer of this.#peers) peer.side = 0;
         break;
     }
+    // No new verdict is needed if a peer stops that most others hold dead already, or if the majority shrinks.
+    for (const peer of this.#peers) if (peer.deadFor.size > 0) this.#noteKnownDeath(peer);
   }
 
   #remark(text: string): { text: string } {
@@ -366,12 +402,15 @@ export class Chronicle {
   }
 }
 
-function newcomer(number: number): TrackedPeer {
+function newcomer(number: number, publishedBefore: number): TrackedPeer {
   return {
     number,
     status: "joining",
-    troubledUntil: 0,
-    trouble: "slow",
+    publishedBefore,
+    frozenUntil: 0,
+    slowUntil: 0,
+    isKnownDead: false,
+    isWronglyDead: false,
     side: 0,
     hadMs: -1,
     epoch: 0,

@@ -19,7 +19,7 @@ export const flightFields = 5;
  */
 export const linkFields = 3;
 
-/** How far a message has spread. */
+/** How far a message has spread among the peers that ran when it was published. Later peers count in no field. */
 export interface MessageSpread {
   readonly publishedAt: number;
   /** The number of the peer that published it. */
@@ -30,8 +30,10 @@ export interface MessageSpread {
   /** How often it was sent. 0 if unknown. */
   readonly sent: number;
   readonly lastHop: number;
-  /** Whether it was sent by direct fan-out. False if unknown. */
-  readonly isDirect: boolean;
+  /** Peers that got it by direct fan-out from its publisher. 0 if unknown. */
+  readonly reachedDirectly: number;
+  /** Whether a peer has started since it was published. */
+  readonly hasLatecomers: boolean;
 }
 
 /** A message that has not reached all peers after this time was stopped by dead peers or a partition. */
@@ -42,6 +44,11 @@ export function hasArrived({ reached, peers, publishedAt }: MessageSpread, at: n
   return reached >= peers || at - publishedAt > spreadMaxMs;
 }
 
+/** A share in whole percent. It is 100 only if nothing is missing. */
+export function percentOf(part: number, whole: number): number {
+  return part >= whole ? 100 : Math.min(99, Math.round((100 * part) / whole));
+}
+
 /** Counts since the start. Undefined where a trace does not tell. */
 export interface Counts {
   readonly up: number;
@@ -49,10 +56,13 @@ export interface Counts {
   readonly delivered: number;
   /** Deliveries that should happen: for each message, the peers that ran when it was published. */
   readonly expected: number;
+  /** Those of the expected deliveries that have happened. */
+  readonly arrived: number;
   readonly messages: number | undefined;
   readonly duplicates: number | undefined;
+  /** Peers that are killed or frozen now, and that most others have declared dead. */
   readonly deaths: number;
-  /** Running peers that a peer on the same side of a partition declared dead. */
+  /** How often a running peer was declared dead on its own side of a partition. */
   readonly falseDeaths: number;
 }
 
@@ -81,6 +91,8 @@ export interface NetworkFrame {
   readonly flights: Float64Array;
   readonly counts: Counts;
   readonly last: MessageSpread | undefined;
+  /** Time from publishing until each peer that `last` counts had it, ascending. */
+  readonly reachedMs: readonly number[];
   /** The latest messages, oldest first. The last one is `last`. */
   readonly recent: readonly MessageSpread[];
 }
@@ -94,8 +106,8 @@ export interface Frame extends NetworkFrame {
   readonly calmAt: number;
   readonly isOver: boolean;
   readonly isPlaying: boolean;
-  /** Whether the run is being played quickly, to get to a chosen time. */
-  readonly isSeeking: boolean;
+  /** The chosen time to which the run is being played quickly, if any. */
+  readonly seekTo: number | undefined;
   /** Current speed: virtual milliseconds in each real one. */
   readonly pace: number;
   /** Changes when time jumps, which discards the messages in flight. */
@@ -121,6 +133,9 @@ export type WorkerCommand =
   | { readonly type: "do"; readonly faults: readonly Fault[] }
   /** The last frame has been drawn, and the worker may send the next one. */
   | { readonly type: "drawn" };
+
+/** A command with its number, or a reply with the number of the latest command that the worker has executed. */
+export type Numbered<Message> = Message & { readonly commandNumber: number };
 
 /** Messages from the worker to the page. */
 export type WorkerReply =

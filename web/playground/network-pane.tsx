@@ -1,5 +1,5 @@
 import type { RefObject } from "preact";
-import type { NetworkFrame } from "./frames.ts";
+import { type NetworkFrame, percentOf } from "./frames.ts";
 
 /** What is drawn, and on which canvases. */
 export interface NetworkPaneProps {
@@ -35,7 +35,7 @@ export function NetworkPane({ title, network, isAlone, links, points, onClick }:
   );
 }
 
-function reachOf({ counts: { delivered, expected } }: NetworkFrame): string {
+function reachOf({ counts: { arrived, expected } }: NetworkFrame): string {
   if (expected === 0) return "";
-  return `${Math.floor((100 * Math.min(delivered, expected)) / expected)}\u202f% of all messages arrived`;
+  return `${percentOf(arrived, expected)}\u202f% of all messages arrived`;
 }

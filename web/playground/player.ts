@@ -1,6 +1,6 @@
 import type { Chronicle } from "./chronicle.ts";
 import type { ClassicTwin } from "./classic-twin.ts";
-import type { Frame, NetworkFrame, WorkerCommand, WorkerReply } from "./frames.ts";
+import type { Frame, NetworkFrame, Numbered, WorkerCommand, WorkerReply } from "./frames.ts";
 import { LiveStage, type Stage, TraceStage } from "./stage.ts";
 
 /** Length of a slice of work, in real milliseconds. After it, the worker reads the page's commands. */
@@ -33,14 +33,15 @@ export class Player {
   #stride = strideMaxMs;
   #seekTo: number | undefined;
   #turn = 0;
+  #commandNumber = 0;
   #isDrawn = true;
   #isStale = true;
   readonly #sentLinks = { turn: -1, at: Number.NEGATIVE_INFINITY };
   readonly #sentClassicLinks = { turn: -1, at: Number.NEGATIVE_INFINITY };
 
   /** @param clock - returns the real time in milliseconds */
-  constructor(answer: (answer: WorkerReply, transfer: Transferable[]) => void, clock: () => number) {
-    this.#answer = answer;
+  constructor(answer: (answer: Numbered<WorkerReply>, transfer: Transferable[]) => void, clock: () => number) {
+    this.#answer = (reply, transfer) => answer({ ...reply, commandNumber: this.#commandNumber }, transfer);
     this.#clock = clock;
   }
 
@@ -50,7 +51,8 @@ export class Player {
   }
 
   /** Executes a command from the page, and replies with an error message if that fails. */
-  async execute(command: WorkerCommand): Promise<void> {
+  async execute(command: Numbered<WorkerCommand>): Promise<void> {
+    this.#commandNumber = command.commandNumber;
     try {
       if (command.type === "trace") await this.#open(command.file, command.name);
       else this.#do(command);
@@ -197,7 +199,7 @@ export class Player {
       calmAt: stage.calmAt,
       isOver: stage.isOver,
       isPlaying: this.#isPlaying,
-      isSeeking: this.#seekTo !== undefined,
+      seekTo: this.#seekTo,
       pace: this.#pace,
       turn: this.#turn,
       planned: Math.max(stage.planned, chronicle.size),
@@ -227,12 +229,14 @@ export class Player {
         published: chronicle.published,
         delivered: chronicle.delivered,
         expected: chronicle.expected,
+        arrived: chronicle.arrived,
         messages: network.messages,
         duplicates: network.duplicates,
         deaths: chronicle.deaths,
         falseDeaths: chronicle.falseDeaths,
       },
       last: chronicle.last,
+      reachedMs: chronicle.reachedMs,
       recent: chronicle.recent,
     };
   }

@@ -59,7 +59,7 @@ export const scenes: readonly Scene[] = [
   },
   {
     name: "join-storm",
-    title: "200 peers start at once",
+    title: "All peers start at once",
     parts: { peers: 200, joinEveryMs: 5, workload: { everyMs: 2_000 }, forMs: 40_000, ...calm },
   },
   {
@@ -105,9 +105,18 @@ export const scenes: readonly Scene[] = [
   },
 ];
 
-/** The scene of a scenario. Undefined for a scenario that is not in {@link scenes}, such as one from a URL. */
-export function sceneOf({ name }: Pick<Scenario, "name">): Scene | undefined {
-  return scenes.find((scene) => scene.name === name);
+/**
+ * The scene of a scenario, whose settings the user may have changed, and to which they may have added steps. A scenario
+ * from a URL can have a scene's name and another course. It has no scene, because the scene's text would be untrue.
+ */
+export function sceneOf(scenario: Scenario): Scene | undefined {
+  const scene = scenes.find(({ name }) => name === scenario.name);
+  if (scene === undefined) return undefined;
+  const courseOf = ({ forMs, workload }: Scenario) => JSON.stringify([forMs, workload]);
+  const planned = ofScene(scene, scenario.randomSeed);
+  const steps = new Set(scenario.steps.map((step) => JSON.stringify(step)));
+  const hasSteps = planned.steps.every((step) => steps.has(JSON.stringify(step)));
+  return hasSteps && courseOf(scenario) === courseOf(planned) ? scene : undefined;
 }
 
 /** The scenario of a scene, to be run with this random seed. The worker checks it. */

@@ -1,10 +1,12 @@
+import type { Scenario } from "../../src/sim/scenario/scenario.ts";
 import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
+import { Choice, useDraft } from "./controls.tsx";
 import { Copies, Coverages, Curve } from "./curve.tsx";
 import { type Frame, type Status, statuses } from "./frames.ts";
-import { sceneDescriptions } from "./scene-descriptions.ts";
+import { describeScenario } from "./scene-descriptions.ts";
 import { ofScene, sceneOf, scenes } from "./scenes.ts";
 import type { Session } from "./session.ts";
-import { medianOf, sliders, withSlider } from "./sliders.ts";
+import { medianOf, type Slider, sliders } from "./sliders.ts";
 
 /** The sidebar: scenario, numbers, guarantees, sliders and the event log. */
 export function Side({ session, onTrace }: { readonly session: Session; onTrace(file: File): void }) {
@@ -16,7 +18,7 @@ export function Side({ session, onTrace }: { readonly session: Session; onTrace(
       {frame?.classic === undefined ? null : (
         <section>
           <h2>Messages that arrived</h2>
-          <Coverages ours={frame} classic={frame.classic} />
+          <Coverages ours={frame} classic={frame.classic} at={frame.at} />
         </section>
       )}
       {frame === undefined ? null : (
@@ -42,17 +44,21 @@ export function Side({ session, onTrace }: { readonly session: Session; onTrace(
 function Scenes({ session, onTrace }: { readonly session: Session; onTrace(file: File): void }) {
   const { scenario, name } = session;
   const scene = scenario === undefined ? undefined : sceneOf(scenario);
+  const seed = useDraft(String(scenario?.randomSeed ?? ""), (text) => {
+    // A number field has the empty text for anything that is no number. The seed then stays.
+    if (text !== "") session.change({ randomSeed: Number(text) });
+  });
   return (
     <section class="scenario">
       <h2>Scenario</h2>
-      <label class="choice">
-        <span class="unseen">Scenario</span>
-        <select
+      <div class="choice">
+        <Choice
+          aria-label="Scenario"
           class="scenes"
           value={scene?.name ?? ""}
-          onChange={(event) => {
-            const next = scenes.find((one) => one.name === event.currentTarget.value);
-            if (next !== undefined) session.run(ofScene(next, scenario?.randomSeed ?? 1), true);
+          onChoose={(chosen) => {
+            const next = scenes.find((one) => one.name === chosen);
+            if (next !== undefined) session.open(ofScene(next, scenario?.randomSeed ?? 1));
           }}
         >
           {scene === undefined ? (
@@ -63,32 +69,19 @@ function Scenes({ session, onTrace }: { readonly session: Session; onTrace(file:
               {one.title}
             </option>
           ))}
-        </select>
-      </label>
+        </Choice>
+      </div>
       <p class="story">
-        {(scene && sceneDescriptions[scene.name]) ??
-          (scenario === undefined
-            ? "This run comes from a trace file. It does not show messages on their way, but rings mark the peers that have the last message."
-            : `${scenario.peers} peers for ${scenario.forMs / 1_000} s, with ${scenario.steps.length} change${scenario.steps.length === 1 ? "" : "s"} to the network.`)}
+        {scenario === undefined
+          ? "This run comes from a trace file. It does not show messages on their way, but rings mark the peers that have the last message."
+          : describeScenario(scenario)}
       </p>
       <p class="story">
         New to gossip? <a href="./story.html">How it works, step by step</a>
       </p>
       <div class="row">
         <label class="seed">
-          Random seed{" "}
-          <input
-            class="number"
-            type="number"
-            step="1"
-            value={scenario?.randomSeed ?? ""}
-            disabled={scenario === undefined}
-            onChange={(event) => {
-              const randomSeed = Math.trunc(Number(event.currentTarget.value));
-              if (scenario !== undefined && Number.isSafeInteger(randomSeed))
-                session.run({ ...scenario, randomSeed }, true);
-            }}
-          />
+          Random seed <input class="number" type="number" step="1" disabled={scenario === undefined} {...seed.field} />
         </label>
         <label class="file">
           Open a trace …
@@ -112,34 +105,46 @@ function Sliders({ session }: { readonly session: Session }) {
   const { scenario } = session;
   if (scenario === undefined) return null;
   return (
-    <section>
+    <section class="settings">
       <h2>Settings</h2>
       <p class="story">A new value restarts the run. All that you did to the network is done again.</p>
-      {sliders.map((slider) => {
-        const value = slider.get(scenario);
-        return (
-          <label class="slider" key={slider.name} title={slider.hint}>
-            <span>{slider.label}</span>
-            <input
-              type="range"
-              name={slider.name}
-              min="0"
-              max={slider.values.length - 1}
-              step="1"
-              value={nearest(slider.values, value)}
-              aria-valuetext={`${value} ${slider.unit}`}
-              onChange={(event) => {
-                const next = slider.values[Number(event.currentTarget.value)]!;
-                if (next !== value) session.run(withSlider(scenario, slider, next), true);
-              }}
-            />
-            <output>
-              {value.toLocaleString("en")} {slider.unit}
-            </output>
-          </label>
-        );
-      })}
+      {sliders.map((slider) => (
+        <Setting key={slider.name} slider={slider} scenario={scenario} session={session} />
+      ))}
     </section>
+  );
+}
+
+interface SettingProps {
+  readonly slider: Slider;
+  readonly scenario: Scenario;
+  readonly session: Session;
+}
+
+/** One slider. Its number follows the thumb, and the run starts again when the thumb is released. */
+function Setting({ slider, scenario, session }: SettingProps) {
+  const current = slider.get(scenario);
+  const draft = useDraft(String(nearest(slider.values, current)), (index) => {
+    const next = slider.values[Number(index)]!;
+    if (next !== current) session.change(slider.set(scenario, next));
+  });
+  const value = draft.isEdited ? slider.values[Number(draft.text)]! : current;
+  return (
+    <label class="slider" title={slider.hint}>
+      <span>{slider.label}</span>
+      <input
+        type="range"
+        name={slider.name}
+        min="0"
+        max={slider.values.length - 1}
+        step="1"
+        aria-valuetext={`${value} ${slider.unit}`}
+        {...draft.slider}
+      />
+      <output>
+        {formatNumber(value)} {slider.unit}
+      </output>
+    </label>
   );
 }
 
@@ -175,11 +180,15 @@ function Counters({ frame }: { readonly frame: Frame }) {
       redundancy === undefined ? "–" : redundancy.toFixed(2),
       "Duplicates for each delivery. 0 is best",
     ],
-    ["known deaths", formatNumber(counts.deaths), "Killed or frozen peers that most others have declared dead"],
+    [
+      "known deaths",
+      formatNumber(counts.deaths),
+      "Peers that are killed or frozen now, and that most others have declared dead",
+    ],
     [
       "wrongly declared dead",
       formatNumber(counts.falseDeaths),
-      "Running peers that others could reach, but declared dead",
+      "How often others declared a running peer dead that they could reach",
     ],
   ];
   return (

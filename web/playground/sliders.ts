@@ -1,5 +1,5 @@
 /** The sliders that change a scenario of the playground. */
-import { type LatencyModel, type Scenario, type ScenarioParts, scenario } from "../../src/sim/scenario/scenario.ts";
+import type { LatencyModel, Scenario, ScenarioParts } from "../../src/sim/scenario/scenario.ts";
 
 /** A slider that changes one value of the scenario. */
 export interface Slider {
@@ -73,11 +73,6 @@ export const sliders: readonly Slider[] = [
     }),
   },
 ];
-
-/** The scenario with another value of a slider. Throws a RangeError if the result is impossible. */
-export function withSlider(whole: Scenario, slider: Slider, value: number): Scenario {
-  return scenario({ ...whole, ...slider.set(whole, value) });
-}
 
 /** The median time of a packet, one way, in milliseconds. */
 export function medianOf(model: LatencyModel): number {

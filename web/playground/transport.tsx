@@ -1,4 +1,5 @@
 import type { Step } from "../../src/sim/scenario/scenario.ts";
+import { Choice, useDraft } from "./controls.tsx";
 import type { Frame } from "./frames.ts";
 
 const speeds = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 20];
@@ -6,16 +7,21 @@ const speeds = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 20];
 /** The moment that is shown, and what the buttons do. */
 export interface TransportProps {
   readonly frame: Frame | undefined;
+  /** The virtual time that the run is at, or is going to. */
+  readonly position: number;
   readonly steps: readonly Step[];
   readonly speed: number;
   onSpeed(speed: number): void;
   onPlay(): void;
   onStep(by: "event" | "millisecond"): void;
   onSeek(at: number): void;
+  /** Takes back the user's actions. Undefined if there are none. */
+  readonly onClear: (() => void) | undefined;
 }
 
 /** Play, pause, single steps, speed, and a slider for any moment of the run. */
-export function Transport({ frame, steps, speed, onSpeed, onPlay, onStep, onSeek }: TransportProps) {
+export function Transport({ frame, position, steps, speed, onSpeed, onPlay, onStep, onSeek, onClear }: TransportProps) {
+  const timeline = useDraft(String(position), (text) => onSeek(Number(text)));
   const at = frame?.at ?? 0;
   const endAt = Math.max(1, frame?.endAt ?? 1);
   const isPlaying = frame?.isPlaying ?? false;
@@ -39,23 +45,30 @@ export function Transport({ frame, steps, speed, onSpeed, onPlay, onStep, onSeek
       <button type="button" onClick={() => onSeek(0)} title="Go back to the start (Home)">
         Restart
       </button>
-      <label>
-        <span class="unseen">Speed</span>
-        <select
-          value={String(speed)}
-          onChange={(event) => onSpeed(Number(event.currentTarget.value))}
-          title="Seconds of the simulation in one real second"
-        >
-          {speeds.map((one) => (
-            <option key={one} value={String(one)}>
-              {one}×
-            </option>
-          ))}
-        </select>
-      </label>
+      <button
+        type="button"
+        disabled={onClear === undefined}
+        onClick={onClear}
+        title="Start again without what you did to the network. The settings stay"
+      >
+        Clear my actions
+      </button>
+      <Choice
+        aria-label="Speed"
+        value={String(speed)}
+        onChoose={(text) => onSpeed(Number(text))}
+        title="Seconds of the simulation in one real second"
+      >
+        {speeds.map((one) => (
+          <option key={one} value={String(one)}>
+            {one}×
+          </option>
+        ))}
+      </Choice>
       <span class="at" data-at={at}>
-        {(at / 1_000).toFixed(3)} s
-        {frame === undefined ? "" : frame.isSeeking ? ", going there …" : paceOf(frame, speed)}
+        {timeline.isEdited
+          ? `Go to ${seconds(Number(timeline.text))}`
+          : `${seconds(at)}${frame === undefined ? "" : paceOf(frame, speed)}`}
       </span>
       <div class="line-of-time">
         <input
@@ -63,9 +76,8 @@ export function Transport({ frame, steps, speed, onSpeed, onPlay, onStep, onSeek
           min="0"
           max={endAt}
           step="10"
-          value={at}
           aria-label="Time in the run, in milliseconds"
-          onChange={(event) => onSeek(Number(event.currentTarget.value))}
+          {...timeline.slider}
         />
         <svg viewBox="0 0 1000 8" preserveAspectRatio="none" aria-hidden="true">
           {steps.slice(0, 200).map((step, index) => (
@@ -93,8 +105,13 @@ export function Transport({ frame, steps, speed, onSpeed, onPlay, onStep, onSeek
   );
 }
 
+function seconds(ms: number): string {
+  return `${(ms / 1_000).toFixed(3)} s`;
+}
+
 /** Says how fast the run really goes, if this machine is too slow for the chosen speed. */
-function paceOf({ isOver, isPlaying, pace }: Frame, speed: number): string {
+function paceOf({ isOver, isPlaying, pace, seekTo }: Frame, speed: number): string {
+  if (seekTo !== undefined) return ", going there …";
   if (isOver) return ", the end";
   return isPlaying && pace < 0.7 * speed && pace > 0 ? `, at ${pace.toPrecision(1)}×` : "";
 }

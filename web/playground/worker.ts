@@ -1,5 +1,5 @@
 /** Runs the simulator in a worker, so that the page stays responsive. */
-import type { WorkerCommand, WorkerReply } from "./frames.ts";
+import type { Numbered, WorkerCommand } from "./frames.ts";
 import { Player } from "./player.ts";
 import { type RecordCommand, type Recorded, recordingOf } from "./recording.ts";
 
@@ -7,12 +7,12 @@ import { type RecordCommand, type Recorded, recordingOf } from "./recording.ts";
 const pauseMs = 4;
 
 const player = new Player(
-  (answer: WorkerReply, transfer: Transferable[]) => self.postMessage(answer, { transfer }),
+  (answer, transfer) => self.postMessage(answer, { transfer }),
   () => performance.now(),
 );
 let isTurning = false;
 
-self.addEventListener("message", ({ data: order }: MessageEvent<WorkerCommand | RecordCommand>) => {
+self.addEventListener("message", ({ data: order }: MessageEvent<Numbered<WorkerCommand> | RecordCommand>) => {
   if (order.type !== "record") void player.execute(order).then(keepTurning);
   else {
     const recording = recordingOf(order.scenario, order.toMs);

@@ -45,11 +45,13 @@ export function Network({ label, shown, playback, marked, line, canClick, onClic
   });
 
   const { figures, fromMs } = shown.step;
+  const percent = playback.coveragePercent;
   return (
     <figure>
       {shown.classic === undefined ? null : (
         <figcaption>
-          <b>{label}</b> <span data-coverage={label}>{playback.coveragePercent} %</span> of all news arrived
+          <b>{label}</b> <span data-coverage={label}>{percent === undefined ? "" : `${percent} %`}</span>{" "}
+          {percent === undefined ? "has had no news yet" : "of all news arrived"}
         </figcaption>
       )}
       <div class="room" ref={container}>
@@ -64,6 +66,7 @@ export function Network({ label, shown, playback, marked, line, canClick, onClic
             showsWaste={figures === "copies"}
             showsVerdicts={figures === "verdicts"}
             showsDirections={playback === shown.classic}
+            showsUnreachable={playback === shown.classic && shown.act !== undefined}
             actMs={shown.spans[0]!.fromMs}
             marked={marked}
             line={line}

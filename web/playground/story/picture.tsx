@@ -17,8 +17,10 @@ export interface PictureProps {
   readonly tree: ReadonlyMap<number, number> | undefined;
   readonly showsWaste: boolean;
   readonly showsVerdicts: boolean;
-  /** Whether one-way links are arrows, and the peers that they leave without news are marked. */
+  /** Whether one-way links are arrows. */
   readonly showsDirections: boolean;
+  /** Whether the peers that such links leave without news are marked. */
+  readonly showsUnreachable: boolean;
   /** When the reader last did something. */
   readonly actMs: number;
   /** The peer that the text names. */
@@ -41,7 +43,7 @@ export function Picture(props: PictureProps) {
   const lineOf = (from: number, to: number) => pathOf(routeOf(geometry, from, to));
   const peers = playback.peers();
   const oneWay = props.showsDirections ? playback.oneWayLinks() : [];
-  const unreachable = props.showsDirections ? playback.unreachable() : [];
+  const unreachable = props.showsUnreachable ? playback.unreachable() : [];
   // Links across a cut are hidden at once, although their two ends have not noticed the cut yet.
   const links = playback.links().filter(([a, b]) => peers[a - 1]!.side === peers[b - 1]!.side);
   const branches = tree && [...tree].filter(([child]) => !isDead(peers[child - 1]!.status));

@@ -1,7 +1,7 @@
 /** The state of a recorded network at any moment. All times are virtual milliseconds since the start of the run. */
 import type { TraceLine } from "../../../src/sim/trace/trace-lines.ts";
 import { Chronicle } from "../chronicle.ts";
-import { flightFields, type Status, statuses } from "../frames.ts";
+import { flightFields, percentOf, type Status, statuses } from "../frames.ts";
 import type { NetworkRecording } from "../recording.ts";
 
 /** A copy of a message, sent from one peer to another. */
@@ -35,14 +35,17 @@ export class Playback {
   readonly copies: readonly Copy[];
   readonly verdictsAt: readonly number[];
   readonly #recording: NetworkRecording;
+  readonly #fromMs: number;
   #chronicle = new Chronicle();
   /** For each peer that was ever suspected, the verdict of each other one. */
   #verdicts = new Map<number, Map<number, Verdict>>();
   #next = 0;
   #at = 0;
 
-  constructor(recording: NetworkRecording) {
+  /** @param fromMs - when the step begins. The reader has seen no earlier news, so it does not count as coverage */
+  constructor(recording: NetworkRecording, fromMs: number) {
     this.#recording = recording;
+    this.#fromMs = fromMs;
     [this.messages, this.copies] = messagesOf(recording);
     this.verdictsAt = recording.lines.flatMap(({ at, event }) => (isVerdict(event) ? [at] : []));
   }
@@ -61,7 +64,7 @@ export class Playback {
     this.#at = at;
     const { lines } = this.#recording;
     for (let line = lines[this.#next]; line !== undefined && line.at <= at; line = lines[++this.#next]) {
-      this.#chronicle.line(line);
+      if (line.event !== "published" || line.at >= this.#fromMs) this.#chronicle.line(line);
       const subject = isVerdict(line.event) ? this.#chronicle.numberOf(String(line.subject)) : undefined;
       if (subject !== undefined) this.#recordVerdict(line, subject);
     }
@@ -107,10 +110,10 @@ export class Playback {
     return verdicts.filter((one) => one.is === is && one.at >= sinceMs).length;
   }
 
-  /** Share of the expected deliveries that have happened, in percent. 100 only if none is missing. */
-  get coveragePercent(): number {
-    const { delivered, expected } = this.#chronicle;
-    return delivered >= expected ? 100 : Math.min(99, Math.round((100 * delivered) / expected));
+  /** Share of the expected deliveries that have happened, in percent. Undefined until the step has had news. */
+  get coveragePercent(): number | undefined {
+    const { arrived, expected } = this.#chronicle;
+    return expected === 0 ? undefined : percentOf(arrived, expected);
   }
 
   #recordVerdict({ at, peer, event }: TraceLine, subject: number): void {

@@ -24,8 +24,8 @@ const verdictMs = 15;
 /** Prepares a recording for being shown. */
 export function shownOf(step: StoryStep, choices: readonly number[], recording: Recording): Shown {
   const act = step.acts[choices.length - 1];
-  const ours = new Playback(recording);
-  const classic = recording.classic === undefined ? undefined : new Playback(recording.classic);
+  const ours = new Playback(recording, step.fromMs);
+  const classic = recording.classic === undefined ? undefined : new Playback(recording.classic, step.fromMs);
   const { toMs } = runOf(step, choices);
   const fromMs = act === undefined ? toMs : runOf(step, choices.slice(0, -1)).toMs;
   const events = ours.copies.map(({ sentAt, arrivesAt }) => [sentAt, arrivesAt] as const);
@@ -52,7 +52,7 @@ export function outcomeOf({ step, choices, ours, classic }: Shown): Outcome {
     copies: copies.length,
     wasted: copies.filter(({ isWasted, arrivesAt }) => isWasted && arrivesAt <= ours.at).length,
     behind: before === undefined ? 0 : countBehind(choice, before.tellers),
-    percent: ours.coveragePercent,
+    percent: ours.coveragePercent ?? 0,
     classicPercent: classic?.coveragePercent ?? 0,
     unreachable: classic?.unreachable() ?? [],
   };
