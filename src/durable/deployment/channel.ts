@@ -40,6 +40,16 @@ export interface Wish extends ResourceOptions {
   readonly hasDefaultCopies: boolean;
   /** Whether the name is this deployment's to create. */
   readonly mayCreate: boolean;
+  /** What its calls wait for, if another deployment has it and is missing. */
+  readonly wait?: FoundingWait | undefined;
+}
+
+/** What a replica tells its host about one of its names. */
+export interface NameTraits {
+  /** The `copies` in force. */
+  readonly copies: number;
+  /** On the deployment's clock. */
+  readonly createdAt: number;
 }
 
 /** From the host to the replica. */
@@ -76,13 +86,25 @@ export type Input =
   | { readonly type: "found" }
   /** `call` is the same in a resend. */
   | { readonly type: "recover"; readonly id: number; readonly call: string; readonly copies: number | undefined }
+  /** Asks a leader to store the home of a name: see `Resources.locate`. */
+  | {
+      readonly type: "locate";
+      readonly id: number;
+      readonly name: string;
+      readonly home: string | undefined;
+      readonly replaces: string | undefined;
+    }
   | { readonly type: "stop" };
 
 /** From the replica to the host. */
 export type Output =
   | { readonly type: "state"; readonly state: ReplicaState }
-  /** The replica has a name, with these `copies` in force. Without them, it no longer has the name. */
-  | { readonly type: "resource"; readonly name: string; readonly copies: number | undefined }
+  /** Without traits, the replica no longer has the name. */
+  | { readonly type: "resource"; readonly name: string; readonly traits: NameTraits | undefined }
+  /** Without a home, the replica no longer knows of one. */
+  | { readonly type: "home"; readonly name: string; readonly home: string | undefined }
+  /** The deployment that has the name now, which may be this one. Undefined if there is none, or the replica can't tell. */
+  | { readonly type: "located"; readonly id: number; readonly home: string | undefined }
   | { readonly type: "summary"; readonly name: string; readonly summary: Summary | undefined }
   /** Without bytes, no server has answered the request. It may have had an effect only if `isInDoubt`. */
   | {

@@ -45,9 +45,10 @@ export class Replica {
   readonly #damagedFiles: string[] = [];
   /** The applied index at which a follower's summaries were last refreshed. */
   #summarizedIndex = 0;
-  /** What the host has been told: the state in JSON, and the `copies` of each name. */
+  /** What the host has been told: the state in JSON, the `copies` of each name, and the homes of other names. */
   #announced = "";
   readonly #names = new Map<string, number>();
+  readonly #homes = new Map<string, string>();
   #outputs: Output[] = [];
   #needsReview = false;
   #isStepping = false;
@@ -184,6 +185,12 @@ export class Replica {
         return;
       case "recover":
         return void this.#recoveries.take(input);
+      case "locate": {
+        const answer = (home?: string): void => this.#emit({ type: "located", id: input.id, home });
+        if (this.#upkeep === undefined) answer();
+        else this.#upkeep.locate(input, files.label.history!.deployment, answer);
+        return;
+      }
       case "stop":
         this.#isStopped = true;
         files.close(() => {
@@ -389,13 +396,21 @@ export class Replica {
     const tell = (name: string, copies: number | undefined): void => {
       if (copies === undefined) this.#names.delete(name);
       else this.#names.set(name, copies);
-      this.#emit({ type: "resource", name, copies });
+      const traits = copies === undefined ? undefined : { copies, createdAt: resources!.get(name)!.row.createdAt };
+      this.#emit({ type: "resource", name, traits });
       this.#servers.review(name);
     };
     for (const name of this.#names.keys()) if (!resources?.has(name)) tell(name, undefined);
     for (const [name, resource] of resources ?? []) {
       const copies = this.#copiesOf(resource);
       if (this.#names.get(name) !== copies) tell(name, copies);
+    }
+    const homes = isCurrent ? running.driver.state.resources.homes : undefined;
+    for (const name of new Set([...this.#homes.keys(), ...(homes?.keys() ?? [])])) {
+      const home = homes?.get(name)?.home;
+      if (home !== this.#homes.get(name)) this.#emit({ type: "home", name, home });
+      if (home === undefined) this.#homes.delete(name);
+      else this.#homes.set(name, home);
     }
     const text = JSON.stringify(this.#state);
     if (text !== this.#announced) this.#emit({ type: "state", state: this.#state! });
@@ -414,7 +429,7 @@ export class Replica {
     return replicationOf(this.#survey, this.#copiesOf(resource), {
       self: { ...this.#state!, ...self },
       hasFile: storage.path !== "",
-      founding,
+      founding: this.#wishes.get(resource.name)?.wait ?? founding,
       isCaughtUp: ({ id, hasData }) =>
         driver.raft.isLeader && id !== driver.raft.id ? driver.raft.isCaughtUp(id) : hasData,
     });

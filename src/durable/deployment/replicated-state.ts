@@ -19,6 +19,13 @@ export type DeploymentChange =
   | ({ readonly type: "configure"; readonly name: string } & ResourceOptions)
   /** Forgets a resource, if it is still erased. */
   | { readonly type: "drop"; readonly name: string }
+  /** See `Resources.locate`. */
+  | {
+      readonly type: "locate";
+      readonly name: string;
+      readonly home?: string | undefined;
+      readonly replaces?: string | undefined;
+    }
   | { readonly type: "settings"; readonly settings: Settings };
 
 /** A change of the deployment, for `encodeEntry`. */
@@ -196,6 +203,7 @@ export class ReplicatedState {
   #applyOwn(change: DeploymentChange): undefined {
     const { resources } = this;
     if (change.type === "settings") resources.setSettings(change.settings);
+    else if (change.type === "locate") resources.locate(change.name, change.home, change.replaces);
     else if (change.type === "configure") resources.configure(change.name, change);
     else {
       const resource = resources.byName.get(change.name);

@@ -83,6 +83,6 @@ export function replicationOf(survey: Survey, copies: number, own: OwnKnowledge)
     missingCopies: missingCopiesOf(survey, copies),
     replicas: [self, ...others].map(statusOf),
     ...(voting && { voting }),
-    ...(founding && voting === undefined && { founding }),
+    ...(founding && (voting === undefined || founding.cause === "elsewhere") && { founding }),
   };
 }

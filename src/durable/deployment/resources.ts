@@ -44,6 +44,12 @@ interface ResourceRow extends ResourceOptions {
   diskBytes: number;
 }
 
+/** A name that another deployment has. */
+interface HomeRow {
+  readonly name: string;
+  readonly home: string;
+}
+
 interface OwnRow extends Settings {
   /** The time of the last entry. */
   now: number;
@@ -104,9 +110,12 @@ export class StoredResource implements Resource {
 export class Resources {
   readonly byId = new Map<number, StoredResource>();
   readonly byName = new Map<string, StoredResource>();
+  /** By name, the other deployment that has it. */
+  readonly homes = new Map<string, HomeRow & { readonly id: number }>();
   usedBytes = 0;
   readonly #sql: Sql;
   readonly #unsaved = new Set<number>();
+  readonly #unsavedHomes = new Map<number, HomeRow>();
   /** The resources that were deleted since the last commit. A rollback brings the same objects back. */
   readonly #deleted = new Map<number, StoredResource>();
   #own: OwnRow = { ...firstRow };
@@ -137,8 +146,26 @@ export class Resources {
     this.#own = { ...settings, now, lastId };
   }
 
-  /** Creates the resource if the name is new. */
+  /**
+   * Stores which other deployment has a name, unless this one has it, or knows another home than `replaces`.
+   *
+   * @param home - undefined forgets it
+   */
+  locate(name: string, home: string | undefined, replaces: string | undefined): void {
+    const known = this.homes.get(name);
+    if (this.byName.has(name) || (known !== undefined && known.home !== replaces)) return;
+    const id = known?.id ?? ++this.#own.lastId;
+    this.homes.delete(name);
+    this.#unsavedHomes.delete(id);
+    this.touch(id);
+    if (home === undefined) return;
+    this.homes.set(name, { id, name, home });
+    this.#unsavedHomes.set(id, { name, home });
+  }
+
+  /** Creates the resource if the name is new, and no other deployment is known to have it. */
   configure(name: string, { limits, copies }: ResourceOptions): void {
+    if (this.homes.has(name)) return;
     const known = this.byName.get(name);
     const { createdAt = this.now, diskBytes = 0 } = known?.row ?? {};
     const id = known?.id ?? ++this.#own.lastId;
@@ -165,11 +192,14 @@ export class Resources {
 
   save(): void {
     for (const id of this.#unsaved) {
-      const value = JSON.stringify(id === deploymentResource ? this.#own : this.byId.get(id)?.row);
+      const value = JSON.stringify(
+        id === deploymentResource ? this.#own : (this.byId.get(id)?.row ?? this.#unsavedHomes.get(id)),
+      );
       if (value === undefined) this.#sql.prepare("delete from resources where id = ?").run(id);
       else this.#sql.prepare("insert or replace into resources values (?, ?, ?)").run(id, value, checksumOf(id, value));
     }
     this.#unsaved.clear();
+    this.#unsavedHomes.clear();
     this.#deleted.clear();
   }
 
@@ -177,6 +207,8 @@ export class Resources {
     for (const resource of this.byId.values()) this.#deleted.set(resource.id, resource);
     this.byId.clear();
     this.byName.clear();
+    this.homes.clear();
+    this.#unsavedHomes.clear();
     this.#unsaved.clear();
     this.#own = { ...firstRow };
     this.usedBytes = 0;
@@ -184,8 +216,10 @@ export class Resources {
       const { id, value, checksum } = row as { id: number; value: string; checksum: number };
       if (checksum !== checksumOf(id, value))
         throw new DamageError("the list of queues and stores has a wrong checksum");
-      if (id === deploymentResource) this.#own = JSON.parse(value);
-      else this.usedBytes += this.#put(id, JSON.parse(value)).diskBytes;
+      const parsed = JSON.parse(value);
+      if (id === deploymentResource) this.#own = parsed;
+      else if ("home" in parsed) this.homes.set(parsed.name, { ...parsed, id });
+      else this.usedBytes += this.#put(id, parsed).diskBytes;
     }
     if (this.#own.version > machineVersion) throw laterVersionError(this.#own.version);
   }

@@ -1,6 +1,6 @@
 /** What a leader does for the deployment as a whole: it keeps the resources, the settings and the voters as they should be. */
 import { isDeepStrictEqual } from "node:util";
-import type { Runtime, View, Wish } from "./channel.ts";
+import type { Input, Runtime, View, Wish } from "./channel.ts";
 import type { DeploymentClock } from "./clock.ts";
 import { severalCopies, wishedCopies } from "./copies.ts";
 import { deploymentResource } from "./entry.ts";
@@ -42,6 +42,8 @@ export class Upkeep {
   readonly #names: Set<string>;
   /** The names with a change that is not applied yet. The settings have the empty name. */
   readonly #proposed = new Set<string>();
+  /** The answers to `locate` that are still owed. */
+  readonly #locating = new Set<(home?: string) => void>();
   #isGathering: boolean;
   #hasShrunk = false;
   #wasAlone: boolean | undefined;
@@ -117,7 +119,23 @@ export class Upkeep {
     return true;
   }
 
+  /** Stores the home of a name. @param own - the ID of this deployment */
+  locate(
+    { name, home, replaces }: Extract<Input, { type: "locate" }>,
+    own: string,
+    answer: (home?: string) => void,
+  ): void {
+    const { driver } = this.#parts;
+    this.#locating.add(answer);
+    driver.propose(deploymentResource, encodeDeploymentChange({ type: "locate", name, home, replaces }), () => {
+      const { byName, homes } = driver.state.resources;
+      if (this.#locating.delete(answer)) answer(byName.has(name) ? own : homes.get(name)?.home);
+    });
+  }
+
   end(): void {
+    for (const answer of this.#locating) answer();
+    this.#locating.clear();
     this.#cancelGathering?.();
     this.#timer?.cancel();
   }

@@ -6,7 +6,7 @@ import type { Peer } from "../../peer/api/peer.ts";
 import { fileTrouble } from "../../peer/storage/file-trouble.ts";
 import type { PeerId } from "../../protocol/core/model/identity.ts";
 import type { FoundingWait } from "../deployment/status.ts";
-import { type Affiliation, areKin, type Host, type HostTraits, Survey } from "../deployment/survey.ts";
+import { type Affiliation, type Host, type HostTraits, Survey } from "../deployment/survey.ts";
 import type { QueueFolder } from "../queue/file/queue-folder.ts";
 import { type Condition, repeatDelayMs } from "../queue/group/condition.ts";
 import { describeFoundingWait } from "../queue/group/founding.ts";
@@ -26,6 +26,7 @@ import { Announcements } from "./announcements.ts";
 import { Departure } from "./departure.ts";
 import type { DirectoryView } from "./directory-view.ts";
 import { firstStartWait, founderFor } from "./first-start.ts";
+import { Homes } from "./homes.ts";
 import { awaitVote } from "./readiness.ts";
 import { ReplicaHost } from "./replica-host.ts";
 import type { PortOpener } from "./replica-port.ts";
@@ -51,6 +52,7 @@ export class Directory implements DirectoryView {
   readonly #openPort: PortOpener;
   readonly #holder: Holder;
   readonly #departure: Departure;
+  readonly #homes: Homes;
   /** Whether each process is listed in the directory. A process is listed before it joins, and again after a deletion. */
   readonly #isListed = new Map<string, boolean>();
   /** The replaced holders that are still members, and that this process has checked. */
@@ -81,6 +83,7 @@ export class Directory implements DirectoryView {
     this.#openPort = openPort;
     this.announcements = new Announcements(peer, hooks, replicasTopic);
     this.retirement = new Retirement(this);
+    this.#homes = new Homes(this, (names) => this.review(names));
     // This must come before the `Holder`, whose close hook frees the lock that the departure reads in its own.
     this.#departure = new Departure(this);
     this.#holder = new Holder({
@@ -267,7 +270,9 @@ export class Directory implements DirectoryView {
     if (isNew && this.#isHolding && this.#needsReplica()) this.#startHost();
     const host = this.#host;
     const neighbors = JSON.stringify(
-      announcements.all.map((one) => [one.services, one.isDedicated, one.history?.deployment]).sort(),
+      announcements.all
+        .map((one) => [one.services, one.isDedicated, one.history?.deployment, one.leadership !== undefined])
+        .sort(),
     );
     if (isNew || neighbors !== this.#neighbors) for (const name of requests.byQueue.keys()) changed.add(name);
     this.#neighbors = host === undefined ? "" : neighbors;
@@ -275,6 +280,7 @@ export class Directory implements DirectoryView {
       for (const name of changed) this.#wish(host, name);
       this.#considerFirstStart();
       host.refresh();
+      this.#homes.review();
       this.#rememberCompany();
     }
     this.#reportError();
@@ -335,6 +341,8 @@ export class Directory implements DirectoryView {
         founding: this.#founding,
       }),
       changed: () => this.#changed(),
+      namesChanged: (name) => this.hooks.schedule.soon(() => this.#host && this.#wish(this.#host, name)),
+      giveUpHome: (name) => this.#homes.giveUp(name),
       take: (output) => {
         if (output.type === "stopped") this.#threadFailed(output.error!);
         if (output.type !== "fenced") return;
@@ -385,14 +393,7 @@ export class Directory implements DirectoryView {
       hosts,
       isLocal: (request) => this.isLocal(request),
       servicesOf: ({ process }) => this.requests.processes.find((one) => one.process === process)?.services,
-      isElsewhere: () => {
-        const strangers = hosts.filter((host) => host.hasData && !areKin(host, own));
-        if (strangers.length === 0) return false;
-        const members = this.peer.presence(queuePrefix + name).list();
-        return members.some(
-          (entry) => memberOf(entry)?.replica && strangers.some(({ peer }) => peer === entry.peer.id),
-        );
-      },
+      homes: this.#homes,
     });
   }
 
@@ -492,7 +493,7 @@ export class Directory implements DirectoryView {
     const { voters, kin, leader } = this.survey;
     if (own?.history === undefined) return;
     const hasCompany = voters.some(({ id }) => id !== own.id);
-    const isSingle = leader === own && !hasCompany && this.#host!.names.values().every((copies) => copies === 1);
+    const isSingle = leader === own && !hasCompany && this.#host!.names.values().every(({ copies }) => copies === 1);
     const { path } = this.#directory;
     try {
       if (hasCompany && !this.isOneOfSeveral) this.#folder.writeCopies?.(2);

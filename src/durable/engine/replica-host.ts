@@ -6,9 +6,9 @@ import type { StorageCode } from "../../peer/api/events/storage-event.ts";
 import type { ExtensionHooks } from "../../peer/api/extension.ts";
 import type { Peer } from "../../peer/api/peer.ts";
 import type { Writable } from "../../protocol/core/writable.ts";
-import type { Input, Output, View, Wish } from "../deployment/channel.ts";
+import type { Input, NameTraits, Output, View, Wish } from "../deployment/channel.ts";
 import { severalCopies } from "../deployment/copies.ts";
-import { votingOf } from "../deployment/replication-status.ts";
+import { votersOf, votingOf } from "../deployment/replication-status.ts";
 import type { Summary } from "../deployment/service.ts";
 import { type HostTraits, type ReplicaState, Survey } from "../deployment/survey.ts";
 import { Endpoint } from "../queue/endpoint/endpoint.ts";
@@ -34,6 +34,10 @@ export interface HostOwner {
   circumstances(): Pick<View, "isExiting" | "adoptFrom" | "founding">;
   /** The replica's state or names have changed. */
   changed(): void;
+  /** The replica has got or lost a name, or learned of its home. */
+  namesChanged?(name: string): void;
+  /** Lets the replica create a name whose home is gone for good. */
+  giveUpHome?(name: string): Promise<void>;
   /** Gets the outputs that concern the files. */
   take(output: Extract<Output, { type: "fenced" | "superseded" | "stopped" }>): void;
 }
@@ -57,8 +61,10 @@ export class ReplicaHost {
   readonly state: ReplicaState | undefined;
   /** Resolves when the replica has closed its files. */
   readonly stopped: Promise<void>;
-  /** The replica's queues and stores, with their `copies`. */
-  readonly names: Map<string, number> = new Map();
+  /** The replica's queues and stores. */
+  readonly names: Map<string, NameTraits> = new Map();
+  /** By name, the other deployment that has it. */
+  readonly homes: Map<string, string> = new Map();
   readonly #owner: HostOwner;
   readonly #port: ReplicaPort;
   readonly #transport: Transport;
@@ -151,6 +157,12 @@ export class ReplicaHost {
     if (!this.names.has(name)) this.#announceSoon();
   }
 
+  /** See `Resources.locate`. @returns the home that the name has afterwards, if the replica leads */
+  async locate(name: string, home: string | undefined, replaces: string | undefined): Promise<string | undefined> {
+    const output = await this.#ask((id) => ({ type: "locate", id, name, home, replaces }));
+    return output?.type === "located" ? output.home : undefined;
+  }
+
   /** Resolves when this process's own clients have ended, which may need the replica until then. */
   async whenClientsEnded(): Promise<void> {
     await Promise.all(Array.from(this.#joined.values(), ({ endpoint }) => endpoint.group.changes.until(() => false)));
@@ -168,6 +180,7 @@ export class ReplicaHost {
     switch (output.type) {
       case "reply":
       case "recovered":
+      case "located":
         this.#requests.get(output.id)?.(output);
         return void this.#requests.delete(output.id);
       case "message":
@@ -182,8 +195,14 @@ export class ReplicaHost {
         this.#writable.state = output.state;
         return void this.#announce();
       case "resource":
-        if (output.copies === undefined) this.names.delete(output.name);
-        else this.names.set(output.name, output.copies);
+        if (output.traits === undefined) this.names.delete(output.name);
+        else this.names.set(output.name, output.traits);
+        this.#owner.namesChanged?.(output.name);
+        return void this.#announceSoon();
+      case "home":
+        if (output.home === undefined) this.homes.delete(output.name);
+        else this.homes.set(output.name, output.home);
+        this.#owner.namesChanged?.(output.name);
         return void this.#announceSoon();
       case "report":
         return void hooks.emit({ ...output, type: "storage", code: output.code as StorageCode });
@@ -232,9 +251,12 @@ export class ReplicaHost {
     const shortage = voterShortageOf(votingOf(survey, severalCopies));
     // Nobody has a name that waits to be created. So the replica that knows most joins it, and says what it waits for.
     const explains = isFirst && state.error === undefined && (founding ?? shortage) !== undefined;
-    const names = new Map(this.names);
-    for (const [name, { mayCreate, copies = severalCopies }] of explains ? this.#wishes : [])
-      if (mayCreate && !names.has(name)) names.set(name, copies);
+    const names = new Map<string, Partial<ReplicaTraits> & { copies: number }>(this.names);
+    for (const [name, { mayCreate, wait, copies = severalCopies }] of isFirst ? this.#wishes : []) {
+      if (names.has(name)) continue;
+      if (wait !== undefined) names.set(name, { copies, founding: wait, rank: 3, term: 0 });
+      else if (mayCreate && explains) names.set(name, { copies });
+    }
     for (const name of this.#joined.keys()) if (!names.has(name)) this.#leave(name);
     const { services, isDraining = false, isOffering, isRetiring } = traits();
     const isVoter = survey.isVoter(state.id);
@@ -253,7 +275,7 @@ export class ReplicaHost {
       damagedFiles: state.damagedFiles,
       ...(explains && { shortage, founding }),
     };
-    for (const [name, copies] of names) this.#join(name, { ...shared, copies });
+    for (const [name, own] of names) this.#join(name, { ...shared, ...own });
     // A leader's last entries may create names, so they are complete only once it leads, or if it never will.
     const isComplete = survey.leader !== undefined || !survey.hasMajority;
     if (!this.#isListed && isComplete) {
@@ -306,6 +328,7 @@ export class ReplicaHost {
           return encodeMessage(reply);
         }),
       recover: async ({ call, copies }) => {
+        if (this.#wishes.get(name)?.wait !== undefined && this.survey.hasMajority) return await this.#beginAgain(name);
         const output = await this.#ask((id) => ({ type: "recover", id, call, copies }));
         if (output?.type !== "recovered" || output.result === "later") return refusal;
         return output.result === "needless" ? { ok: true } : { ok: true, result: output.result };
@@ -329,6 +352,15 @@ export class ReplicaHost {
         joined.clients = text;
       },
     };
+  }
+
+  /** Ends the wait for a name of another deployment with an empty queue or store in this one. */
+  async #beginAgain(name: string): Promise<Reply<"recover">> {
+    const { survey } = this;
+    const copies = Math.min(severalCopies, survey.voters.length);
+    await this.#owner.giveUpHome?.(name);
+    if (this.homes.has(name)) return refusal;
+    return { ok: true, result: { missing: [], voters: votersOf(survey), copies, missingReplicas: 0 } };
   }
 
   /** @returns undefined if the replica stops first */

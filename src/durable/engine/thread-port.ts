@@ -29,8 +29,7 @@ export function threadPort(path: string, lockFile: () => string): PortOpener {
     };
     worker.on("message", (outputs: Output[]) => {
       for (const output of asBuffers(outputs)) {
-        if (output.type === "reply" || output.type === "recovered" || (output.type === "state" && !hasOpened))
-          count(-1);
+        if (("id" in output && output.type !== "call") || (output.type === "state" && !hasOpened)) count(-1);
         hasOpened ||= output.type === "state";
         if (!isEnded) take(output);
       }
@@ -38,7 +37,7 @@ export function threadPort(path: string, lockFile: () => string): PortOpener {
     worker.on("error", (error: Error) => isEnded || take({ type: "stopped", error: error.message }));
     return {
       send(input) {
-        if (input.type === "request" || input.type === "recover" || input.type === "stop") count(1);
+        if (("id" in input && input.type !== "answer") || input.type === "stop") count(1);
         if (parcel === undefined)
           afterMicrotasks(() => {
             parcel!.post(worker);

@@ -4,6 +4,8 @@ import { compareHistories } from "../deployment/history.ts";
 import { type Affiliation, areKin, type Host } from "../deployment/survey.ts";
 import { mergedOptions, type Published, type QueueRequest } from "../queue/group/storage-requests.ts";
 
+import type { Homes } from "./homes.ts";
+
 /** What a directory knows when it judges a request. */
 export interface WishContext {
   readonly own: Affiliation;
@@ -12,8 +14,7 @@ export interface WishContext {
   isLocal(request: Published<object>): boolean;
   /** The services of the data directory of a process. Undefined if it has none. */
   servicesOf(request: Published<object>): readonly string[] | undefined;
-  /** Whether another deployment has the name. */
-  isElsewhere(name: string): boolean;
+  readonly homes: Pick<Homes, "mayCreate" | "waitOf">;
 }
 
 /** A process without a directory creates names in its service's deployment, else at dedicated replicas, else in the oldest. */
@@ -44,10 +45,12 @@ export function wishFor(
   const isAlone = context.hosts.filter((host) => areKin(host, context.own)).length <= 1;
   const asking = open.filter((request) => request.use === "wanted" || context.servicesOf(request) === undefined);
   const { maxJobs, maxBytes, copies } = mergedOptions(open);
+  const isWanted = !(isDeclined && isAlone) && asking.some((one) => isHomeOf(one, context));
   return {
     limits: { maxJobs, maxBytes },
     copies,
     hasDefaultCopies: open.some((request) => request.copies === undefined),
-    mayCreate: !(isDeclined && isAlone) && !context.isElsewhere(name) && asking.some((one) => isHomeOf(one, context)),
+    mayCreate: isWanted && context.homes.mayCreate(name),
+    wait: isWanted ? context.homes.waitOf(name) : undefined,
   };
 }

@@ -90,7 +90,9 @@ async function replicasEnd(peer: Peer, { group }: Endpoint, call: QueueCallOptio
   const requests = Requests.of(peer, group.hooks);
   const others = (requests.byQueue.get(group.queue) ?? []).filter(({ id }) => id !== peer.id);
   const all = [requests.own(group.queue), ...others];
-  const isOpen = all.some(({ use }) => use !== undefined) || !all.some(({ stored }) => stored !== undefined);
+  const isOpen =
+    all.some(({ use }) => use !== undefined) ||
+    !(group.leader?.replica.term !== undefined || all.some(({ stored }) => stored !== undefined));
   const isGone = (): boolean => group.replicas.length === 0;
   if (isOpen) return isGone();
   const owner = {};
