@@ -2,6 +2,7 @@
  * The files of a replica, and what runs on them. Any error stops that, and never the process. It then starts again from
  * the files, which are the truth.
  */
+import { fileTrouble } from "../../peer/storage/file-trouble.ts";
 import type { Random } from "../../protocol/core/random.ts";
 import { backoffMs } from "../../protocol/core/timing/backoff.ts";
 import { emptyBase, firstBase, recoverAsOnlyVoter } from "../raft/bootstrap.ts";
@@ -14,7 +15,6 @@ import { decodeEntry } from "./entry.ts";
 import { type History, idOfHistory, recovered } from "./history.ts";
 import { Links } from "./links.ts";
 import { RaftDriver } from "./raft-driver.ts";
-import { followsFromEntry } from "./replicated-state.ts";
 import type { Service } from "./service.ts";
 import type { Voter } from "./survey.ts";
 
@@ -62,8 +62,10 @@ export interface FileParts {
   restarted(): void;
 }
 
-/** The files are sound, but are not this replica's to use. */
-class StorageRefusal extends Error {}
+/** Whether an error shows a mistake in the code, as opposed to trouble with the machine. */
+const isBug = (error: unknown): boolean =>
+  [TypeError, RangeError, ReferenceError, SyntaxError].some((kind) => error instanceof kind) ||
+  /^broken invariant/.test((error as Error).message);
 
 /** Opens, relabels and gives up the files of one replica. */
 export class ReplicaFiles {
@@ -186,9 +188,9 @@ export class ReplicaFiles {
     const { runtime, run, emit, changed } = this.#parts;
     this.#halt()?.storage.close();
     this.isBusy = false;
-    this.error = (error as Error).message;
+    this.error = fileTrouble(error as Error);
     this.#cancelRetry?.();
-    if (followsFromEntry(error) && !(error instanceof StorageRefusal)) this.#reportFault(error);
+    if (isBug(error)) this.#reportFault(error);
     // Only the host knows whether this process may take the files again.
     if (error instanceof FencedError) emit({ type: "fenced" });
     else if (!this.#isClosed)
@@ -218,7 +220,7 @@ export class ReplicaFiles {
     const label: Label =
       storage.label === undefined ? { ...this.#newLabel(), history, voters } : JSON.parse(storage.label);
     if (label.network !== network && label.network !== adoptFrom())
-      throw new StorageRefusal(
+      throw new Error(
         `its queues and stores belong to the network ${JSON.stringify(label.network)}, and not to ${JSON.stringify(network)}. If you have renamed the network, pass adoptFrom or --adopt-from with the old name`,
       );
     this.openedAt = runtime.wallMs();

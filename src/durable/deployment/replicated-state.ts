@@ -52,11 +52,13 @@ const faultMessage = "it has failed to run the call, and has changed nothing: se
 const repeatableCodes = new Set([1, 18, 19, 20, 25]);
 
 /** Whether every replica gets this error too. Any other error says something about this machine, so it must stop. */
-export function followsFromEntry(error: unknown): boolean {
+function followsFromEntry(error: unknown): boolean {
   if (isDamage(error) || error instanceof FencedError || error instanceof BadSnapshotError) return false;
-  const { code, errcode, errno, message } = Object(error) as NodeJS.ErrnoException & { errcode?: number };
+  const { code, errcode, message } = Object(error) as NodeJS.ErrnoException & { errcode?: number };
   if (code === "ERR_SQLITE_ERROR") return repeatableCodes.has((errcode ?? 0) & 0xff);
-  return errno === undefined && code !== "ERR_INVALID_STATE" && !/allocat|call stack|memory/i.test(message ?? "");
+  return (
+    !/^E[A-Z]+$/.test(code ?? "") && code !== "ERR_INVALID_STATE" && !/allocat|call stack|memory/i.test(message ?? "")
+  );
 }
 
 /** The state of one replica. */

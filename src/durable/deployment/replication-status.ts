@@ -72,9 +72,7 @@ export function replicationOf(survey: Survey, copies: number, own: OwnKnowledge)
       ...(awaitsSeat && host.process !== self.process && { awaitsSeat }),
     };
   };
-  const others = survey.kin.filter(
-    (host) => host.process !== self.process && (survey.hostOf(host.id) ?? host) === host,
-  );
+  const others = survey.kin.filter((host) => host.id !== self.id);
   const voting = votingOf(survey, copies);
   return {
     leader: self.peer,

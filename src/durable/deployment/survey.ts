@@ -130,16 +130,18 @@ export class Survey {
   readonly #byId = new Map<ReplicaId, Host>();
 
   constructor(all: readonly Host[], own: Affiliation) {
-    this.kin = all.filter((host) => areKin(host, own));
+    // A holder that has stalled or crashed is still listed beside its successor.
+    const latest = new Map<ReplicaId, Host>();
+    for (const host of all.filter((one) => areKin(one, own)).sort((one, other) => one.openedAt - other.openedAt))
+      if (!latest.get(host.id)?.twins?.includes(host.process)) latest.set(host.id, host);
+    this.kin = [...latest.values()];
     // A standby remembers a history only so that it begins no other. It has nothing to defend against one that has data.
     const withData = this.kin.filter(({ hasData }) => hasData);
     const histories = (withData.length > 0 ? withData : this.kin).flatMap(({ history }) => history ?? []);
     this.history = histories.sort(compareHistories)[0];
     const hosts = this.kin.filter(({ history }) => this.history === undefined || isSameHistory(history, this.history));
-    // A holder that has stalled is still listed beside its successor.
-    for (const host of hosts.toSorted((one, other) => one.openedAt - other.openedAt))
-      if (!this.#byId.get(host.id)?.twins?.includes(host.process)) this.#byId.set(host.id, host);
-    this.hosts = [...this.#byId.values()].sort(compareKnowledge);
+    for (const host of hosts) this.#byId.set(host.id, host);
+    this.hosts = hosts.sort(compareKnowledge);
     const [first] = this.hosts;
     this.leader = first?.leadership === undefined ? undefined : first;
     this.leadership = first?.leadership;

@@ -250,7 +250,7 @@ export class ReplicaHost {
     const founding = survey.history === undefined ? circumstances().founding : undefined;
     const shortage = voterShortageOf(votingOf(survey, severalCopies));
     // Nobody has a name that waits to be created. So the replica that knows most joins it, and says what it waits for.
-    const explains = isFirst && state.error === undefined && (founding ?? shortage) !== undefined;
+    const explains = isFirst && (state.error ?? founding ?? shortage) !== undefined;
     const names = new Map<string, Partial<ReplicaTraits> & { copies: number }>(this.names);
     for (const [name, { mayCreate, wait, copies = severalCopies }] of isFirst ? this.#wishes : []) {
       if (names.has(name)) continue;
@@ -273,7 +273,7 @@ export class ReplicaHost {
       isOffering: isOffering || isRetiring,
       isRetiring,
       damagedFiles: state.damagedFiles,
-      ...(explains && { shortage, founding }),
+      ...(explains && { shortage, founding, error: state.error }),
     };
     for (const [name, own] of names) this.#join(name, { ...shared, ...own });
     // A leader's last entries may create names, so they are complete only once it leads, or if it never will.

@@ -73,6 +73,8 @@ export interface ReplicaTraits {
   readonly shortage?: VoterShortage | undefined;
   /** Set by a candidate that may not found the queue yet. */
   readonly founding?: FoundingWait | undefined;
+  /** Why no replica of the deployment can use its files. */
+  readonly error?: string | undefined;
   readonly hasFile: boolean;
   /** Set if the replica has a file, or is a volunteer. */
   readonly standing?: Standing | undefined;
