@@ -2,7 +2,7 @@
  * One replica of a deployment. It decides to which history its files belong, runs Raft and the servers on them, and tells
  * its host what to announce.
  *
- * Specification: docs/internals/protocol/queues.md.
+ * Specification: docs/internals/protocol/deployments.md.
  */
 import { seededRandom } from "../../protocol/core/random.ts";
 import type { ReplicaId } from "../raft/types.ts";
