@@ -28,6 +28,8 @@ export interface View {
   readonly hasContacts: boolean;
   /** Whether the process is about to give up the files, so that another voter should lead. */
   readonly isExiting: boolean;
+  /** See `ServerContext.isWindingDown`. Default: it is if all voters drain. */
+  readonly isWindingDown?: boolean | undefined;
   /** The earlier name of the network, whose data this replica may take over. */
   readonly adoptFrom?: string | undefined;
   /** What keeps an empty directory from beginning a deployment. */
@@ -40,6 +42,8 @@ export interface Wish extends ResourceOptions {
   readonly hasDefaultCopies: boolean;
   /** Whether the name is this deployment's to create. */
   readonly mayCreate: boolean;
+  /** Whether no process has the name open, and the wish only keeps its options. */
+  readonly isUnused?: boolean | undefined;
   /** What its calls wait for, if another deployment has it and is missing. */
   readonly wait?: FoundingWait | undefined;
 }

@@ -85,9 +85,11 @@ export function wantedVoters(survey: Survey): ReplicaId[] {
     );
     chosen.push(...pool.splice(pool.indexOf(best), 1));
   }
+  const staying = chosen.filter(isStaying);
+  // A replica in memory never returns, so it keeps no vote. If all leave, the leader keeps the data for a successor.
+  if (leader.isInMemory) return (staying.length > 0 ? staying : [leader]).map(({ id }) => id);
   // After A and B have left in turn, either A and B may continue, or C and a new machine, but never both. A shutdown of
   // three machines needs the first, and a deployment of two needs the second. So only there does the last one get all votes.
-  const staying = chosen.filter(isStaying);
   const isLeaving = chosen.some((one) => one.host !== undefined && !isStaying(one));
   const passesVotes = hasShrunk && isLeaving && staying.length > 0 && staying.length < majorityOf(chosen);
   return (passesVotes ? staying : chosen).map(({ id }) => id);

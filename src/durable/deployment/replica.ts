@@ -20,7 +20,7 @@ import { Servers } from "./servers.ts";
 import type { Service, Summary } from "./service.ts";
 import type { ReplicationStatus } from "./status.ts";
 import { type Host, type ReplicaState, Survey } from "./survey.ts";
-import { Upkeep } from "./upkeep.ts";
+import { isInUse, Upkeep } from "./upkeep.ts";
 
 /** The announced space changes only by more than this share, so that a busy disk causes no gossip. */
 const spaceTolerance = 1 / 16;
@@ -74,11 +74,12 @@ export class Replica {
       path: () => files.running?.storage.path ?? "",
       running: () => files.running,
       isServing: () => this.#upkeep !== undefined,
-      isWindingDown: () => this.#survey.healthyVoters.every(({ isDraining }) => isDraining),
+      isWindingDown: () =>
+        this.#view?.isWindingDown ?? this.#survey.healthyVoters.every(({ isDraining }) => isDraining),
       copiesOf: (resource) => this.#copiesOf(resource),
       missingCopiesOf: (resource) => missingCopiesOf(this.#survey, this.#copiesOf(resource)),
       replicationOf: (resource) => this.#replicationOf(resource),
-      applied: ({ name }) => this.#wishes.has(name) || this.#upkeep?.touch(name),
+      applied: ({ name }) => isInUse(this.#wishes.get(name)) || this.#upkeep?.touch(name),
     });
     this.#recoveries = new Recoveries({
       ...shared,

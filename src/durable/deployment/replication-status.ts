@@ -29,7 +29,7 @@ export function votingOf(survey: Survey, copies: number): VotingStatus | undefin
   const services = [...new Set(hosts.flatMap((host) => host.services))].sort();
   return {
     voters: votersOf(survey),
-    needsMajority: copies > 1 || voters.length > 1 || !hasMajority,
+    needsMajority: !hosts[0]?.isInMemory && (copies > 1 || voters.length > 1 || !hasMajority),
     hasMajority,
     failuresTolerated: Math.max(0, healthyVoters.length - Math.max(copies, majorityOf(voters))),
     ...(!hasMajority && services.length > 0 && { services }),

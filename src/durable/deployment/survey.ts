@@ -61,6 +61,8 @@ export interface HostTraits {
   /** When the directory was created. */
   readonly createdAt: number;
   readonly maxPayloadBytes: number;
+  /** Whether the replica has no files. Its deployment has one name, for whichever services use that. */
+  readonly isInMemory?: boolean | undefined;
   /** Whether a process of the directory runs only to store queues. */
   readonly isDedicated?: boolean | undefined;
   /** Whether it shuts down, and wants to pass its vote on. */
@@ -84,12 +86,12 @@ export interface Host extends ReplicaState, HostTraits {
 }
 
 /** What decides to which deployment a directory belongs. */
-export type Affiliation = Pick<Host, "services" | "history">;
+export type Affiliation = Pick<Host, "services" | "history" | "isInMemory">;
 
 /** Whether two directories belong together: they have stored one deployment, or have a service in common, or none. */
 export function areKin(one: Affiliation, other: Affiliation): boolean {
   if (one.history !== undefined && one.history.deployment === other.history?.deployment) return true;
-  if (one.services.length + other.services.length === 0) return true;
+  if (one.isInMemory || one.services.length + other.services.length === 0) return true;
   return one.services.some((name) => other.services.includes(name));
 }
 

@@ -33,6 +33,11 @@ export interface UpkeepParts {
   changed(): void;
 }
 
+/** Whether a process has the name open. Otherwise it is forgotten once it is erased. */
+export function isInUse(wish: Wish | undefined): boolean {
+  return wish !== undefined && !wish.isUnused;
+}
+
 /** The duties of one term. */
 export class Upkeep {
   /** Set by a recovery, until the settings have it. */
@@ -155,7 +160,7 @@ export class Upkeep {
     const resource = state.resources.byName.get(name);
     const wish = this.#parts.wishes.get(name);
     if (resource === undefined && !wish?.mayCreate) return;
-    if (resource !== undefined && wish === undefined && state.serviceOf(name)[1].isErased(resource))
+    if (resource !== undefined && !isInUse(wish) && state.serviceOf(name)[1].isErased(resource))
       return void this.#propose(name, { type: "drop", name });
     const limits = wish?.limits ?? {};
     const copies = wishedCopies(resource?.row.copies, wish, isAlone);

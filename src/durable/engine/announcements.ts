@@ -92,8 +92,7 @@ export class Announcements {
 
   #refresh(): void {
     if (this.#hooks.schedule.isEnded) return;
-    const hosts = this.#presence.list().flatMap((entry) => hostOf(entry) ?? []);
-    this.#writable.others = hosts.filter(({ process }) => process !== this.self.process);
+    this.#writable.others = hostsIn(this.#presence).filter(({ process }) => process !== this.self.process);
     this.#notify();
   }
 
@@ -102,6 +101,11 @@ export class Announcements {
       for (const listener of this.#listeners) listener();
     });
   }
+}
+
+/** The replicas in a presence list. */
+export function hostsIn(presence: Presence): Host[] {
+  return presence.list().flatMap((entry) => hostOf(entry) ?? []);
 }
 
 /** Undefined if the entry is not an announcement. */

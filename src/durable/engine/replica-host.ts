@@ -9,7 +9,7 @@ import type { Writable } from "../../protocol/core/writable.ts";
 import type { Input, NameTraits, Output, View, Wish } from "../deployment/channel.ts";
 import { severalCopies } from "../deployment/copies.ts";
 import { votersOf, votingOf } from "../deployment/replication-status.ts";
-import type { Summary } from "../deployment/service.ts";
+import type { ProcessStatus, Summary } from "../deployment/service.ts";
 import { type HostTraits, type ReplicaState, Survey } from "../deployment/survey.ts";
 import { Endpoint } from "../queue/endpoint/endpoint.ts";
 import type { HostedName } from "../queue/endpoint/hosted-name.ts";
@@ -31,7 +31,11 @@ export interface HostOwner {
   readonly hasFile: boolean;
   readonly openPort: PortOpener;
   traits(): HostTraits;
-  circumstances(): Pick<View, "isExiting" | "adoptFrom" | "founding">;
+  circumstances(): Pick<View, "isExiting" | "adoptFrom" | "founding" | "isWindingDown">;
+  /** Set while the replica gives its data to another deployment. It then takes no calls, and at last attracts none. */
+  standing?(): "refusing" | "withdrawn" | undefined;
+  /** A process has joined or ended: see {@link ReplicaHost.statusOf}. */
+  processChanged?(): void;
   /** The replica's state or names have changed. */
   changed(): void;
   /** The replica has got or lost a name, or learned of its home. */
@@ -51,6 +55,9 @@ interface Joined {
   clients?: string;
 }
 
+/** A leader in memory keeps its clients until a data directory has its jobs, so its rank is below that of any term. */
+const memoryRank = -(2 ** 40);
+
 /** How many replicas each peer has started, which keeps their IDs apart. */
 const startsByPeer = new WeakMap<Peer, number>();
 
@@ -68,6 +75,7 @@ export class ReplicaHost {
   readonly #owner: HostOwner;
   readonly #port: ReplicaPort;
   readonly #transport: Transport;
+  readonly #statuses: ProcessStatuses;
   readonly #wishes = new Map<string, Wish>();
   readonly #joined = new Map<string, Joined>();
   /** By number, the requests that the replica has yet to answer. */
@@ -101,11 +109,12 @@ export class ReplicaHost {
       receive: (from, bytes) => this.send({ type: "message", from, bytes }),
       maxPayloadBytesOf: (other) => announcements.others.find((host) => host.peer === other)?.maxPayloadBytes,
     });
-    const statuses = new ProcessStatuses(peer, hooks, (process, status) =>
-      this.send({ type: "process", process, status }),
-    );
+    this.#statuses = new ProcessStatuses(peer, hooks, (process, status) => {
+      this.send({ type: "process", process, status });
+      owner.processChanged?.();
+    });
     this.#cleanUps = [
-      () => statuses.end(),
+      () => this.#statuses.end(),
       () => this.#transport.end(),
       peer.on("suspect", () => this.refresh()),
       peer.on("alive", () => this.refresh()),
@@ -122,6 +131,28 @@ export class ReplicaHost {
   /** Whether each name that the replica has shows in the presence lists. */
   get hasJoinedAll(): boolean {
     return this.names.keys().every((name) => this.#joined.has(name));
+  }
+
+  get hasOpenRequests(): boolean {
+    return this.#requests.size > 0;
+  }
+
+  statusOf(process: string): ProcessStatus {
+    return this.#statuses.statusOf(process);
+  }
+
+  /** See `HostedName.summary`. */
+  summaryOf(name: string): Summary | undefined {
+    return this.#port.summaryOf === undefined ? this.#joined.get(name)?.summary : this.#port.summaryOf(name);
+  }
+
+  /** See `HostedName.forward`. */
+  forward(name: string, bytes: Uint8Array, from: string): Promise<Uint8Array> {
+    return this.#ask((id) => ({ type: "request", id, name, from, bytes })).then((output) => {
+      if (output?.type === "reply" && output.bytes !== undefined) return output.bytes;
+      const reply: Reply = { ok: false, isApplied: output?.type !== "reply" || output.isInDoubt === true };
+      return encodeMessage(reply);
+    });
   }
 
   send(input: Input): void {
@@ -141,7 +172,7 @@ export class ReplicaHost {
       hasContacts: hooks.hasContacts,
       ...circumstances(),
     };
-    const text = JSON.stringify(view);
+    const text = JSON.stringify([view, this.#owner.standing?.()]);
     if (text === this.#view) return;
     this.#view = text;
     this.send({ type: "view", view });
@@ -186,7 +217,8 @@ export class ReplicaHost {
       case "message":
         return void this.#transport.send(output.to, output.bytes);
       case "call": {
-        const answering = this.#joined.get(output.name)?.endpoint.group.callClient(output.to, output.bytes);
+        const joined = this.#owner.standing?.() ? undefined : this.#joined.get(output.name);
+        const answering = joined?.endpoint.group.callClient(output.to, output.bytes);
         return void Promise.resolve(answering).then((bytes) => this.send({ type: "answer", id: output.id, bytes }));
       }
       case "summary":
@@ -223,7 +255,8 @@ export class ReplicaHost {
     if (joined === undefined) return;
     joined.summary = summary;
     joined.endpoint.statusChanged();
-    if (this.#owner.peer.isDraining) joined.endpoint.group.changes.notify();
+    // A replica in memory also hands over when its queue is closed or moves, and then follows the jobs.
+    if (this.#owner.peer.isDraining || !this.#owner.hasFile) joined.endpoint.group.changes.notify();
   }
 
   #finish(): void {
@@ -257,16 +290,20 @@ export class ReplicaHost {
       if (wait !== undefined) names.set(name, { copies, founding: wait, rank: 3, term: 0 });
       else if (mayCreate && explains) names.set(name, { copies });
     }
+    // A replica in memory exists for one name, and counts toward its copies from the start.
+    const { hasFile, standing } = this.#owner;
+    if (!hasFile)
+      for (const [name, { copies = severalCopies }] of this.#wishes) if (!names.has(name)) names.set(name, { copies });
     for (const name of this.#joined.keys()) if (!names.has(name)) this.#leave(name);
     const { services, isDraining = false, isOffering, isRetiring } = traits();
     const isVoter = survey.isVoter(state.id);
-    const isLeading = state.leadership !== undefined;
+    const isLeading = state.leadership !== undefined && standing?.() !== "withdrawn";
     const shared: Omit<ReplicaTraits, "copies"> = {
       // Clients call the lowest rank. A later leader outranks an earlier one that has not noticed its successor.
-      rank: isLeading ? -state.term : explains ? 0 : isVoter ? 1 : 2,
+      rank: isLeading ? (hasFile ? 0 : memoryRank) - state.term : explains ? 0 : isVoter ? 1 : 2,
       term: isLeading ? state.term : 0,
-      kind: this.#owner.hasFile ? "directory" : "temporary",
-      hasFile: this.#owner.hasFile,
+      kind: hasFile ? "directory" : "temporary",
+      hasFile,
       services: services.length > 0 ? services : undefined,
       isVoter: isVoter || undefined,
       isDraining,
@@ -320,13 +357,9 @@ export class ReplicaHost {
       get error(): string | undefined {
         return host.state?.error;
       },
-      summary: () => (this.#port.summaryOf === undefined ? joined.summary : this.#port.summaryOf(name)),
+      summary: () => this.summaryOf(name),
       forward: (bytes, from) =>
-        this.#ask((id) => ({ type: "request", id, name, from, bytes })).then((output) => {
-          if (output?.type === "reply" && output.bytes !== undefined) return output.bytes;
-          const reply: Reply = { ok: false, isApplied: output?.type !== "reply" || output.isInDoubt === true };
-          return encodeMessage(reply);
-        }),
+        this.#owner.standing?.() ? Promise.resolve(encodeMessage(refusal)) : this.forward(name, bytes, from),
       recover: async ({ call, copies }) => {
         if (this.#wishes.get(name)?.wait !== undefined && this.survey.hasMajority) return await this.#beginAgain(name);
         const output = await this.#ask((id) => ({ type: "recover", id, call, copies }));

@@ -26,6 +26,7 @@ export { Endpoint, type LockUser } from "./endpoint/endpoint.ts";
 export { checkDeletable, deleteVisited } from "./entry/delete-queue.ts";
 export { measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.ts";
 export { checkedJob } from "./entry/handle.ts";
+export { type FactoryQueues, keepInMemory } from "./entry/keep-in-memory.ts";
 export { checkNotStore, listQueuesAndStores } from "./entry/open-queue.ts";
 export { recoverQueue } from "./entry/recover-queue.ts";
 export { refuseFolder } from "./entry/removed-options.ts";
@@ -70,7 +71,6 @@ export {
   troublesOf,
 } from "./health/troubles.ts";
 export { DirectoryStorage } from "./host/directory-storage.ts";
-export { storeInMemory } from "./host/memory-storage.ts";
 export type { StoragePolicy } from "./host/storage-policy.ts";
 export { StoredQueues } from "./host/stored-queues.ts";
 export { localQueues, noteWorker, registryOf } from "./local-queues.ts";

@@ -4,14 +4,13 @@ import type { Queue, QueueOptions } from "../../durable/queue/index.ts";
 import {
   DirectoryStorage,
   type Endpoint,
-  measureHeap,
+  type FactoryQueues,
+  keepInMemory,
   noteWorker,
   openOnDisk,
   refuseFolder,
   registryOf,
   replicaSettingsOf,
-  type StoredQueues,
-  storeInMemory,
 } from "../../durable/queue/internal.ts";
 import { HearsayError } from "../../peer/api/errors.ts";
 import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
@@ -41,7 +40,7 @@ export class Queues {
   /**
    * The factory's replicas in memory, if it has any. No handle owns them, because closing a `Queue` must not drop its jobs.
    */
-  readonly #stored: StoredQueues | undefined;
+  readonly #stored: FactoryQueues | undefined;
 
   /** @throws HearsayError `bad-option` */
   constructor(peer: Peer, options: BackendOptions) {
@@ -61,8 +60,7 @@ export class Queues {
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
     if (store === false) DirectoryStorage.optOut(peer);
     if (shared !== undefined || !stores || hooks.schedule.isEnded) return;
-    measureHeap(peer);
-    this.#stored = storeInMemory(peer, hooks, limits);
+    this.#stored = keepInMemory(peer, hooks, limits);
   }
 
   /** @throws HearsayError as a rejection: see `openQueue` */

@@ -17,13 +17,13 @@ import { noteWorker, registryOf } from "../local-queues.ts";
 import { idOf } from "../model/records.ts";
 import { titleOf } from "../model/store-name.ts";
 import { type Reply, type Request, refusal } from "../protocol/messages.ts";
-import { type HostedReplica, ReplicaSlot } from "../replica/replica-slot.ts";
+import { type HostedReplica, leaving, ReplicaSlot } from "../replica/replica-slot.ts";
 import type { Totals } from "../replication/term.ts";
 import type { JobHandler, LocalQueue, QueueStatus } from "../types.ts";
 import { AwaitedWork } from "../worker/awaited-work.ts";
 import { JobStarter, type LocalReplica } from "../worker/job-starter.ts";
 import { Worker } from "../worker/worker.ts";
-import type { HostedName } from "./hosted-name.ts";
+import type { HeldReplica, HostedName, LeavingReplica } from "./hosted-name.ts";
 import { reportLostMajority } from "./lost-majority.ts";
 import { describeOpenWork } from "./open-work.ts";
 
@@ -59,6 +59,8 @@ export class Endpoint implements GroupListener {
   readonly lockUsers: Set<LockUser> = new Set();
   /** Set while the replica of this process has the queue. */
   hosted: HostedName | undefined;
+  /** Set while this process stores the queue with `store: true`. */
+  memory: HeldReplica | undefined;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0, evicted: { completed: 0, failed: 0 } };
@@ -208,6 +210,7 @@ export class Endpoint implements GroupListener {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
     this.hosted?.membersChanged();
+    this.memory?.membersChanged();
     if (hasNewLeader) this.#wake();
     this.#troubles.changed();
     if (this.group.members.some(({ name, worker }) => worker && name === this.group.self)) noteWorker(this.#peer);
@@ -274,7 +277,7 @@ export class Endpoint implements GroupListener {
     deadline,
   }: {
     owner?: object;
-    replica: HostedReplica | undefined;
+    replica: LeavingReplica | undefined;
     works: boolean;
     deadline: number;
   }): Promise<void> {
@@ -293,14 +296,15 @@ export class Endpoint implements GroupListener {
    * Hands the replica over. While no other replica takes the jobs and no file keeps them, this process's worker runs as
    * many as it can.
    */
-  async #handOver(replica: HostedReplica, deadline: number, call: WorkCall | undefined): Promise<void> {
+  async #handOver(replica: LeavingReplica, deadline: number, call: WorkCall | undefined): Promise<void> {
     const { changes } = this.group;
     let isOver = false;
-    const handover = replica.handOver(deadline).finally(() => {
+    const mayWork = (): boolean => call !== undefined && call === this.#workCall;
+    const handover = replica.handOver(deadline, mayWork).finally(() => {
       isOver = true;
       changes.notify();
     });
-    const isNeeded = (): boolean => !isOver && replica.leader?.isStranded === true && call === this.#workCall;
+    const isNeeded = (): boolean => !isOver && replica.isStranded && mayWork();
     const mayResume = (): boolean => isNeeded() && !this.worker.isActive;
     while (call !== undefined && (await changes.until(() => isOver || mayResume())) && !isOver) {
       if (!mayResume()) continue;
@@ -329,7 +333,11 @@ export class Endpoint implements GroupListener {
     this.awaitedWork.beginDrain();
     this.worker.claims.stop();
     const call = this.#workCall;
-    const finishing = this.finish({ replica, works: true, deadline: group.hooks.drainDeadline });
+    const finishing = this.finish({
+      replica: this.memory ?? leaving(replica),
+      works: true,
+      deadline: group.hooks.drainDeadline,
+    });
     if (call !== undefined) this.#serveAwaited(call);
     this.#stayForAwaited();
     await finishing;
@@ -380,7 +388,7 @@ export class Endpoint implements GroupListener {
   async #end(): Promise<void> {
     if (this.group.changes.isEnded) return;
     for (const cleanUp of this.#cleanUps) cleanUp();
-    const ending = this.slot.end();
+    const ending = this.memory?.end() ?? this.slot.end();
     this.group.end();
     this.client.abort();
     this.waits.abort();

@@ -17,3 +17,25 @@ export interface HostedName {
   doubt(): void;
   membersChanged(): void;
 }
+
+/** A replica that must hand its jobs over before its queue is closed, because they would end with it. */
+export interface LeavingReplica {
+  /** Whether it drains, and no other replica can take its jobs, so that this process should run them. */
+  readonly isStranded: boolean;
+  /**
+   * Resolves when the jobs no longer depend on it.
+   *
+   * @param deadline - when the caller stops waiting, by `schedule.now`
+   * @param mayWork - whether this process would run jobs while the replica is stranded
+   */
+  handOver(deadline: number, mayWork: () => boolean): Promise<void>;
+}
+
+/** The replica that a handle or a factory of BullMQ keeps in this process's memory. */
+export interface HeldReplica extends LeavingReplica {
+  /** Whether it has begun to hand over, and still runs. */
+  readonly isLeaving: boolean;
+  membersChanged(): void;
+  /** @throws HearsayError `storage` as a rejection, if jobs end with it */
+  end(): Promise<void>;
+}

@@ -4,6 +4,7 @@ import type { JobWaits } from "../client/job-waits.ts";
 import { jobNamesText } from "../model/job-names.ts";
 import type { ReplicaSlot } from "../replica/replica-slot.ts";
 import type { Worker } from "../worker/worker.ts";
+import type { HeldReplica } from "./hosted-name.ts";
 
 /** The parts of an endpoint that a shutdown waits for. */
 interface Roles {
@@ -11,10 +12,11 @@ interface Roles {
   readonly waits: JobWaits;
   readonly client: Client;
   readonly slot: ReplicaSlot;
+  readonly memory: HeldReplica | undefined;
 }
 
 /** The unfinished work of an endpoint, such as `running job 7`. Empty if there is none. */
-export function describeOpenWork({ worker, waits, client, slot }: Roles): string {
+export function describeOpenWork({ worker, waits, client, slot, memory }: Roles): string {
   const jobs = (what: string, names: readonly string[]): string[] =>
     names.length === 0 ? [] : [`${what} ${names.length === 1 ? "job" : "jobs"} ${jobNamesText(names)}`];
   const state = slot.replica?.state;
@@ -23,6 +25,6 @@ export function describeOpenWork({ worker, waits, client, slot }: Roles): string
     ...jobs("unsaved result of", worker.unsavedIds),
     ...jobs("awaited", waits.jobNames),
     ...(client.isBusy() ? ["unanswered calls"] : []),
-    ...(state === "leaving" || state === "draining" ? ["handover to other replicas"] : []),
+    ...(memory?.isLeaving || state === "leaving" || state === "draining" ? ["handover to other replicas"] : []),
   ].join("; ");
 }

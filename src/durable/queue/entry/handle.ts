@@ -12,6 +12,7 @@ import { extraRunOf } from "../client/extra-run.ts";
 import { readLog, readSchedules, type Send, sweep } from "../client/paging.ts";
 import { deliverTo } from "../client/queue-events.ts";
 import type { Endpoint } from "../endpoint/endpoint.ts";
+import type { HeldReplica } from "../endpoint/hosted-name.ts";
 import { describeOpenWork } from "../endpoint/open-work.ts";
 import { attributeRecords } from "../model/attributes.ts";
 import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "../model/records.ts";
@@ -31,7 +32,6 @@ import {
   withDefaults,
 } from "../options.ts";
 import type { Cursor, FailedCursor, OfJob } from "../protocol/commands.ts";
-import type { ReplicaHold } from "../replica/replica-slot.ts";
 import type {
   AddDefaults,
   AddOptions,
@@ -79,11 +79,14 @@ export function checkedJob(job: JobName): OfJob {
   );
 }
 
+/** The replica of a handle with `store: true`, which ends with it. */
+export type OwnedReplica = Pick<HeldReplica, "isStranded" | "handOver" | "end">;
+
 /** Validates the calls of a {@link Queue}, and turns them into commands for the leader. */
 export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result> {
   readonly name: string;
   readonly #endpoint: Endpoint;
-  readonly #hold: ReplicaHold | undefined;
+  readonly #replica: OwnedReplica | undefined;
   readonly #defaults: AddDefaults | undefined;
   readonly #onClose: () => void;
   readonly #stopListeners = new Set<() => void>();
@@ -94,7 +97,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
 
   constructor(
     endpoint: Endpoint,
-    hold: ReplicaHold | undefined,
+    replica: OwnedReplica | undefined,
     defaults: AddDefaults | undefined,
     onClose: () => void,
   ) {
@@ -102,7 +105,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
     this.#defaults = defaults;
     this.name = endpoint.group.queue;
     this.#endpoint = endpoint;
-    this.#hold = hold;
+    this.#replica = replica;
     this.#declared = new DeclaredSchedules(endpoint.group, endpoint.client);
   }
 
@@ -337,7 +340,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
     const { changes, schedule } = endpoint.group;
     const works = this.#stopWorker !== undefined;
     let isFinished = false;
-    const replica = this.#hold?.replica;
+    const replica = this.#replica;
     void endpoint.finish({ owner: this, replica, works, deadline: schedule.now + waitMs }).then(() => {
       isFinished = true;
       changes.notify();
@@ -354,7 +357,7 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
     // If the worker is active, another handle has started it meanwhile, and it must keep running.
     if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();
     try {
-      if (this.#hold !== undefined) await this.#hold.release();
+      if (replica !== undefined) await replica.end();
     } finally {
       this.#onClose();
       await endpoint.release();

@@ -5,15 +5,18 @@ import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.t
 import { checkNames } from "../../../peer/api/options/option-names.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import { abortable } from "../../../peer/api/scheduling/waiting.ts";
+import { MemoryReplica } from "../../engine/memory/memory-replica.ts";
+import { usesRaft } from "../../engine/switch.ts";
 import { Endpoint } from "../endpoint/endpoint.ts";
 import { memberOf, queuePrefix } from "../group/members.ts";
 import { Requests } from "../group/storage-requests.ts";
 import { DirectoryStorage } from "../host/directory-storage.ts";
 import { isCatalog } from "../model/catalog-entry.ts";
 import { isStore } from "../model/store-name.ts";
-import { checkName, defaultsOf, replicaSettingsOf } from "../options.ts";
+import { checkName, defaultsOf, type ReplicaSettings, replicaSettingsOf } from "../options.ts";
+import { leaving } from "../replica/replica-slot.ts";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions } from "../types.ts";
-import { QueueHandle } from "./handle.ts";
+import { type OwnedReplica, QueueHandle } from "./handle.ts";
 
 /** The least `maxPayloadBytes` with which a queue's message has room for its head and a page of records. */
 const payloadMinBytes = 16_384;
@@ -69,8 +72,8 @@ export async function openQueue<Value = unknown, Result = unknown>(
   const resumeUnclaimed = hooks.pauseUnclaimed();
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
-    const hold = directory === undefined && settings !== undefined ? await endpoint.slot.hold(settings) : undefined;
-    return new QueueHandle<Value, Result>(endpoint, hold, defaults, withdraw);
+    const replica = isInMemory && (await holdReplica(peer, endpoint, settings!));
+    return new QueueHandle<Value, Result>(endpoint, replica, defaults, withdraw);
   } catch (error) {
     withdraw();
     await endpoint.release();
@@ -78,6 +81,14 @@ export async function openQueue<Value = unknown, Result = unknown>(
   } finally {
     resumeUnclaimed();
   }
+}
+
+/** @throws HearsayError `bad-option` as a rejection, if the peer stores the queue already */
+async function holdReplica(peer: Peer, endpoint: Endpoint, settings: ReplicaSettings): Promise<OwnedReplica> {
+  const { copies, maxJobs, maxBytes } = settings;
+  if (usesRaft()) return MemoryReplica.hold(peer, endpoint, { options: { copies, maxJobs, maxBytes } });
+  const { replica, release } = await endpoint.slot.hold(settings);
+  return Object.assign(leaving(replica)!, { end: release });
 }
 
 /**

@@ -9,6 +9,20 @@ import { Replica } from "./replica.ts";
 /** A replica as others see it. Only its slot may open or end it. */
 export type HostedReplica = Omit<Replica, "open" | "end">;
 
+/** A replica as its endpoint sees it during a handover. */
+export function leaving(
+  replica: HostedReplica | undefined,
+): { readonly isStranded: boolean; handOver(deadline: number): Promise<void> } | undefined {
+  return (
+    replica && {
+      get isStranded(): boolean {
+        return replica.leader?.isStranded === true;
+      },
+      handOver: (deadline) => replica.handOver(deadline),
+    }
+  );
+}
+
 /** Keeps a replica running. */
 export interface ReplicaHold {
   readonly replica: HostedReplica;

@@ -1,0 +1,103 @@
+/**
+ * Reads all that a replica in memory has, and imports it elsewhere. These calls name their receiver, whereas a lane would
+ * send them to whichever replica leads the queue's clients.
+ */
+import type { Bytes } from "../../../peer/api/messages/payload.ts";
+import { ExportAssembler } from "../../queue/client/export-assembler.ts";
+import { importPages } from "../../queue/client/import-pages.ts";
+import { repeatDelayMs } from "../../queue/group/condition.ts";
+import type { Group } from "../../queue/group/group.ts";
+import type { Member } from "../../queue/group/members.ts";
+import { type Item, isJob, scheduleIn } from "../../queue/model/export-items.ts";
+import { idOf, type QueueRecord } from "../../queue/model/records.ts";
+import { pack, unpack } from "../../queue/protocol/batch.ts";
+import type { Command, ExportCursor, LaneName, ResultOf } from "../../queue/protocol/commands.ts";
+import { decodeMessage, encodeMessage, type Reply, type Request } from "../../queue/protocol/messages.ts";
+import type { ReplicaHost } from "../replica-host.ts";
+
+function requestOf(lane: LaneName, member: string, command: Command): Request<"commands"> {
+  const [commands, records] = pack([command]);
+  return { op: "commands", lane, member, commands, records };
+}
+
+function resultIn<Result extends object>(reply: Reply<"commands"> | undefined): Result | undefined {
+  return reply?.ok ? (unpack(reply.results, reply.records)[0] as Result | undefined) : undefined;
+}
+
+/** The replica has started again or stopped before all of it was read. */
+export class InterruptedError extends Error {}
+
+/**
+ * The entries and jobs of this process's replica, whether it leads or not.
+ *
+ * @throws InterruptedError
+ */
+export async function* itemsAt(host: ReplicaHost, group: Group): AsyncGenerator<Item, void, void> {
+  const assembler = new ExportAssembler();
+  let after: ExportCursor | undefined;
+  do {
+    const request = requestOf("status", group.self, { name: "export", number: 0, args: { after } });
+    const bytes = await host.forward(group.queue, encodeMessage(request), group.self.split("-")[0]!);
+    const result = resultIn<ResultOf<"export">>(decodeMessage(bytes as Bytes));
+    if (result?.value === undefined) throw new InterruptedError();
+    after = result.value.cursor;
+    yield* assembler.take(result.records ?? [], after === undefined);
+  } while (after !== undefined);
+}
+
+/**
+ * The IDs of the jobs that would be lost with these items. The next run of a schedule is left out until it is due. A
+ * schedule always has one, and the application sets the schedule again when it starts.
+ *
+ * @param now - on the queue's clock
+ */
+export async function* unfinishedIn(items: AsyncIterable<Item>, now: number): AsyncGenerator<string, void, void> {
+  const nextRuns = new Set<string>();
+  for await (const item of items) {
+    if (!isJob(item)) {
+      const run = scheduleIn(item)?.run;
+      if (run !== undefined) nextRuns.add(idOf(run));
+      continue;
+    }
+    const { record, state } = item;
+    const hasStarted = state !== undefined && state.attempts + state.crashes + (state.extension?.claims ?? 0) > 0;
+    const isDispensable = nextRuns.has(idOf(record)) && !hasStarted && record.dueAt > now;
+    if (state?.phase !== "completed" && !isDispensable) yield idOf(record);
+  }
+}
+
+/** Where an import goes, and who hears of its trouble. */
+export interface ImportTarget {
+  /** The leader that takes the next page. Undefined while there is none. */
+  leader(): Member | undefined;
+  /** A page has to wait. @param whyFull - set if the queue has no space for it */
+  onDelay(whyFull: string | undefined): void;
+  /** Whether the import should be given up. */
+  isOver(): boolean;
+}
+
+/**
+ * Imports items, and repeats each page until all of it fits. What the queue has already stays as it is.
+ *
+ * @returns false if it was given up
+ */
+export async function importInto(group: Group, items: AsyncIterable<Item>, target: ImportTarget): Promise<boolean> {
+  const sender = group.newProducer();
+  let number = 0;
+  const write = async (records: readonly QueueRecord[]): Promise<boolean> => {
+    number++;
+    for (let failures = 0; !group.changes.isEnded && !target.isOver(); failures++) {
+      const command = { name: "import", number, args: {}, records } as const;
+      const reply = await group.call(target.leader(), requestOf("change", sender, command));
+      const result = resultIn<ResultOf<"import">>(reply);
+      if (result?.value !== undefined && result.value.whyFull === undefined) return true;
+      // Under the same number, the leader would only repeat its answer.
+      if (result !== undefined) number++;
+      target.onDelay(result?.value?.whyFull ?? result?.reason);
+      await group.changes.until(target.isOver, repeatDelayMs(failures));
+    }
+    return false;
+  };
+  for await (const page of importPages(items, group)) if (!(await write(page))) return false;
+  return true;
+}

@@ -1,0 +1,307 @@
+/**
+ * A process's replica of a queue with `store: true`. Each such queue is a deployment of its own, whose replicas run on
+ * their processes' event loops and keep their logs and databases in memory.
+ *
+ * It differs from a data directory's in what a process that ends takes with it. There is no disk to wait for, so a group
+ * begins as soon as the members are known, recovers by itself, and gives way to any data directory that has the queue.
+ */
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import type { Output } from "../../deployment/channel.ts";
+import type { HostTraits, Survey } from "../../deployment/survey.ts";
+import type { Endpoint } from "../../queue/endpoint/endpoint.ts";
+import type { HeldReplica } from "../../queue/endpoint/hosted-name.ts";
+import type { Group } from "../../queue/group/group.ts";
+import { type MemoryFolder, MemoryVolume } from "../../storage/memory-volume.ts";
+import { Announcements } from "../announcements.ts";
+import { founderFor } from "../first-start.ts";
+import { ReplicaHost } from "../replica-host.ts";
+import { localPort } from "../replica-port.ts";
+import { Departure } from "./departure.ts";
+import { copiesIn, kinOf, knowsMost, type MemoryOptions, type MemoryTraits, memoryPrefix } from "./hosts.ts";
+import { directoriesAmong, directoryLeaderOf, Move } from "./move.ts";
+import { AutomaticRecovery } from "./recovery.ts";
+
+/** How long a replica that has moved its queue tells the others so. One that has missed it repeats the import. */
+const tellMovedMs = 5_000;
+
+/** Why a process stores a queue. */
+export interface MemoryUse {
+  readonly options: MemoryOptions;
+  /** Set if it does so only for other processes. It is called when a handle or a factory takes the replica over. */
+  readonly onTaken?: (() => void) | undefined;
+  /** Whether no process has the queue open, so that an obliterated one can be forgotten. */
+  readonly isUnused?: boolean | undefined;
+  /** Called when {@link MemoryReplica.survey} may have changed. */
+  readonly onChange?: (() => void) | undefined;
+}
+
+/** What runs from a replica's start to its stop. */
+interface Running {
+  readonly host: ReplicaHost;
+  readonly recovery: AutomaticRecovery;
+  readonly folder: MemoryFolder;
+}
+
+/** The replica of one queue in one process. Once it has stopped, its process is a client of the queue. */
+export class MemoryReplica implements HeldReplica {
+  readonly departure: Departure;
+  readonly #peer: Peer;
+  readonly #hooks: ExtensionHooks;
+  readonly #endpoint: Endpoint;
+  readonly #group: Group;
+  readonly #announcements: Announcements;
+  readonly #createdAt: number;
+  readonly #reviewSoon: () => void;
+  #use: MemoryUse;
+  #running: Running | undefined;
+  #stopping: Promise<void> | undefined;
+  #ending: Promise<void> | undefined;
+  #founder: string | undefined;
+  #move: Move | undefined;
+  #mayStart = false;
+  #hasMoved = false;
+
+  /**
+   * Makes this process a replica. If it runs one only for other processes, the caller takes that one over, with its jobs.
+   *
+   * @throws HearsayError `bad-option` if the process stores the queue already
+   */
+  static hold(peer: Peer, endpoint: Endpoint, use: MemoryUse): MemoryReplica {
+    const before = endpoint.memory as MemoryReplica | undefined;
+    if (before === undefined) return new MemoryReplica(peer, endpoint, use);
+    if (before.#ending !== undefined || (before.givesWay && before.hasStopped))
+      return new MemoryReplica(peer, endpoint, use, before.end());
+    if (!before.givesWay)
+      throw new HearsayError(
+        "bad-option",
+        `this peer already stores the queue ${JSON.stringify(endpoint.group.queue)}: open further handles without store`,
+      );
+    before.#use.onTaken!();
+    before.departure.setDraining(peer.isDraining);
+    before.configure(use);
+    return before;
+  }
+
+  /** @param earlier - the end of the process's last replica, which has the same entry in the presence lists */
+  private constructor(peer: Peer, endpoint: Endpoint, use: MemoryUse, earlier?: Promise<void>) {
+    const { group } = endpoint;
+    const { hooks, schedule } = group;
+    this.#peer = peer;
+    this.#hooks = hooks;
+    this.#endpoint = endpoint;
+    this.#group = group;
+    this.#use = use;
+    this.#createdAt = schedule.clockMs();
+    this.#reviewSoon = schedule.once(() => schedule.runner.isolated(() => this.#review()));
+    this.#announcements = new Announcements(peer, hooks, memoryPrefix + group.queue);
+    this.#announcements.onChange(this.#reviewSoon);
+    this.departure = new Departure({
+      group,
+      host: () => this.#running?.host,
+      own: () => this.#running && this.#announcements.own,
+      isMoving: () => this.#move !== undefined && !this.#hasMoved,
+      changed: this.#reviewSoon,
+    });
+    endpoint.memory = this;
+    if (peer.isDraining) peer.onDrain(() => this.handOver(hooks.drainDeadline, () => false));
+    const begin = (): void => {
+      this.#mayStart = true;
+      this.#reviewSoon();
+    };
+    if (earlier === undefined) begin();
+    else earlier.then(begin, begin);
+  }
+
+  /** Whether the replica runs only for other processes, and so gives way to the next {@link hold}. */
+  get givesWay(): boolean {
+    return this.#use.onTaken !== undefined;
+  }
+
+  /** The queue's group. Undefined before the replica has started, and after it has stopped. */
+  get survey(): Survey | undefined {
+    return this.#running?.host.survey;
+  }
+
+  /** Whether the replica has left its queue to others for good. */
+  get hasStopped(): boolean {
+    return this.#stopping !== undefined;
+  }
+
+  get isStranded(): boolean {
+    return this.departure.isStranded;
+  }
+
+  get isLeaving(): boolean {
+    return this.departure.isDraining && this.#running !== undefined && !this.#hasMoved;
+  }
+
+  configure(use: MemoryUse): void {
+    const { options, onTaken, isUnused } = this.#use;
+    this.#use = use;
+    const isSame =
+      JSON.stringify([options, !onTaken, isUnused]) === JSON.stringify([use.options, !use.onTaken, use.isUnused]);
+    if (!isSame) this.#reviewSoon();
+  }
+
+  membersChanged(): void {
+    this.#reviewSoon();
+  }
+
+  handOver(deadline: number, mayWork: () => boolean): Promise<void> {
+    return this.departure.handOver(deadline, mayWork);
+  }
+
+  /** Prepares for the process to be killed: waits until the jobs would survive that, and reports those that would not. */
+  async secure(isForced: boolean): Promise<void> {
+    const { hasDrainBegun, drainDeadline } = this.#hooks;
+    if (isForced || !hasDrainBegun) return await this.departure.secure(isForced);
+    await this.handOver(drainDeadline, () => false);
+    await this.departure.reportLoss();
+  }
+
+  end(): Promise<void> {
+    this.#ending ??= this.#end();
+    return this.#ending;
+  }
+
+  async #end(): Promise<void> {
+    const loss = this.#hasMoved || this.#hooks.schedule.isEnded ? undefined : await this.departure.reportLoss();
+    await this.#stop();
+    if (this.#endpoint.memory === this) this.#endpoint.memory = undefined;
+    if (loss !== undefined) throw loss;
+  }
+
+  #stop(): Promise<void> {
+    this.#stopping ??= this.#stopHost();
+    return this.#stopping;
+  }
+
+  async #stopHost(): Promise<void> {
+    const { host, recovery, folder } = this.#running ?? {};
+    this.#running = undefined;
+    recovery?.end();
+    await host?.stop();
+    // The garbage collector does not see the size of a database, and would free it late.
+    if (folder !== undefined) new MemoryVolume(folder).clear();
+    this.#announcements.end();
+    this.#group.changes.notify();
+    this.#use.onChange?.();
+  }
+
+  #review(): void {
+    const announcements = this.#announcements;
+    const group = this.#group;
+    if (!this.#mayStart || this.hasStopped || group.changes.isEnded) return;
+    if (!announcements.isReady || !group.isReady) return;
+    const hasGroup = announcements.all.some(({ history }) => history !== undefined);
+    const { queue } = group;
+    if (!hasGroup && directoriesAmong(group.replicas).length > 0) return void this.#stop();
+    this.#running ??= this.#start();
+    const { host, recovery } = this.#running;
+    const { survey } = host;
+    if (this.departure.isReleased || this.#hasAnotherMoved(survey)) return void this.#stop();
+    const { options, isUnused } = this.#use;
+    const { maxJobs, maxBytes } = options;
+    host.setWish(queue, {
+      limits: { maxJobs, maxBytes },
+      copies: this.isStranded ? 1 : copiesIn(survey, options),
+      hasDefaultCopies: false,
+      mayCreate: !isUnused,
+      isUnused,
+    });
+    this.#considerFirstStart(host, survey);
+    this.#considerMove(host, survey);
+    if (this.#move === undefined) recovery.review();
+    else recovery.end();
+    host.refresh();
+    group.changes.notify();
+    this.#use.onChange?.();
+  }
+
+  #start(): Running {
+    const [peer, hooks, announcements, { queue }] = [this.#peer, this.#hooks, this.#announcements, this.#group];
+    const folder: MemoryFolder = { path: "", files: new Map() };
+    const host: ReplicaHost = new ReplicaHost({
+      peer,
+      hooks,
+      announcements,
+      topic: memoryPrefix + queue,
+      hasFile: false,
+      openPort: localPort(hooks.schedule, new MemoryVolume(folder)),
+      traits: () => this.#traits(),
+      circumstances: () => ({
+        isExiting: this.departure.isDraining,
+        isWindingDown: this.#move !== undefined || (this.isStranded ? false : undefined),
+      }),
+      standing: () => {
+        const stage = this.#move?.stage;
+        return stage === "copying" ? "refusing" : stage === "withdrawn" ? stage : undefined;
+      },
+      changed: this.#reviewSoon,
+      processChanged: this.#reviewSoon,
+      take: (output) => this.#take(output),
+    });
+    const copies = (): number => copiesIn(host.survey, this.#use.options);
+    const recovery = new AutomaticRecovery({ queue, hooks, host, own: () => announcements.own, copies });
+    return { host, recovery, folder };
+  }
+
+  #take(_output: Output): void {}
+
+  #traits(): HostTraits & MemoryTraits {
+    const { serviceNames, maxPayloadBytes } = this.#hooks;
+    return {
+      services: serviceNames,
+      createdAt: this.#createdAt,
+      maxPayloadBytes,
+      isInMemory: true,
+      isDraining: this.departure.isDraining || undefined,
+      founder: this.#founder,
+      options: this.#use.options,
+      isVolunteer: this.givesWay || undefined,
+      hasQueue: this.#running?.host.names.has(this.#group.queue) || undefined,
+      hasMoved: this.#hasMoved || undefined,
+    };
+  }
+
+  /** All replicas that see each other name the same founder first. Groups that begin apart are joined when they meet. */
+  #considerFirstStart(host: ReplicaHost, survey: Survey): void {
+    const { own, self } = this.#announcements;
+    const { process } = self;
+    const kin = kinOf(survey);
+    const owners = own === undefined || survey.history !== undefined ? [] : kin.filter((one) => !one.isVolunteer);
+    this.#founder = owners.length === 0 ? undefined : founderFor({ process, founder: this.#founder }, owners);
+    if (owners.length > 0 && kin.every(({ founder }) => founder === process)) host.send({ type: "found" });
+  }
+
+  #considerMove(host: ReplicaHost, survey: Survey): void {
+    const [group, announcements] = [this.#group, this.#announcements];
+    if (this.#hasMoved && survey.hosts.length === 1) return void this.#stop();
+    if (this.#move !== undefined || survey.history === undefined || !knowsMost(survey, announcements.own)) return;
+    if (directoryLeaderOf(group) === undefined) return;
+    const move = new Move({
+      group,
+      host,
+      hasRunningJobs: () =>
+        announcements.own?.leadership !== undefined && host.summaryOf(group.queue)?.hasRunningJobs === true,
+      isOver: () => this.hasStopped || host.survey.hosts[0] !== announcements.own,
+      changed: this.#reviewSoon,
+    });
+    this.#move = move;
+    void move.run().then((hasMoved) => {
+      this.#hasMoved = hasMoved;
+      if (hasMoved) void group.changes.until(() => this.hasStopped, tellMovedMs).then(() => this.#stop());
+      else this.#move = undefined;
+      this.#reviewSoon();
+    });
+  }
+
+  /** Whether another replica has moved all that this one has. One of another history may have more, and moves that itself. */
+  #hasAnotherMoved(survey: Survey): boolean {
+    const { own } = this.#announcements;
+    if (own === undefined || this.#hasMoved || !kinOf(survey).some(({ hasMoved }) => hasMoved)) return false;
+    return !own.hasData || survey.hostOf(own.id) !== undefined;
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Moves a queue from memory into the deployment of data directories that has the same name.
+ *
+ * The queue has two leaders meanwhile. All clients call the one in memory for as long as it announces that it leads, so
+ * none of them sees the directory's queue before that has the jobs:
+ *
+ * 1. `finishing`: the group starts no job, and takes the results of those that run.
+ * 2. `copying`: it refuses all calls, and its leader imports its jobs, schedules and settings into the directory.
+ * 3. `withdrawn`: it gives up the clients, which send their open calls to the directory. Then all replicas end.
+ *
+ * If the replica that copies fails, the one that knows most after it begins again. An import skips what is there already.
+ */
+import type { Group } from "../../queue/group/group.ts";
+import type { ReplicaMember } from "../../queue/group/members.ts";
+import { titleOf } from "../../queue/model/store-name.ts";
+import type { ReplicaHost } from "../replica-host.ts";
+import { InterruptedError, importInto, itemsAt } from "./contents.ts";
+
+/** How long running jobs may hold up a move. A later result goes to the directory, which may start the job again first. */
+const finishMaxMs = 5_000;
+/** How long a move waits for the replies to the calls that were open when it began to refuse. */
+const replyMaxMs = 1_000;
+/** How long the clients are held for a page that the directory does not take. They then get its own answers. */
+const holdMaxMs = 10_000;
+
+/** The replicas in data directories that have a queue, or know that their deployment has it. */
+export function directoriesAmong(replicas: readonly ReplicaMember[]): ReplicaMember[] {
+  return replicas.filter(({ replica }) => replica.hasFile && (replica.founding?.cause ?? "elsewhere") === "elsewhere");
+}
+
+/** The leader of the data directories that have a queue, if they can take its jobs now. */
+export function directoryLeaderOf(group: Group): ReplicaMember | undefined {
+  const directories = directoriesAmong(group.replicas);
+  const [first] = directories;
+  if (first === undefined || !first.replica.term || first.replica.shortage !== undefined) return undefined;
+  return directories.filter(({ replica }) => replica.isVoter).length >= first.replica.copies ? first : undefined;
+}
+
+/** What a move needs of its replica. */
+export interface MoveParts {
+  readonly group: Group;
+  readonly host: ReplicaHost;
+  hasRunningJobs(): boolean;
+  /** Whether the replica has ended, or no longer is the one that knows most. */
+  isOver(): boolean;
+  changed(): void;
+}
+
+/** One replica's try to move its queue. */
+export class Move {
+  stage: "finishing" | "copying" | "withdrawn" = "finishing";
+  readonly #parts: MoveParts;
+
+  constructor(parts: MoveParts) {
+    this.#parts = parts;
+  }
+
+  /** @returns whether the directory has all that the replica had */
+  async run(): Promise<boolean> {
+    const { group, host, hasRunningJobs, isOver } = this.#parts;
+    await group.changes.until(() => isOver() || !hasRunningJobs(), finishMaxMs);
+    if (isOver()) return false;
+    this.#enter("copying");
+    await group.changes.until(() => isOver() || !host.hasOpenRequests, replyMaxMs);
+    try {
+      if (!(await this.#copy())) return false;
+    } catch (error) {
+      if (error instanceof InterruptedError) return false;
+      throw error;
+    }
+    this.#enter("withdrawn");
+    return true;
+  }
+
+  async #copy(): Promise<boolean> {
+    const { group, host, isOver } = this.#parts;
+    const { hooks, schedule, queue } = group;
+    let firstDelayAt: number | undefined;
+    const onDelay = (whyFull: string | undefined): void => {
+      firstDelayAt ??= schedule.now;
+      if (this.stage === "withdrawn" || (whyFull === undefined && schedule.now < firstDelayAt + holdMaxMs)) return;
+      // Only the directory's workers can free its space.
+      this.#enter("withdrawn");
+      const message = `some jobs of ${titleOf(queue)} wait in the memory of this process until its data directories take them: ${whyFull ?? "those have not answered"}`;
+      hooks.emit({ type: "storage", code: "jobs-at-risk", path: "", message });
+    };
+    return await importInto(group, itemsAt(host, group), { leader: () => directoryLeaderOf(group), onDelay, isOver });
+  }
+
+  #enter(stage: Move["stage"]): void {
+    this.stage = stage;
+    this.#parts.changed();
+  }
+}
