@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { Keys, Lock } from "../../../src/durable/keys/index.ts";
+import { type Keys, type Lock, localStores } from "../../../src/durable/keys/index.ts";
 import { sleep } from "../queue/support/world.ts";
-import { deployment, layouts, replicaAt, threeMachines } from "./support.ts";
+import { deployment, layouts, threeMachines } from "./support.ts";
 
 describe.each(layouts)("on %s", (_name, layout) => {
   test("a lock has one holder at a time, processes take turns, and tokens rise", async () => {
@@ -199,7 +199,7 @@ test("the lock of a killed holder that nobody asks for is deleted", async () => 
   await until((await open(holder)).lock("report"));
   network.crash(holder);
   await network.advance(30_000);
-  expect(replicaAt(leader())!.store.keys.index.size).toBe(0);
+  expect(localStores(leader())[0]!.status).toMatchObject({ keys: 0, locks: 0 });
 });
 
 test("closing a handle releases its locks, and ends its waits", async () => {
