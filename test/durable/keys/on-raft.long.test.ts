@@ -100,6 +100,7 @@ async function fullCache() {
   const world = await deployment(threeMachines);
   const { peers, open, until, disk } = world;
   for (const name of threeMachines.dataDir) disk(name).volume.capacityBytes = 40_000_000;
+  await world.network.advance(10_000);
   const cache = await open(peers[0]!, "cache");
   let pages = 0;
   for (const size of [500_000, 20_000, 500]) {
