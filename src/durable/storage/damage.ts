@@ -21,6 +21,8 @@ export function isDamage(error: unknown): boolean {
   if (error instanceof DamageError) return true;
   // Deno gives some errors no `errcode`, and SQLite has no code of its own for a bad number in its header.
   const { code, message } = (error ?? {}) as NodeJS.ErrnoException;
+  // No safe integer is refused like this, and we store no others. It is thrown before the row's checksum can be checked.
+  if (code === "ERR_OUT_OF_RANGE") return /too large to be represented as a JavaScript number/.test(message);
   const texts =
     /^(?:database disk image is malformed|malformed database schema|file is not a database|unsupported file format)/;
   return code === "ERR_SQLITE_ERROR" && texts.test(message);

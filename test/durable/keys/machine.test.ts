@@ -37,6 +37,7 @@ test("no statement scans a table or sorts", async () => {
 test.each([
   ["a value", "update keys set value = x'32' where value_id = 0", "getKey", { key: "small" }],
   ["an expiry", "update keys set expires_at = 1", "listKeys", { prefix: "" }],
+  ["the top byte of a version", "update keys set version = version + (1 << 60)", "deleteKey", { key: "small" }],
   ["a large value", "update key_values set value = x'32'", "getKey", { key: "large" }],
   ["the absence of a large value", "delete from key_values", "exportKeys", {}],
   ["a token", "update locks set token = 1", "renewLock", { name: "report", token: 1 }],

@@ -4,7 +4,7 @@ import { type Lock, localStores } from "../../../src/durable/keys/index.ts";
 import { Lane } from "../../../src/durable/queue/client/lane.ts";
 import { openShards } from "../../../src/durable/shards/index.ts";
 import { atEnd } from "../../support/cleanup.ts";
-import { deployment, layouts, oneMachine, threeMachines } from "./support.ts";
+import { deployment, layouts, oneMachine } from "./support.ts";
 
 beforeEach(() => {
   vi.stubEnv("HEARSAY_ENGINE", "raft");
@@ -97,17 +97,17 @@ test("a handover makes only the waiters of that lock ask again", async () => {
 });
 
 async function fullCache() {
-  const world = await deployment(threeMachines);
-  const { peers, open, until, disk } = world;
-  for (const name of threeMachines.dataDir) disk(name).volume.capacityBytes = 40_000_000;
-  await world.network.advance(10_000);
+  const world = await deployment({ peers: 0 });
+  const { start, open, until, disk } = world;
+  disk("a").volume.capacityBytes = 10_000_000;
+  const peers = [start("a"), start("a")];
   const cache = await open(peers[0]!, "cache");
   let pages = 0;
   for (const size of [500_000, 20_000, 500]) {
     const put = () => cache.set(`page/${pages++}`, "x".repeat(size), { ttlMs: 3_600_000 });
-    while (await until(put().catch(({ code }) => expect(code).toBe("busy")))) expect(pages).toBeLessThan(1_000);
+    while (await until(put().catch(({ code }) => expect(code).toBe("busy")))) expect(pages).toBeLessThan(200);
   }
-  return { ...world, cache };
+  return { ...world, peers, cache };
 }
 
 test("a full store stops no other store, lock, election or shard", async () => {
