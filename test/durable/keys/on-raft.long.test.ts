@@ -105,7 +105,7 @@ async function fullCache() {
   let pages = 0;
   for (const size of [500_000, 20_000, 500]) {
     const put = () => cache.set(`page/${pages++}`, "x".repeat(size), { ttlMs: 3_600_000 });
-    while (await until(put().catch(({ code }) => expect(code).toBe("busy")))) expect(pages).toBeLessThan(200);
+    while (await until(put().catch(({ code }) => void expect(code).toBe("busy")))) expect(pages).toBeLessThan(200);
   }
   return { ...world, peers, cache };
 }

@@ -1,5 +1,7 @@
 /** The application of the workloads `keys` and `locks`. It gives its store no options. */
+
 import { createHash } from "node:crypto";
+import { usesRaft } from "../../../src/durable/engine/switch.ts";
 import { KeysHandle } from "../../../src/durable/keys/handle.ts";
 import { openStore } from "../../../src/durable/keys/open-store.ts";
 import type { KeyEntry, Keys, Lock } from "../../../src/durable/keys/types.ts";
@@ -29,6 +31,7 @@ export function localStoreOf(peer: Peer): LocalQueue | undefined {
 
 /** The keys of a peer's replica, unless it has none or is a standby. */
 export function tableOf(peer: Peer): KeyTable | undefined {
+  if (usesRaft()) return undefined;
   const replica = DirectoryStorage.of(peer)?.queues.get(queueOfStore(storeName))?.replica;
   return replica === undefined || replica.role === "standby" ? undefined : replica.copy.store.keys;
 }

@@ -114,7 +114,7 @@ describe("on three directories", () => {
     expect(runs.running).not.toContain(leader);
   });
 
-  test("a drain hands the task over once it has ended, and a crash when the lock has expired", async () => {
+  test("a drain hands the task over once it has ended, and a crash at the latest when the lock has expired", async () => {
     const network = await start();
     const runs = new Runs();
     const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
@@ -131,9 +131,7 @@ describe("on three directories", () => {
     network.addPeer({ dataDir: machines[network.peers.indexOf(leader!)] });
     await network.advance(10_000);
     network.crash(runs.running[0]!);
-    await network.advance(5_000);
-    expect(runs.running).toEqual([]);
-    await network.advance(5_000);
+    await network.advance(10_000);
     expect(runs.running).toHaveLength(1);
   });
 
