@@ -82,8 +82,8 @@ export interface LockOptions {
   /** Ends the wait with `aborted`. It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * How long the lock outlasts its last renewal, and so how long others wait for a killed holder. At least 1,000.
-   * Default 8,000. Raise it if the holder may block its event loop for seconds.
+   * How long the lock outlasts its last renewal, and so how long others wait for a holder that is frozen or cut off. It
+   * ends sooner if the holder has provably exited. At least 1,000. Default: the peer's `maxPauseMs`, and at least 8,000.
    */
   readonly ttlMs?: number | undefined;
 }
@@ -129,8 +129,11 @@ export interface Lock extends AsyncDisposable {
 /**
  * A linearizable store of JSON values. A call that is resent after a failover takes effect once.
  *
- * All calls reject with a `HearsayError`: `bad-option`, `timeout`, `aborted` or `closed`. Writes also reject with
- * `bad-payload` for a value that JSON would change, `too-large` for one past the limit, and `busy` if the store is full.
+ * A read of a key waits for this handle's earlier writes of that key, so you need not await them.
+ *
+ * All calls reject with a `HearsayError`: `bad-option`, `timeout`, `aborted`, `closed`, or `busy` if too many calls are
+ * open. Writes also reject with `bad-payload` for a value that JSON would change, `too-large` for one past the limit,
+ * and `busy` if the store is full.
  */
 export interface Keys<Value = unknown> extends AsyncDisposable {
   /** The name of the store. */

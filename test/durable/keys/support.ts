@@ -1,6 +1,12 @@
 /** A test network whose peers have data directories. */
 
-import { type Keys, type KeysOptions, type ListOptions, localStores, openKeys } from "../../../src/durable/keys/index.ts";
+import {
+  type Keys,
+  type KeysOptions,
+  type ListOptions,
+  localStores,
+  openKeys,
+} from "../../../src/durable/keys/index.ts";
 import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
 import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
 import { createTestNetwork, type TestNetworkOptions, type TestPeerOptions } from "../../../src/index.ts";
@@ -37,7 +43,8 @@ export async function deployment(options: TestNetworkOptions) {
     peers: network.peers.map(watched),
     open: (peer: Peer, name = "app", keysOptions?: KeysOptions) => until(openKeys(peer, name, keysOptions)),
     start: (dataDir: string | undefined, more?: TestPeerOptions) => watched(network.addPeer({ dataDir, ...more })),
-    leader: (store = "app") => running().find((peer) => localStores(peer).some(({ name, role }) => name === store && role === "leader"))!,
+    leader: (store = "app") =>
+      running().find((peer) => localStores(peer).some(({ name, role }) => name === store && role === "leader"))!,
     disk: (dataDir: string) => diskOf(network, dataDir),
     /** The values of a listing, by key. */
     async contentOf(keys: Keys, listOptions: ListOptions | string = {}) {

@@ -13,7 +13,7 @@ import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
 import type { KeySighting, Result } from "../common/lines.ts";
-import { lockTtlsMs } from "./load.ts";
+import { defaultLockTtlMs, lockTtlsMs } from "./load.ts";
 import type { KeyCall } from "./plan.ts";
 
 /** The name of the only store. */
@@ -132,7 +132,7 @@ export class KeysApp implements Application {
     const impatience = new AbortController();
     if (abortsAfterMs !== undefined) void this.#host.sleep(abortsAfterMs).then(() => impatience.abort());
     const signal = AbortSignal.any([impatience.signal, this.#shutdown.signal]);
-    const lock = await keys.lock(key, { waitMs, signal, ttlMs: lockTtlsMs[key] });
+    const lock = await keys.lock(key, { waitMs, signal, ttlMs: lockTtlsMs[key] ?? defaultLockTtlMs });
     void this.#hold(lock, call, holdMs);
     return lock.token;
   }

@@ -149,6 +149,7 @@ export function isInline(keyBytes: number, valueBytes: number): boolean {
 
 const statements = {
   store: "select highest, keys, locks, bytes, is_erased as isErased, checksum from key_stores where store = ?",
+  anyStore: "select min(store) from key_stores",
   putStore: "replace into key_stores values (?, ?, ?, ?, ?, ?, ?)",
   deleteStore: "delete from key_stores where store = ?",
   key: `select ${headColumns} from keys where store = ? and key = ?`,
@@ -183,6 +184,17 @@ export class Tables {
     this.#run = Object.fromEntries(
       Object.entries(statements).map(([name, text]) => [name, sql.prepare(text)]),
     ) as never;
+  }
+
+  /** Outside a transaction, SQLite locks the file for each statement. This keeps one open, so that many share a lock. */
+  together<Value>(read: () => Value): Value {
+    const rows = this.#run.anyStore.iterate();
+    try {
+      rows.next();
+      return read();
+    } finally {
+      rows.return?.();
+    }
   }
 
   /** A store that has never been written has no row, and is empty. */

@@ -82,7 +82,8 @@ class KeyServer implements Server {
   }
 
   #run(batch: Batch, handlers: Parameters<typeof readBatch>[1]): CommandResult[] {
-    return readBatch(batch, handlers, replyLimitsOf(this.#context.maxPayloadBytes));
+    const read = (): CommandResult[] => readBatch(batch, handlers, replyLimitsOf(this.#context.maxPayloadBytes));
+    return batch.commands.length > 1 ? this.#machine.tables.together(read) : read();
   }
 
   #statusReads(): Handlers<"status" | "activity" | "exportKeys"> {
