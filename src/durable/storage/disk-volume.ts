@@ -7,16 +7,19 @@
  * written before the successor began to read.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import { closeSync, existsSync, fstatSync, linkSync, mkdirSync, readdirSync, renameSync, statSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, linkSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { removeFile } from "../../peer/storage/remove-file.ts";
 import { asDamage } from "./connection.ts";
 import { DamageError, fencedError, mustHold } from "./damage.ts";
+import { lacksFiles, planRewrite } from "./deleted-files.ts";
+import { OpenFiles, openSource, placeFile } from "./open-files.ts";
 import { DiskDatabase, DiskDraft, removeDatabase } from "./disk-database.ts";
 import { createFile, openIfPresent, readInto, syncFile, syncFolder, writeAt } from "./disk-io.ts";
 import { DiskSegment } from "./disk-segment.ts";
 import {
+  asideFolder, noteName, reasonOf,
   type DatabaseDraft,
   type DatabaseFile,
   databaseName,
@@ -29,20 +32,24 @@ import {
   segmentsAmong,
   type WritableFile,
 } from "./files.ts";
-import { ReplicaStorage, readerOf } from "./replica-storage.ts";
+import { ReplicaStorage, readerOf, scratchOf } from "./replica-storage.ts";
 import { Reserve } from "./reserve.ts";
-import type { Sql, Storage, Volume } from "./types.ts";
+import type { Aside, Remains, Sql, Storage, Volume } from "./types.ts";
 
 const tokenName = /^hearsay\.[0-9a-f]{16}\.holder$/;
 const draftName = /^hearsay\.[0-9a-f]{16}\.draft(?:-wal|-shm|-journal)?$/;
 const databaseFileName = /^hearsay(?:\.\d+)?\.db(?:-wal|-shm)?$/;
+
+const isStored = (name: string): boolean => databaseFileName.test(name) || segmentsAmong([name]).length > 0;
 
 const newName = (kind: "holder" | "draft"): string => `hearsay.${randomBytes(8).toString("hex")}.${kind}`;
 
 /** The volume of a data directory. Its calls block, so it belongs in a worker thread. */
 export class DiskVolume implements Volume {
   readonly #path: string;
-  readonly #lockFile: string | undefined;
+  #lockFile: string | undefined;
+  /** Those of the last storage. */
+  #kept: OpenFiles | undefined;
 
   /**
    * @param lockFile - a path that exists only while this process has the directory's lock: see `lockFileOf`. Without
@@ -54,17 +61,111 @@ export class DiskVolume implements Volume {
   }
 
   async open(): Promise<Storage> {
-    return new ReplicaStorage(new DiskFiles(this.#path, this.#lockFile));
+    const files = this.#take();
+    try {
+      const storage = new ReplicaStorage(files);
+      this.#kept = files.kept;
+      return storage;
+    } catch (error) {
+      files.kept.close();
+      throw error;
+    }
   }
 
-  setAside(reason: string): string {
-    const name = freeAsideName(reason, (taken) => existsSync(join(this.#path, taken)));
-    const folder = join(this.#path, name);
-    this.#removeFiles((names) => {
+  setAside(reason: string, note?: string): string {
+    return this.#setAside(this.#take(), reason, note);
+  }
+
+  asides(): Aside[] {
+    const parent = join(this.#path, asideFolder);
+    return (existsSync(parent) ? readdirSync(parent).sort() : []).flatMap((name) => {
+      const [path, reason] = [join(parent, name), reasonOf(name)];
+      const note = existsSync(join(path, noteName)) ? readFileSync(join(path, noteName), "utf8") : undefined;
+      return reason === undefined ? [] : { path, reason, note };
+    });
+  }
+
+  setNote(path: string, note: string | undefined): void {
+    this.#mustHaveLock();
+    if (note === undefined) removeFile(join(path, noteName));
+    else placeFile(join(path, noteName), (descriptor) => writeAt(descriptor, Buffer.from(note), 0));
+    syncFolder(path);
+  }
+
+  continueAside(path: string): Storage {
+    return new ReplicaStorage(new AsideFiles(path, this.#lockFile));
+  }
+
+  readAside(path: string): Remains {
+    return { list: () => readdirSync(path), open: (name) => openSource(join(path, name)) };
+  }
+
+  openScratch(): Sql & Disposable {
+    const path = join(this.#path, newName("draft"));
+    closeSync(createFile(path));
+    const connection = new DatabaseSync(path);
+    return scratchOf(connection, path, () => {
+      connection.close();
+      removeDatabase(path);
+    });
+  }
+
+  hasLostFiles(): boolean {
+    return this.#kept !== undefined && lacksFiles(this.#kept);
+  }
+
+  writeAgain(note: string): void {
+    const kept = this.#kept;
+    if (kept === undefined || !lacksFiles(kept)) return;
+    // The other holder must have stopped before its files are judged.
+    const files = new DiskFiles(this.#path, this.#lockFile);
+    try {
+      const { names, hasStrangers } = planRewrite({
+        names: kept.names,
+        present: files.list().filter((name) => isStored(name) && !name.endsWith("-shm")),
+        isInPlace: kept.isInPlace,
+        openKept: (name) => kept.read(name),
+        openPresent: (name) => openSource(join(this.#path, name)),
+      });
+      if (hasStrangers) this.#setAside(files, "superseded", note);
+      for (const name of names) {
+        removeFile(join(this.#path, `${name}-shm`));
+        kept.copy(name, () => this.#mustHaveLock());
+      }
+    } finally {
+      files.close();
+    }
+    this.end();
+  }
+
+  relock(lockFile: string): void {
+    this.#lockFile = lockFile;
+  }
+
+  end(): void {
+    this.#kept?.close();
+    this.#kept = undefined;
+  }
+
+  #mustHaveLock(): void {
+    if (this.#lockFile !== undefined && !existsSync(this.#lockFile)) throw fencedError(this.#path);
+  }
+
+  #take(): DiskFiles {
+    const files = new DiskFiles(this.#path, this.#lockFile);
+    this.end();
+    return files;
+  }
+
+  #setAside(files: DiskFiles, reason: string, note: string | undefined): string {
+    let folder = "";
+    this.#removeFiles(files, (names) => {
+      folder = join(this.#path, freeAsideName(reason, (taken) => existsSync(join(this.#path, taken))));
       // Links come first, so that no crash can part a database from its WAL.
       mkdirSync(folder, { recursive: true, mode: 0o700 });
       for (const file of names) if (!file.endsWith("-shm")) linkSync(join(this.#path, file), join(folder, file));
       for (const changed of [folder, dirname(folder), this.#path]) syncFolder(changed);
+      if (note !== undefined) this.setNote(folder, note);
     });
     return folder;
   }
@@ -82,11 +183,10 @@ export class DiskVolume implements Volume {
   }
 
   clear(): void {
-    this.#removeFiles(() => {});
+    this.#removeFiles(this.#take(), () => {});
   }
 
-  #removeFiles(keep: (names: readonly string[]) => void): void {
-    const files = new DiskFiles(this.#path, this.#lockFile);
+  #removeFiles(files: DiskFiles, keep: (names: readonly string[]) => void): void {
     try {
       const all = files.list();
       const segments = segmentsAmong(all).map(segmentName);
@@ -109,6 +209,7 @@ export class DiskVolume implements Volume {
 /** One holder's access to the directory. */
 class DiskFiles implements Files {
   readonly path: string;
+  readonly kept: OpenFiles;
   readonly #reserve: Reserve;
   readonly #token: string;
   /** The token stays open, so that no other file gets its inode, such as its copy in a backup that is restored. */
@@ -122,6 +223,7 @@ class DiskFiles implements Files {
     };
     const name = newName("holder");
     this.path = path;
+    this.kept = new OpenFiles(path);
     this.#reserve = new Reserve(path);
     this.#token = join(path, name);
     try {
@@ -172,6 +274,7 @@ class DiskFiles implements Files {
   open(name: string): ReadableFile | undefined {
     const descriptor = openIfPresent(join(this.path, name), "r+");
     if (descriptor === undefined) return undefined;
+    this.kept.add(name);
     return {
       get size() {
         return fstatSync(descriptor).size;
@@ -194,6 +297,7 @@ class DiskFiles implements Files {
         writeAt(descriptor, bytes, 0);
         syncFile(descriptor);
         this.#rename(draft, name);
+        this.#whileHeld(() => this.kept.add(name));
         return new DiskSegment(descriptor, bytes.length, this.#reserve);
       } catch (error) {
         closeSync(descriptor);
@@ -204,6 +308,7 @@ class DiskFiles implements Files {
   }
 
   remove(name: string): void {
+    for (const gone of [name, `${name}-wal`]) this.kept.delete(gone);
     (databaseFileName.test(name) ? removeDatabase : removeFile)(join(this.path, name));
   }
 
@@ -212,7 +317,10 @@ class DiskFiles implements Files {
     // SQLite would create the file again if a successor has deleted it.
     mustHold(this);
     const database = DiskDatabase.open(path, this.#reserve);
-    if (database !== undefined) return database;
+    if (database !== undefined) {
+      for (const file of [name, `${name}-wal`]) this.kept.add(file);
+      return database;
+    }
     // Deleting the `-shm` file would be quicker, but the stopped process would corrupt the database when it goes on.
     const draft = this.draftDatabase();
     try {
@@ -250,6 +358,8 @@ class DiskFiles implements Files {
   close(): void {
     const descriptor = this.#descriptor;
     if (descriptor === undefined) return;
+    // A directory that is being deleted may lose the token first, and the other files a moment later.
+    if (this.isHeld() && !lacksFiles(this.kept)) this.kept.close();
     this.#descriptor = undefined;
     ignoreFailure(() => closeSync(descriptor));
     ignoreFailure(() => removeFile(this.#token));
@@ -272,5 +382,17 @@ class DiskFiles implements Files {
       mustHold(this);
       throw error;
     }
+  }
+}
+
+/** Files that were set aside get no reserve, and are never written again. */
+class AsideFiles extends DiskFiles {
+  override adjustReserve(): boolean {
+    return false;
+  }
+
+  override close(): void {
+    super.close();
+    this.kept.close();
   }
 }

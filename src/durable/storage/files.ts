@@ -94,7 +94,7 @@ export interface Files {
 }
 
 /** The folder in which each `setAside` creates a subfolder. */
-const asideFolder = "hearsay.aside";
+export const asideFolder = "hearsay.aside";
 
 /** The name of a segment of the log. */
 export const segmentName = (number: number): string => `hearsay.${number}.raft`;
@@ -115,6 +115,14 @@ export function databasesAmong(names: readonly string[]): number[] {
 function numbersAmong(names: readonly string[], pattern: RegExp): number[] {
   const matches = names.map((name) => pattern.exec(name)).filter((match) => match !== null);
   return matches.map(([, number = 1]) => Number(number)).sort((one, other) => one - other);
+}
+
+/** The file with the note of such a folder. */
+export const noteName = "hearsay.todo";
+
+/** The reason in the name of such a folder. Undefined for any other name. */
+export function reasonOf(folder: string): string | undefined {
+  return /^([a-z][a-z-]*)-\d+$/.exec(folder)?.[1];
 }
 
 /** The first name for a folder of `setAside` that is not taken. */

@@ -169,11 +169,8 @@ export function readSegment(
   for (let record = recordAt(bytes, offset, id); record !== undefined; record = recordAt(bytes, offset, id)) {
     const recordBytes = record.length;
     const isEntry = record[8] === kinds.entry;
-    if (isEntry) {
-      const { term, members, data } = decodeEntry(record);
-      const index = record.readDoubleLE(frameBytes);
-      entries.push({ index, term, members, offset, recordBytes, dataBytes: data?.length ?? 0 });
-    } else if (record[8] === kinds.change) reader.onChange(JSON.parse(record.toString("utf8", frameBytes)));
+    if (isEntry) entries.push(describeEntry(record, offset));
+    else if (record[8] === kinds.change) reader.onChange(JSON.parse(record.toString("utf8", frameBytes)));
     else syncedBytes = record.readDoubleLE(frameBytes + 8);
     offset += recordBytes;
     if (isEntry && record[frameBytes + 16]! & flags.isContinued) continue;
@@ -183,6 +180,32 @@ export function readSegment(
   }
   if (wasSynced(bytes, offset, id)) throw damageAt(path, offset);
   return { syncedBytes, wholeBytes };
+}
+
+/** Reads every intact record of a damaged segment, whose header may be lost too. @returns whether any follows a bad one */
+export function scanSegment(bytes: Buffer, id: number, reader: SegmentReader): boolean {
+  const known: readonly (number | undefined)[] = [kinds.change, kinds.entry, kinds.mark];
+  let hasGaps = false;
+  let expected = bytes.length < prefixBytes + frameBytes ? 0 : prefixBytes + bytes.readUInt32LE(prefixBytes + 4);
+  for (let offset = 0; offset < bytes.length; ) {
+    const record = known.includes(bytes[offset + 8]) ? recordAt(bytes, offset, id) : undefined;
+    if (record === undefined) {
+      offset++;
+      continue;
+    }
+    if (record[8] === kinds.entry) reader.onEntry(describeEntry(record, offset));
+    else if (record[8] === kinds.change) reader.onChange(JSON.parse(record.toString("utf8", frameBytes)));
+    hasGaps ||= offset !== expected;
+    offset += record.length;
+    expected = offset;
+  }
+  return hasGaps;
+}
+
+function describeEntry(record: Buffer, offset: number): EntryRecord {
+  const { term, members, data } = decodeEntry(record);
+  const index = record.readDoubleLE(frameBytes);
+  return { index, term, members, offset, recordBytes: record.length, dataBytes: data?.length ?? 0 };
 }
 
 function wasSynced(bytes: Buffer, offset: number, id: number): boolean {

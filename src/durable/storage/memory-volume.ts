@@ -6,7 +6,9 @@ import { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
 import { asDamage } from "./connection.ts";
 import { DamageError, mustHold } from "./damage.ts";
+import { type KeptFiles, lacksFiles, planRewrite } from "./deleted-files.ts";
 import {
+  asideFolder, ignoreFailure, noteName, reasonOf,
   type DatabaseDraft,
   type DatabaseFile,
   databaseName,
@@ -14,11 +16,12 @@ import {
   type Files,
   freeAsideName,
   type ReadableFile,
+  type Source,
   sourceOf,
   type WritableFile,
 } from "./files.ts";
-import { pageBytes, ReplicaStorage, readerOf } from "./replica-storage.ts";
-import type { Sql, Storage, Volume } from "./types.ts";
+import { pageBytes, ReplicaStorage, readerOf, scratchOf } from "./replica-storage.ts";
+import type { Aside, Remains, Sql, Storage, Volume } from "./types.ts";
 
 /** The content of a file. A holder that has it open keeps it after it was deleted or replaced. */
 export interface MemoryFile {
@@ -53,6 +56,11 @@ function appendTo(file: MemoryFile, bytes: Uint8Array): void {
   file.size += bytes.length;
 }
 
+/** What the names of the files in a folder of `setAside` begin with. */
+const prefixOf = (path: string): string => `${path.split("/").slice(-2).join("/")}/`;
+
+const sourceOfFile = ({ bytes, size }: MemoryFile): Source => sourceOf(bytes, size);
+
 function databaseOf(file: MemoryFile): DatabaseSync {
   let database = databases.get(file);
   if (database !== undefined) return database;
@@ -73,6 +81,8 @@ function databaseOf(file: MemoryFile): DatabaseSync {
 /** One holder's access to a {@link MemoryFolder}. The simulator adds the behavior of a disk to it. */
 export class MemoryFiles implements Files {
   readonly path: string;
+  /** The files that this holder has open. */
+  readonly kept: MemoryFolder["files"] = new Map();
   protected readonly files: MemoryFolder["files"];
   readonly #isHeld: () => boolean;
   #ids = 0;
@@ -107,6 +117,7 @@ export class MemoryFiles implements Files {
   open(name: string): ReadableFile | undefined {
     const file = this.files.get(name);
     if (file === undefined) return undefined;
+    this.kept.set(name, file);
     // The file may be the one that is still growing.
     const read = (offset: number, length: number): Buffer => sourceOf(file.bytes, file.size).read(offset, length);
     return { size: file.size, read, syncAgain: () => this.syncNow(file), close() {} };
@@ -126,6 +137,7 @@ export class MemoryFiles implements Files {
   remove(name: string): void {
     const file = this.files.get(name);
     this.files.delete(name);
+    this.kept.delete(name);
     if (file === undefined) return;
     databases.get(file)?.close();
     databases.delete(file);
@@ -133,6 +145,7 @@ export class MemoryFiles implements Files {
 
   openDatabase(name: string): DatabaseFile {
     const file = this.files.get(name)!;
+    this.kept.set(name, file);
     const connection = databaseOf(file);
     const checkpoint = (): boolean => {
       this.checkpoint(file, () => connection.serialize());
@@ -179,6 +192,7 @@ export class MemoryFiles implements Files {
   protected publish(name: string, file: MemoryFile): void {
     mustHold(this);
     this.files.set(name, file);
+    this.kept.set(name, file);
   }
 
   protected append(file: MemoryFile, bytes: Uint8Array): void {
@@ -199,18 +213,21 @@ export class MemoryFiles implements Files {
 export class MemoryVolume implements Volume {
   readonly #folder: MemoryFolder;
   #holder: object | undefined;
+  #kept: MemoryFolder["files"] = new Map();
 
   constructor(folder: MemoryFolder = { path: "", files: new Map() }) {
     this.#folder = folder;
   }
 
   async open(): Promise<Storage> {
-    const storage = new ReplicaStorage(this.#take());
+    const files = this.#take();
+    const storage = new ReplicaStorage(files);
+    this.#kept = files.kept;
     holders.set(this.#folder.files, storage);
     return storage;
   }
 
-  setAside(reason: string): string {
+  setAside(reason: string, note?: string): string {
     const { path, files } = this.#folder;
     const folder = freeAsideName(reason, (taken) => files.keys().some((name) => name.startsWith(`${taken}/`)));
     this.#take().close();
@@ -218,12 +235,80 @@ export class MemoryVolume implements Volume {
       files.set(`${folder}/${name}`, files.get(name)!);
       files.delete(name);
     }
+    if (note !== undefined) files.set(`${folder}/${noteName}`, fileOf(Buffer.from(note)));
     return path === "" ? folder : `${path}/${folder}`;
+  }
+
+  asides(): Aside[] {
+    const { path, files } = this.#folder;
+    const folders = new Set(files.keys().flatMap((name) => (name.includes("/") ? [name.split("/")[1]!] : [])));
+    return Array.from(folders, (name) => {
+      const note = files.get(`${asideFolder}/${name}/${noteName}`);
+      return {
+        path: `${path && `${path}/`}${asideFolder}/${name}`,
+        reason: reasonOf(name)!,
+        note: note && Buffer.from(note.bytes).toString(),
+      };
+    });
+  }
+
+  setNote(path: string, note: string | undefined): void {
+    const { files } = this.#folder;
+    const prefix = prefixOf(path);
+    if (note !== undefined) return void files.set(prefix + noteName, fileOf(Buffer.from(note)));
+    files.delete(prefix + noteName);
+    // Nobody could read files that have no disk.
+    if (this.#folder.path !== "") return;
+    const remover = new MemoryFiles(this.#folder, () => true);
+    for (const name of this.#filesIn(path).keys()) remover.remove(prefix + name);
+  }
+
+  continueAside(path: string): Storage {
+    // The folder does not get the new segment of the log, and needs none.
+    return new ReplicaStorage(new MemoryFiles({ path, files: this.#filesIn(path) }, () => true));
+  }
+
+  readAside(path: string): Remains {
+    const files = this.#filesIn(path);
+    return {
+      list: () => [...files.keys()],
+      open(name) {
+        let file = files.get(name);
+        const database = file && databases.get(file);
+        // The commits since the last checkpoint are not in the bytes.
+        if (database !== undefined) ignoreFailure(() => void (file = fileOf(database.serialize())));
+        return file && sourceOfFile(file);
+      },
+    };
+  }
+
+  openScratch(): Sql & Disposable {
+    const connection = new DatabaseSync(":memory:");
+    return scratchOf(connection, this.#folder.path, () => connection.close());
+  }
+
+  hasLostFiles(): boolean {
+    return lacksFiles(this.#keptFiles);
+  }
+
+  writeAgain(note: string): void {
+    const kept = this.#kept;
+    const { names, hasStrangers } = planRewrite(this.#keptFiles);
+    if (names.length === 0) return;
+    if (hasStrangers) this.setAside("superseded", note);
+    else this.#take().close();
+    for (const name of names) this.#folder.files.set(name, kept.get(name)!);
+  }
+
+  relock(_lockFile: string): void {}
+
+  end(): void {
+    this.#kept = new Map();
   }
 
   openAside(path: string): Sql & Disposable {
     const { files } = this.#folder;
-    const prefix = `${path.split("/").slice(-2).join("/")}/`;
+    const prefix = prefixOf(path);
     const names = [...files.keys()].filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));
     const number = databasesAmong(names).at(-1);
     if (number === undefined) throw new DamageError(`${path} has no database`);
@@ -241,7 +326,7 @@ export class MemoryVolume implements Volume {
   }
 
   /** Ends `isHeld` of the earlier holder. */
-  protected takeFiles(): Files {
+  protected takeFiles(): MemoryFiles {
     const holder = {};
     this.#holder = holder;
     return new MemoryFiles(this.#folder, () => this.#holder === holder);
@@ -252,8 +337,26 @@ export class MemoryVolume implements Volume {
     return [...this.#folder.files.keys()].filter((name) => !name.includes("/"));
   }
 
-  #take(): Files {
+  get #keptFiles(): KeptFiles {
+    const [kept, { files }] = [this.#kept, this.#folder];
+    return {
+      names: [...kept.keys()],
+      present: this.#names,
+      isInPlace: (name) => files.get(name) === kept.get(name),
+      openKept: (name) => sourceOfFile(kept.get(name)!),
+      openPresent: (name) => sourceOfFile(files.get(name)!),
+    };
+  }
+
+  #filesIn(path: string): MemoryFolder["files"] {
+    const prefix = prefixOf(path);
+    const inside = this.#folder.files.entries().filter(([name]) => name.startsWith(prefix));
+    return new Map(inside.map(([name, file]) => [name.slice(prefix.length), file]));
+  }
+
+  #take(): MemoryFiles {
     const files = this.takeFiles();
+    this.end();
     // The holder of deleted files shares nothing with us, and keeps its database, as it would on a disk.
     if (this.#folder.files.size > 0) holders.get(this.#folder.files)?.fence();
     return files;

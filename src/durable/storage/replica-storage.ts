@@ -7,6 +7,7 @@
  * The log names its database. To replace the database, we store the new one under a new name, and then begin a segment
  * that names it. A crash leaves one of the two unnamed, and the next holder deletes that one.
  */
+import type { DatabaseSync } from "node:sqlite";
 import type { Base, RaftStorage } from "../raft/types.ts";
 import { asDamage, Connection } from "./connection.ts";
 import { BadSnapshotError, checksumOf, DamageError, fencedError, isDamage, isDiskFull, mustHold } from "./damage.ts";
@@ -33,6 +34,7 @@ const vacuumStepPages = 64;
 /** Free pages that stay in the file. A queue would otherwise shrink and grow its file all the time. */
 const sparePages = (pages: number): number => Math.max(256, Math.floor(pages / 8));
 
+const createApplied = "create table if not exists applied_entry (id integer primary key, entry_index, term, checksum)";
 const saveApplied = "insert or replace into applied_entry values (1, ?, ?, ?)";
 
 /** The storage of one holder, on any {@link Files}. */
@@ -344,8 +346,7 @@ export class ReplicaStorage implements Storage {
     try {
       draft.publish(databaseName(number), (connection) => {
         if (base === undefined) return;
-        connection.exec(`begin; pragma user_version = ${this.#log.state.id};
-          create table if not exists applied_entry (id integer primary key, entry_index, term, checksum)`);
+        connection.exec(`begin; pragma user_version = ${this.#log.state.id}; ${createApplied}`);
         connection.prepare(saveApplied).run(base.index, base.term, checksumOf(base.index, base.term));
         connection.exec("commit");
       });
@@ -390,6 +391,21 @@ class CheckedLog extends Log {
       );
     super.compact(index);
   }
+}
+
+/** A database that nobody else knows. Its one transaction is never committed. */
+export function scratchOf(connection: DatabaseSync, path: string, close: () => void): Sql & Disposable {
+  // Its tables then begin on the same pages as those of a replica's database.
+  connection.exec(`pragma page_size = ${pageBytes}; pragma auto_vacuum = incremental; pragma journal_mode = off;
+    pragma synchronous = off; pragma temp_store = memory; ${createApplied}`);
+  return Object.assign(new Connection(connection, { path, mustHold() {}, onError() {} }), { [Symbol.dispose]: close });
+}
+
+/** The index up to which a database says that it is applied. Undefined if that is damaged. */
+export function appliedIndexIn(sql: Sql): number | undefined {
+  const row = sql.prepare("select entry_index, term, checksum from applied_entry").get();
+  const index = row?.entry_index as number;
+  return row?.checksum === checksumOf(index, row?.term as number) ? index : undefined;
 }
 
 /** Reads a database that was set aside, and closes it at the end. */

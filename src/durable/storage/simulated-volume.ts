@@ -1,7 +1,6 @@
 /** A replica's files in a virtual data directory, whose disk takes time, fills up, fails and loses power. */
 import type { DataDirectory } from "../../peer/api/data-directory.ts";
 import { fencedError } from "./damage.ts";
-import type { Files } from "./files.ts";
 import { type MemoryFile, MemoryFiles, type MemoryFolder, MemoryVolume } from "./memory-volume.ts";
 import type { Storage, Volume } from "./types.ts";
 
@@ -42,7 +41,7 @@ class SimulatedVolume extends MemoryVolume {
     return await super.open();
   }
 
-  protected override takeFiles(): Files {
+  protected override takeFiles(): MemoryFiles {
     const isHeld = this.#disk.take();
     if (isHeld === undefined) throw fencedError(this.#disk.path);
     this.#disk.record("open");

@@ -1,6 +1,7 @@
 /** What a replica stores, and how it reaches it: a log, and the database to which the log's entries are applied. */
 import type { StatementSync } from "node:sqlite";
 import type { Base, RaftStorage } from "../raft/types.ts";
+import type { Source } from "./files.ts";
 
 /**
  * A connection to the database. The first statement that writes begins a transaction, which {@link Storage} ends.
@@ -103,6 +104,21 @@ export interface Storage {
   close(): void;
 }
 
+/** Files that may be damaged. Reading them changes nothing. */
+export interface Remains {
+  list(): string[];
+  /** @returns nothing if the file is missing */
+  open(name: string): Source | undefined;
+}
+
+/** A folder with files that were set aside. */
+export interface Aside {
+  readonly path: string;
+  readonly reason: string;
+  /** What remains to be done with it. */
+  readonly note: string | undefined;
+}
+
 /** Where a replica's storage lives: in a data directory, in a simulated one, or in memory. */
 export interface Volume {
   /** Takes the files from any earlier holder, and opens them. It creates them if there are none. */
@@ -111,9 +127,31 @@ export interface Volume {
    * Moves the files of closed storage to a new subfolder, so that the next {@link open} finds none.
    *
    * @param reason - a word for the folder's name, such as `damaged`
+   * @param note - is durable before the first file leaves
    * @returns the folder's path
    */
-  setAside(reason: string): string;
+  setAside(reason: string, note?: string): string;
+  /** The folders of {@link setAside} that nobody has moved or deleted since. */
+  asides(): Aside[];
+  /** Replaces the note of such a folder, durably. Undefined deletes it, and frees the files of a replica in memory. */
+  setNote(path: string, note: string | undefined): void;
+  /** Opens the files of such a folder as storage, so that the rest of their log can be applied. */
+  continueAside(path: string): Storage;
+  readAside(path: string): Remains;
+  /** An empty database that is deleted at the end, or by the next holder. Only while storage is open. */
+  openScratch(): Sql & Disposable;
+  /** Whether a file of the last storage that was opened has been deleted or replaced. */
+  hasLostFiles(): boolean;
+  /**
+   * Writes the files of that storage again after it was closed, if it {@link hasLostFiles}.
+   *
+   * @param note - for any other files that the directory has by now. They are set aside as `superseded`
+   */
+  writeAgain(note: string): void;
+  /** Takes the path that shows that this process has the lock, which is another one after a deletion. */
+  relock(lockFile: string): void;
+  /** Closes what is kept open for {@link writeAgain}. */
+  end(): void;
   /** Opens a database that was set aside, to read what can be read. */
   openAside(path: string): Sql & Disposable;
   /** Deletes the files of closed storage. */
