@@ -3,7 +3,7 @@
  * thread, so these are plain data. Only the field `bytes` may hold binary data.
  */
 import type { MachineClocks } from "./clock.ts";
-import type { History } from "./history.ts";
+import type { RescueRequest } from "./rescue/requests.ts";
 import type { ResourceOptions } from "./resources.ts";
 import type { Client, ProcessStatus, Summary } from "./service.ts";
 import type { FoundingWait, RecoveryResult } from "./status.ts";
@@ -26,6 +26,8 @@ export interface View {
   readonly suspects: readonly string[];
   /** Whether the peer was given seeds or peers. */
   readonly hasContacts: boolean;
+  /** Whether the data directory has recorded that it shares its deployment with others. */
+  readonly isOneOfSeveral?: boolean | undefined;
   /** Whether the process is about to give up the files, so that another voter should lead. */
   readonly isExiting: boolean;
   /** See `ServerContext.isWindingDown`. Default: it is if all voters drain. */
@@ -98,6 +100,9 @@ export type Input =
       readonly home: string | undefined;
       readonly replaces: string | undefined;
     }
+  | { readonly type: "rescue"; readonly id: number; readonly request: RescueRequest }
+  /** The process still has the directory's lock, so files that are gone were deleted. The replica writes them again. */
+  | { readonly type: "relock"; readonly lockFile?: string }
   | { readonly type: "stop" };
 
 /** From the replica to the host. */
@@ -129,13 +134,15 @@ export type Output =
   | { readonly type: "message"; readonly to: string; readonly bytes: Uint8Array }
   /** `needless`: a majority is in reach. `later`: the caller should ask again, perhaps another replica. */
   | { readonly type: "recovered"; readonly id: number; readonly result: RecoveryResult | "needless" | "later" }
-  /** The files of a history that has lost were moved to this folder. */
-  | { readonly type: "superseded"; readonly path: string; readonly loser: History; readonly winner: History }
+  /** The reply to a `rescue`, or why there is none. */
+  | { readonly type: "rescued"; readonly id: number; readonly bytes?: Uint8Array; readonly error?: string }
+  /** The files of a history that has lost were set aside, and have yet to be imported. */
+  | { readonly type: "superseded" }
   /** A `storage` event for the application. */
   | { readonly type: "report"; readonly code: string; readonly path: string; readonly message: string }
   /** The code has a bug. The replica has refused the command, or has started again. */
   | { readonly type: "fault"; readonly message: string }
-  /** Another process has taken the files, or they were deleted. The replica does nothing more until it is stopped. */
+  /** Another process has taken the files, or they were deleted. The replica waits for a `relock` or a `stop`. */
   | { readonly type: "fenced" }
   /** The replica has closed its files, and says nothing more. With an error, its thread has ended unasked. */
   | { readonly type: "stopped"; readonly error?: string };

@@ -8,9 +8,10 @@ export interface Recovery {
   readonly id: string;
   /** When it was made, by the machine's clock. It is later than any earlier recovery of the same history. */
   readonly at: number;
-  /** The last entry that the survivor had, and its time on the deployment's clock. All are 0 if it had nothing. */
+  /** The last entry that the survivor had. Both are 0 if it had nothing. */
   readonly index: number;
   readonly term: number;
+  /** The time of the last entry that it knew to be committed, on the deployment's clock. */
   readonly now: number;
 }
 

@@ -9,12 +9,13 @@ import { emptyBase, firstBase, recoverAsOnlyVoter } from "../raft/bootstrap.ts";
 import type { ReplicaId } from "../raft/types.ts";
 import { FencedError } from "../storage/damage.ts";
 import type { Storage, Volume } from "../storage/types.ts";
-import type { Output, ReplicaOptions, Runtime } from "./channel.ts";
+import type { Output, ReplicaOptions, Runtime, View } from "./channel.ts";
 import { DeploymentClock } from "./clock.ts";
-import { decodeEntry } from "./entry.ts";
 import { type History, idOfHistory, recovered } from "./history.ts";
+import type { Label } from "./label.ts";
 import { Links } from "./links.ts";
 import { RaftDriver } from "./raft-driver.ts";
+import { type Known, type Note, notesOf, Replacement } from "./rescue/replacement.ts";
 import type { Service } from "./service.ts";
 import type { Voter } from "./survey.ts";
 
@@ -23,17 +24,6 @@ const retryFirstMs = 250;
 const retryMaxMs = 10_000;
 /** The stored difference between the two clocks is written again once it is this far off. */
 const skewToleranceMs = 250;
-
-/** What belongs to one copy, and is stored with its log. */
-export interface Label {
-  readonly id: ReplicaId;
-  readonly network: string;
-  readonly history?: History | undefined;
-  /** How far the deployment's clock was ahead of the machine's. */
-  readonly skewMs: number;
-  /** What a replica without data remembers of the voters, so that it can say whom it waits for. */
-  readonly voters?: readonly Voter[] | undefined;
-}
 
 /** What runs on open files. */
 export interface Running {
@@ -50,8 +40,7 @@ export interface FileParts {
   readonly runtime: Runtime;
   readonly options: ReplicaOptions;
   readonly random: Random;
-  /** The earlier name of the network, whose files may be taken over. */
-  adoptFrom(): string | undefined;
+  view(): View;
   peerOf(id: ReplicaId): string | undefined;
   /** Runs code that a timer or the disk has started. What it throws comes back to {@link ReplicaFiles.fail}. */
   run(code: () => void): void;
@@ -79,23 +68,27 @@ export class ReplicaFiles {
   /** When they were last opened, by the machine's clock. */
   openedAt = 0;
   readonly #parts: FileParts;
+  readonly #replacement: Replacement;
   #failures = 0;
   #cancelRetry: (() => void) | undefined;
   #draws = 0;
+  #damagedAt = Number.NEGATIVE_INFINITY;
+  #isFenced = false;
   #isClosed = false;
 
   constructor(parts: FileParts) {
     this.#parts = parts;
     this.label = this.#newLabel();
+    this.#replacement = new Replacement({ ...parts, newLabel: () => this.#newLabel() });
   }
 
   /** Does nothing if they are open. Files that turn out to be new get the present {@link label}, under a new ID. */
   open(): void {
-    const { volume, run } = this.#parts;
+    const { run } = this.#parts;
     if (this.isBusy || this.running !== undefined) return;
     this.#cancelRetry?.();
     this.isBusy = true;
-    volume.open().then(
+    this.#replacement.open(this.label.history).then(
       (storage) => (this.#isClosed ? storage.close() : run(() => closingOnError(storage, () => this.#opened(storage)))),
       (error) =>
         run(() => {
@@ -117,7 +110,7 @@ export class ReplicaFiles {
     const { id, history } = this.label;
     const at = this.#parts.runtime.wallMs();
     closingOnError(storage, () => {
-      const point = { index: log.lastIndex, term: log.termAt(log.lastIndex)!, now: lastTimeIn(storage, driver) };
+      const point = { index: log.lastIndex, term: log.termAt(log.lastIndex)!, now: driver.state.resources.now };
       const next: History =
         history === undefined
           ? { deployment: this.#drawId(), startedAt: at, recoveries: [] }
@@ -150,15 +143,40 @@ export class ReplicaFiles {
    * Moves the files out of the way, and continues as an empty replica under a new ID.
    *
    * @param known - what the empty replica remembers, so that it begins no other deployment
+   * @param winner - the history into which their data is to be imported
    * @returns where the files are now
    */
-  setAside(reason: string, known: Pick<Label, "history" | "voters">): string {
+  setAside(reason: string, known: NonNullable<Note["replace"]>, winner?: History): string {
     this.#halt()?.storage.close();
     this.isBusy = false;
-    const path = this.#parts.volume.setAside(reason);
-    this.label = { ...this.#newLabel(), ...known };
+    const path = this.#parts.volume.setAside(reason, JSON.stringify({ replace: known, winner } satisfies Note));
+    this.label = this.#newLabel();
     this.open();
     return path;
+  }
+
+  /** Replaces damaged files. A disk that damages the new ones at once must not be filled with copies, so that waits. */
+  replaceDamaged(error: Error, known: Known): void {
+    try {
+      const now = this.#parts.runtime.monotonicMs();
+      if (this.#replacement.isPending || now < this.#damagedAt + retryMaxMs) throw error;
+      this.#damagedAt = now;
+      this.setAside("damaged", { ...known, damage: error.message });
+    } catch (cause) {
+      this.fail(cause);
+    }
+  }
+
+  /** Writes the files again if they were deleted. The process must have the directory's lock. */
+  relock(lockFile: string | undefined): void {
+    const { volume } = this.#parts;
+    if (lockFile !== undefined) volume.relock(lockFile);
+    if (this.running?.storage.isHeld() === false || (this.running && volume.hasLostFiles()))
+      this.#halt()!.storage.close();
+    if (this.isBusy || this.running !== undefined) return;
+    // A holder that is about to stop has no time to open them, but must still write them.
+    this.#replacement.writeAgain(this.label.history);
+    if (this.error === undefined || this.#isFenced) this.open();
   }
 
   /** Commits all that is applied to the database, and closes the files. */
@@ -179,7 +197,11 @@ export class ReplicaFiles {
     } finally {
       this.#isClosed = true;
       this.#cancelRetry?.();
-      this.commitAndClose(done);
+      this.#replacement.end();
+      this.commitAndClose(() => {
+        this.#parts.volume.end();
+        done();
+      });
     }
   }
 
@@ -192,7 +214,8 @@ export class ReplicaFiles {
     this.#cancelRetry?.();
     if (isBug(error)) this.#reportFault(error);
     // Only the host knows whether this process may take the files again.
-    if (error instanceof FencedError) emit({ type: "fenced" });
+    this.#isFenced = error instanceof FencedError;
+    if (this.#isFenced) emit({ type: "fenced" });
     else if (!this.#isClosed)
       this.#cancelRetry = runtime.after(backoffMs(this.#failures++, retryFirstMs, retryMaxMs), () =>
         run(() => this.open()),
@@ -213,17 +236,18 @@ export class ReplicaFiles {
   }
 
   #opened(storage: Storage): void {
-    const { options, runtime, adoptFrom } = this.#parts;
+    const { options, runtime, view, volume, emit } = this.#parts;
     const { network } = options;
     const { history, voters } = this.label;
     // Files that have vanished may have had acknowledged entries, so their ID must not come back.
     const label: Label =
       storage.label === undefined ? { ...this.#newLabel(), history, voters } : JSON.parse(storage.label);
-    if (label.network !== network && label.network !== adoptFrom())
+    if (label.network !== network && label.network !== view().adoptFrom)
       throw new Error(
         `its queues and stores belong to the network ${JSON.stringify(label.network)}, and not to ${JSON.stringify(network)}. If you have renamed the network, pass adoptFrom or --adopt-from with the old name`,
       );
     this.openedAt = runtime.wallMs();
+    if (notesOf(volume).some(({ winner }) => winner !== undefined)) emit({ type: "superseded" });
     this.#start(storage, { ...label, network }, new DeploymentClock(runtime, label.skewMs));
   }
 
@@ -287,13 +311,4 @@ function closingOnError(storage: Storage, code: () => void): void {
     storage.close();
     throw error;
   }
-}
-
-/** The time of the last entry in a log, on the deployment's clock. */
-function lastTimeIn({ log }: Storage, { state }: RaftDriver): number {
-  for (let index = log.lastIndex; index > state.appliedIndex; index--) {
-    const { data } = log.read(index - 1, 0)[0]!;
-    if (data !== undefined) return Math.max(state.resources.now, decodeEntry(data).now);
-  }
-  return state.resources.now;
 }

@@ -11,10 +11,12 @@ import type { Volume } from "../storage/types.ts";
 import type { Input, Output, ReplicaOptions, Runtime, View, Wish } from "./channel.ts";
 import { copiesOf, severalCopies } from "./copies.ts";
 import { machineVersion } from "./entry.ts";
-import { type History, isSameHistory, splitOf } from "./history.ts";
+import { isSameHistory } from "./history.ts";
 import { Recoveries } from "./recoveries.ts";
 import { ReplicaFiles, type Running } from "./replica-files.ts";
 import { missingCopiesOf, replicationOf } from "./replication-status.ts";
+import { Backups } from "./rescue/backups.ts";
+import { LostHistories } from "./rescue/lost-history.ts";
 import type { StoredResource } from "./resources.ts";
 import { Servers } from "./servers.ts";
 import type { Service, Summary } from "./service.ts";
@@ -31,6 +33,9 @@ export class Replica {
   readonly #files: ReplicaFiles;
   readonly #servers: Servers;
   readonly #recoveries: Recoveries;
+  readonly #volume: Volume;
+  readonly #lostHistories: LostHistories;
+  readonly #backups: Backups;
   readonly #wishes = new Map<string, Wish>();
   #view: View | undefined;
   /** Set while this replica leads, and takes part. */
@@ -42,7 +47,7 @@ export class Replica {
   #takesPart = false;
   #spaceBytes: number | undefined;
   #twins: readonly string[] = [];
-  readonly #damagedFiles: string[] = [];
+  #damagedFiles: readonly string[] = [];
   /** The applied index at which a follower's summaries were last refreshed. */
   #summarizedIndex = 0;
   /** What the host has been told: the state in JSON, the `copies` of each name, and the homes of other names. */
@@ -62,13 +67,16 @@ export class Replica {
       services,
       options,
       random: seededRandom(options.randomSeed),
-      adoptFrom: () => this.#view!.adoptFrom,
+      view: () => this.#view!,
       peerOf: (id) => this.#survey.hostOf(id)?.peer,
       flush: () => this.#flush(),
       restarted: () => this.#endTerm(),
     });
     this.#runtime = runtime;
     this.#files = files;
+    this.#volume = volume;
+    this.#lostHistories = new LostHistories(volume, services, runtime);
+    this.#backups = new Backups(files, runtime);
     this.#servers = new Servers({
       ...shared,
       path: () => files.running?.storage.path ?? "",
@@ -125,8 +133,8 @@ export class Replica {
     try {
       return code();
     } catch (error) {
-      if (isDamage(error) && this.#survey.voters.some(({ id }) => id !== this.#files.label.id))
-        this.#guarded(() => this.#refill(error as Error));
+      const { history, voters } = this.#survey;
+      if (isDamage(error)) this.#files.replaceDamaged(error as Error, { history, voters });
       else this.#files.fail(error);
       return undefined;
     }
@@ -192,7 +200,13 @@ export class Replica {
         else this.#upkeep.locate(input, files.label.history!.deployment, answer);
         return;
       }
+      case "rescue":
+        return void this.#rescue(input);
+      case "relock":
+        return void files.relock(input.lockFile);
       case "stop":
+        this.#lostHistories.end();
+        this.#backups.end();
         this.#isStopped = true;
         files.close(() => {
           this.#emit({ type: "stopped" });
@@ -219,6 +233,7 @@ export class Replica {
 
   #check(running: Running): void {
     mustHold(running.storage);
+    this.#listDamagedFiles();
     const bytes = spaceOf(running);
     if (Math.abs(bytes - (this.#spaceBytes ?? 0)) > spaceTolerance * (this.#spaceBytes ?? 0)) {
       this.#spaceBytes = bytes;
@@ -230,12 +245,19 @@ export class Replica {
     this.#summarizedIndex = appliedIndex;
   }
 
-  #refill({ message: cause }: Error): void {
-    const { history, voters } = this.#survey;
-    const path = this.#files.setAside("damaged", { history, voters });
-    this.#damagedFiles.push(path);
-    const message = `the files of this data directory are damaged (${cause}), and were set aside as ${path}. The other voters fill it again`;
-    this.#emit({ type: "report", code: "file-damaged", path, message });
+  #rescue({ id, request }: Extract<Input, { type: "rescue" }>): void {
+    const replying = "backup" in request ? this.#backups.respond(request) : this.#lostHistories.respond(request);
+    replying.then(
+      (bytes) => this.#run(() => this.#emit({ type: "rescued", id, bytes })),
+      (error: Error) => this.#run(() => this.#emit({ type: "rescued", id, error: error.message })),
+    );
+  }
+
+  /** A folder is listed until an operator moves or deletes it. */
+  #listDamagedFiles(): void {
+    const paths = this.#volume.asides().flatMap(({ path, reason }) => (reason === "damaged" ? path : []));
+    if (paths.join() !== this.#damagedFiles.join()) this.#changed();
+    this.#damagedFiles = paths;
   }
 
   /** Brings everything into line with the announcements, and with this replica's role. @returns whether that was due */
@@ -246,7 +268,7 @@ export class Replica {
     if (view === undefined) return false;
     const { running } = this.#files;
     this.#resurvey(view);
-    if (running !== undefined) this.#followHistory(running, view);
+    if (running !== undefined) this.#followHistory(view);
     if (running !== this.#files.running) return true;
     if (running !== undefined) this.#steer(running, view);
     const isServing = this.#takesPart && running?.driver.isLeading === true;
@@ -295,6 +317,7 @@ export class Replica {
       "";
     const stored = running?.driver.members.voters.map((voter) => ({ id: voter, address: addressOf(voter) }));
     const upkeep = this.#upkeep;
+    if (running !== undefined && before?.openedAt !== openedAt) this.#listDamagedFiles();
     if (running !== undefined) this.#spaceBytes ??= spaceOf(running);
     return {
       id,
@@ -319,7 +342,7 @@ export class Replica {
   }
 
   /** Joins the history that wins, and gives up files that can't be part of it. */
-  #followHistory(running: Running, view: View): void {
+  #followHistory(view: View): void {
     const files = this.#files;
     const { history, leader, leadership, voters } = this.#survey;
     const { id, history: own } = files.label;
@@ -327,7 +350,7 @@ export class Replica {
     if (history === undefined) return;
     if (!isSameHistory(own, history)) {
       if (!hasData) files.join(history, voters);
-      else if (leader !== undefined) this.#giveWay(running, own!, history);
+      else if (leader !== undefined) files.setAside("superseded", { history, voters }, history);
       return;
     }
     const twin = view.others.find((host) => host.id === id && host.twins?.includes(view.self.process));
@@ -342,20 +365,6 @@ export class Replica {
       files.relabel({ voters });
       this.#changed();
     }
-  }
-
-  #giveWay({ driver, storage: { log } }: Running, loser: History, winner: History): void {
-    const { voters } = this.#survey;
-    const split = splitOf(loser, winner);
-    const hasMore = split === undefined || (log.termAt(log.lastIndex)! - split.term || log.lastIndex - split.index) > 0;
-    const hasNames = driver.state.resources.byName.size > 0;
-    // Only the database is read afterwards, so it gets all that is applied.
-    this.#files.commitAndClose(() =>
-      this.#run(() => {
-        const path = this.#files.setAside("superseded", { history: winner, voters });
-        if (hasMore && hasNames) this.#emit({ type: "superseded", path, loser, winner });
-      }),
-    );
   }
 
   /** Tells Raft what the announcements say. */

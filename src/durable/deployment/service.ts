@@ -4,6 +4,7 @@
  * has all that may be lost when the leader changes: timers, leases and sessions with workers.
  */
 import type { Sql } from "../storage/types.ts";
+import type { Rescuer } from "./rescue/rescuer.ts";
 import type { ReplicationStatus } from "./status.ts";
 
 /** A queue or a store, as the deployment knows it. All of this is replicated state. */
@@ -188,6 +189,8 @@ export interface Service<Machine extends StateMachine = StateMachine> {
   /** Creates its tables if they are missing. */
   createMachine(sql: Sql): Machine;
   createServer(machine: Machine, context: ContextOf<Machine>): Server;
+  /** A replica needs it for imports, after damage, and for a restore. */
+  readonly rescuer?: Rescuer;
 }
 
 /** The context of the servers of a state machine. */

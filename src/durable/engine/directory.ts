@@ -60,6 +60,8 @@ export class Directory implements DirectoryView {
   /** Set while this process holds the files, and there is anything to store. */
   #host: ReplicaHost | undefined;
   #isHolding = false;
+  /** {@link isOneOfSeveral} when the replica started. Reading it for each view would cost a system call. */
+  #wasOneOfSeveral = false;
   #isFenced = false;
   #threadError: string | undefined;
   #isSettled = false;
@@ -312,6 +314,7 @@ export class Directory implements DirectoryView {
     this.#isFenced = false;
     this.#neighbors = "";
     try {
+      this.#wasOneOfSeveral = this.isOneOfSeveral;
       this.#host = this.#newHost();
     } catch (error) {
       this.#threadFailed((error as Error).message);
@@ -337,6 +340,7 @@ export class Directory implements DirectoryView {
       traits: () => this.#hostTraits(),
       circumstances: () => ({
         isExiting: this.#departure.isExiting,
+        isOneOfSeveral: this.#wasOneOfSeveral,
         adoptFrom: mergedOptions([...this.requests.byQueue.values()].flat()).adoptFrom,
         founding: this.#founding,
       }),
@@ -345,7 +349,7 @@ export class Directory implements DirectoryView {
       giveUpHome: (name) => this.#homes.giveUp(name),
       take: (output) => {
         if (output.type === "stopped") this.#threadFailed(output.error!);
-        if (output.type !== "fenced") return;
+        if (output.type !== "fenced" || this.#isFenced) return;
         this.#isFenced = true;
         this.#holder.checkNow();
       },
@@ -353,6 +357,7 @@ export class Directory implements DirectoryView {
   }
 
   #changed(): void {
+    this.#isFenced &&= this.#host?.state?.error !== undefined;
     this.changes.notify();
     this.#departure.changed();
   }
@@ -364,18 +369,18 @@ export class Directory implements DirectoryView {
     await host?.stop();
   }
 
-  /** The lock is still this process's. So if the replica has lost its files, they were deleted, and it starts again. */
+  /** The lock is still this process's. So if the replica has lost its files, they were deleted, and it writes them again. */
   #checkFiles(): void {
     this.#threadError = undefined;
-    if (!this.#isFenced) return void this.#host?.send({ type: "check" });
-    this.#isFenced = false;
-    void this.#release().then(() => this.#holder.state === "holding" && this.#hold());
+    this.#host?.send({ type: "relock" });
+    this.#host?.send({ type: "check" });
   }
 
   /** A closing peer takes no more calls. So a follower stops at once, and a leader serves its own last calls. */
   async #close(): Promise<void> {
     const host = this.#host;
     if (host !== undefined) await Promise.race([host.whenClientsEnded(), this.#departure.whenFollowing()]);
+    if (this.#holder.hasLock) host?.send({ type: "relock" });
     await this.#release();
   }
 

@@ -9,6 +9,7 @@ import type { Writable } from "../../protocol/core/writable.ts";
 import type { Input, NameTraits, Output, View, Wish } from "../deployment/channel.ts";
 import { severalCopies } from "../deployment/copies.ts";
 import { votersOf, votingOf } from "../deployment/replication-status.ts";
+import type { RescueRequest } from "../deployment/rescue/requests.ts";
 import type { ProcessStatus, Summary } from "../deployment/service.ts";
 import { type HostTraits, type ReplicaState, Survey } from "../deployment/survey.ts";
 import { Endpoint } from "../queue/endpoint/endpoint.ts";
@@ -19,6 +20,7 @@ import { encodeMessage, type Reply, refusal } from "../queue/protocol/messages.t
 import type { Announcements } from "./announcements.ts";
 import { ProcessStatuses } from "./process-status.ts";
 import type { PortOpener, ReplicaPort } from "./replica-port.ts";
+import { Importer } from "./rescue/importer.ts";
 import { Transport } from "./transport.ts";
 
 /** What a host needs of the directory or handle for which it runs. */
@@ -31,7 +33,7 @@ export interface HostOwner {
   readonly hasFile: boolean;
   readonly openPort: PortOpener;
   traits(): HostTraits;
-  circumstances(): Pick<View, "isExiting" | "adoptFrom" | "founding" | "isWindingDown">;
+  circumstances(): Pick<View, "isExiting" | "isOneOfSeveral" | "adoptFrom" | "founding" | "isWindingDown">;
   /** Set while the replica gives its data to another deployment. It then takes no calls, and at last attracts none. */
   standing?(): "refusing" | "withdrawn" | undefined;
   /** A process has joined or ended: see {@link ReplicaHost.statusOf}. */
@@ -43,7 +45,7 @@ export interface HostOwner {
   /** Lets the replica create a name whose home is gone for good. */
   giveUpHome?(name: string): Promise<void>;
   /** Gets the outputs that concern the files. */
-  take(output: Extract<Output, { type: "fenced" | "superseded" | "stopped" }>): void;
+  take(output: Extract<Output, { type: "fenced" | "stopped" }>): void;
 }
 
 /** A queue or store that the host is a member of. */
@@ -75,6 +77,7 @@ export class ReplicaHost {
   readonly #owner: HostOwner;
   readonly #port: ReplicaPort;
   readonly #transport: Transport;
+  readonly #importer: Importer;
   readonly #statuses: ProcessStatuses;
   readonly #wishes = new Map<string, Wish>();
   readonly #joined = new Map<string, Joined>();
@@ -113,7 +116,9 @@ export class ReplicaHost {
       this.send({ type: "process", process, status });
       owner.processChanged?.();
     });
+    this.#importer = new Importer({ ...owner, survey: () => this.survey, ask: (request) => this.rescue(request) });
     this.#cleanUps = [
+      () => this.#importer.end(),
       () => this.#statuses.end(),
       () => this.#transport.end(),
       peer.on("suspect", () => this.refresh()),
@@ -194,6 +199,14 @@ export class ReplicaHost {
     return output?.type === "located" ? output.home : undefined;
   }
 
+  /** Asks the replica about an import or a backup. It rejects with the reason if there is no reply. */
+  async rescue(request: RescueRequest): Promise<Uint8Array> {
+    const output = await this.#ask((id) => ({ type: "rescue", id, request }));
+    if (output?.type !== "rescued") throw new Error("its replica has stopped");
+    if (output.bytes === undefined) throw new Error(output.error);
+    return output.bytes;
+  }
+
   /** Resolves when this process's own clients have ended, which may need the replica until then. */
   async whenClientsEnded(): Promise<void> {
     await Promise.all(Array.from(this.#joined.values(), ({ endpoint }) => endpoint.group.changes.until(() => false)));
@@ -210,6 +223,7 @@ export class ReplicaHost {
     const { hooks, changed, take } = this.#owner;
     switch (output.type) {
       case "reply":
+      case "rescued":
       case "recovered":
       case "located":
         this.#requests.get(output.id)?.(output);
@@ -236,6 +250,8 @@ export class ReplicaHost {
         else this.homes.set(output.name, output.home);
         this.#owner.namesChanged?.(output.name);
         return void this.#announceSoon();
+      case "superseded":
+        return void this.#importer.start();
       case "report":
         return void hooks.emit({ ...output, type: "storage", code: output.code as StorageCode });
       case "fault":
@@ -319,6 +335,7 @@ export class ReplicaHost {
       this.#isListed = true;
       announce();
     }
+    this.#importer.changed();
     changed();
   }
 

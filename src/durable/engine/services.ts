@@ -1,6 +1,7 @@
 /** The kinds of data that a deployment stores. */
 import type { Service } from "../deployment/service.ts";
 import { keyService } from "../keys/server/key-server.ts";
+import { storeRescuer } from "./rescue/stores.ts";
 
 /** Every replica runs all of them, whatever its own process has imported. */
-export const services: readonly Service[] = [keyService];
+export const services: readonly Service[] = [{ ...keyService, rescuer: storeRescuer }];

@@ -1,7 +1,7 @@
 /** Runs the replica of a data directory in a worker thread. */
 import { Worker } from "node:worker_threads";
 import { afterMicrotasks } from "../../peer/net/platform/next-turn.ts";
-import type { Output } from "../deployment/channel.ts";
+import type { Input, Output } from "../deployment/channel.ts";
 import type { PortOpener } from "./replica-port.ts";
 import { asBuffers, Parcel, type ThreadData } from "./thread-messages.ts";
 import { threadSource } from "./thread-source.ts";
@@ -27,6 +27,14 @@ export function threadPort(path: string, lockFile: () => string): PortOpener {
       if (awaited === 0) worker.unref();
       else if (awaited === 1 && change === 1) worker.ref();
     };
+    const relock = (): Input => {
+      try {
+        return { type: "relock", lockFile: lockFile() };
+      } catch {
+        // The holder reports a lock that can't be read.
+        return { type: "relock" };
+      }
+    };
     worker.on("message", (outputs: Output[]) => {
       for (const output of asBuffers(outputs)) {
         if (("id" in output && output.type !== "call") || (output.type === "state" && !hasOpened)) count(-1);
@@ -44,7 +52,7 @@ export function threadPort(path: string, lockFile: () => string): PortOpener {
             parcel = undefined;
           });
         parcel ??= new Parcel();
-        parcel.add(input);
+        parcel.add(input.type === "relock" ? relock() : input);
       },
       end() {
         isEnded = true;

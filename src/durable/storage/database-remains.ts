@@ -217,11 +217,12 @@ function valuesIn(record: Buffer): Value[] {
   const cursor = { at: 0 };
   const headerBytes = Number(varintIn(record, cursor));
   const values: Value[] = [];
-  for (let at = headerBytes; cursor.at < headerBytes; ) {
+  for (let at = headerBytes; cursor.at < headerBytes;) {
     const type = Number(varintIn(record, cursor));
     const size = type >= 12 ? Math.floor((type - 12) / 2) : type === 7 ? 8 : (integerBytes[type] ?? 0);
     if (at + size > record.length) throw new RangeError("a value ends after its record");
-    if (type >= 12) values.push(type % 2 === 0 ? record.subarray(at, at + size) : record.toString("utf8", at, at + size));
+    if (type >= 12)
+      values.push(type % 2 === 0 ? record.subarray(at, at + size) : record.toString("utf8", at, at + size));
     else if (type === 7) values.push(record.readDoubleBE(at));
     else if (type === 6) values.push(exactOrNull(record.readBigInt64BE(at)));
     else if (size > 0) values.push(BigInt(record.readIntBE(at, size)));

@@ -7,19 +7,28 @@
  * written before the successor began to read.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import { closeSync, existsSync, fstatSync, linkSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { removeFile } from "../../peer/storage/remove-file.ts";
 import { asDamage } from "./connection.ts";
 import { DamageError, fencedError, mustHold } from "./damage.ts";
 import { lacksFiles, planRewrite } from "./deleted-files.ts";
-import { OpenFiles, openSource, placeFile } from "./open-files.ts";
 import { DiskDatabase, DiskDraft, removeDatabase } from "./disk-database.ts";
 import { createFile, openIfPresent, readInto, syncFile, syncFolder, writeAt } from "./disk-io.ts";
 import { DiskSegment } from "./disk-segment.ts";
 import {
-  asideFolder, noteName, reasonOf,
+  asideFolder,
   type DatabaseDraft,
   type DatabaseFile,
   databaseName,
@@ -27,11 +36,14 @@ import {
   type Files,
   freeAsideName,
   ignoreFailure,
+  noteName,
   type ReadableFile,
+  reasonOf,
   segmentName,
   segmentsAmong,
   type WritableFile,
 } from "./files.ts";
+import { OpenFiles, openSource, placeFile } from "./open-files.ts";
 import { ReplicaStorage, readerOf, scratchOf } from "./replica-storage.ts";
 import { Reserve } from "./reserve.ts";
 import type { Aside, Remains, Sql, Storage, Volume } from "./types.ts";
@@ -160,7 +172,10 @@ export class DiskVolume implements Volume {
   #setAside(files: DiskFiles, reason: string, note: string | undefined): string {
     let folder = "";
     this.#removeFiles(files, (names) => {
-      folder = join(this.#path, freeAsideName(reason, (taken) => existsSync(join(this.#path, taken))));
+      folder = join(
+        this.#path,
+        freeAsideName(reason, (taken) => existsSync(join(this.#path, taken))),
+      );
       // Links come first, so that no crash can part a database from its WAL.
       mkdirSync(folder, { recursive: true, mode: 0o700 });
       for (const file of names) if (!file.endsWith("-shm")) linkSync(join(this.#path, file), join(folder, file));

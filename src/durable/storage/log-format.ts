@@ -187,7 +187,7 @@ export function scanSegment(bytes: Buffer, id: number, reader: SegmentReader): b
   const known: readonly (number | undefined)[] = [kinds.change, kinds.entry, kinds.mark];
   let hasGaps = false;
   let expected = bytes.length < prefixBytes + frameBytes ? 0 : prefixBytes + bytes.readUInt32LE(prefixBytes + 4);
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const record = known.includes(bytes[offset + 8]) ? recordAt(bytes, offset, id) : undefined;
     if (record === undefined) {
       offset++;

@@ -8,14 +8,17 @@ import { asDamage } from "./connection.ts";
 import { DamageError, mustHold } from "./damage.ts";
 import { type KeptFiles, lacksFiles, planRewrite } from "./deleted-files.ts";
 import {
-  asideFolder, ignoreFailure, noteName, reasonOf,
+  asideFolder,
   type DatabaseDraft,
   type DatabaseFile,
   databaseName,
   databasesAmong,
   type Files,
   freeAsideName,
+  ignoreFailure,
+  noteName,
   type ReadableFile,
+  reasonOf,
   type Source,
   sourceOf,
   type WritableFile,
@@ -276,7 +279,9 @@ export class MemoryVolume implements Volume {
         let file = files.get(name);
         const database = file && databases.get(file);
         // The commits since the last checkpoint are not in the bytes.
-        if (database !== undefined) ignoreFailure(() => void (file = fileOf(database.serialize())));
+        ignoreFailure(() => {
+          if (database !== undefined) file = fileOf(database.serialize());
+        });
         return file && sourceOfFile(file);
       },
     };

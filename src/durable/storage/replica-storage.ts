@@ -18,7 +18,6 @@ import {
   databasesAmong,
   type Files,
   ignoreFailure,
-  sourceOf,
 } from "./files.ts";
 import { Log } from "./log.ts";
 import { pathOf, recoverLog } from "./log-recovery.ts";
@@ -205,18 +204,6 @@ export class ReplicaStorage implements Storage {
     };
     this.#snapshots.add(snapshot);
     return snapshot;
-  }
-
-  rescue(): Snapshot | undefined {
-    if (this.#database === undefined) return undefined;
-    return this.#onDatabase(({ connection }) => {
-      this.#connection.fail(fencedError(this.path));
-      if (connection.isTransaction) connection.exec("rollback");
-      const image = connection.serialize();
-      const row = connection.prepare("select entry_index from applied_entry").get();
-      if (Math.max(row?.entry_index as number, this.#log.state.firstBaseIndex) !== this.#appliedIndex) return undefined;
-      return encodeSnapshot(sourceOf(image), this.#appliedIndex, this.#files.newId());
-    });
   }
 
   draftSnapshot(): SnapshotDraft {

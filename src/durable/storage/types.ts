@@ -90,14 +90,6 @@ export interface Storage {
    * committed while it is being read.
    */
   openSnapshot(): Snapshot;
-  /**
-   * Saves the database from a directory that has been deleted, and in which it only exists as an open file. It rolls
-   * back, and copies the last commit into memory. The term, the vote, the label and the newest entries can still be read
-   * too. Call it before {@link close}, which doesn't end this snapshot.
-   *
-   * @returns nothing if another process has continued the database
-   */
-  rescue(): Snapshot | undefined;
   draftSnapshot(): SnapshotDraft;
   space(): Space;
   /** Closes the files. What is not committed or written is lost, as in a crash. Never throws. */

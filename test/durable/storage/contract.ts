@@ -3,12 +3,16 @@ import { expect, test } from "vitest";
 import { BadSnapshotError, DamageError, FencedError } from "../../../src/durable/storage/damage.ts";
 import { MemoryVolume } from "../../../src/durable/storage/memory-volume.ts";
 import type { Storage, Volume } from "../../../src/durable/storage/types.ts";
+import { closedAtEnd } from "../../support/cleanup.ts";
 import { baseAt, bytesOf, entryOf, install, members, open, rowsOf, store, sync, textsOf } from "./support.ts";
 
 const large = (letter: string) => letter.repeat(300_000);
 
-/** @param remove - deletes the directory, and gives the volume of a new one in its place */
-export async function expectRescue(volume: Volume, remove: () => Volume): Promise<void> {
+/**
+ * @param remove - deletes the directory, and gives the volume of a new one in its place
+ * @param regain - gives the first volume the lock back
+ */
+export async function expectRescue(volume: Volume, remove: () => Volume, regain?: () => void): Promise<void> {
   const old = await open(volume);
   store(old, large("a"), "b");
   old.log.append(2, [entryOf("c")]);
@@ -18,15 +22,18 @@ export async function expectRescue(volume: Volume, remove: () => Volume): Promis
   await expect(sync(old)).rejects.toThrow(FencedError);
   const newcomer = await open(renewed);
   store(newcomer, "new");
-  const snapshot = old.rescue()!;
-  const entries = old.log.read(snapshot.appliedIndex, Number.POSITIVE_INFINITY);
   old.close();
+  expect(volume.hasLostFiles()).toBe(true);
 
-  // The old database had the same name, and its closing must not touch the new one's files.
-  const next = await open(renewed);
-  expect(rowsOf(next)).toEqual(["new"]);
-  install(next, bytesOf(snapshot), baseAt(snapshot.appliedIndex));
+  regain?.();
+  volume.writeAgain("the note");
+  const next = await open(volume);
+  const entries = next.log.read(next.appliedIndex, Number.POSITIVE_INFINITY);
   expect([rowsOf(next), entries]).toEqual([[large("a"), "b"], [entryOf("c")]]);
+  // The old database had the same name, and its closing must not have touched the new one's files.
+  const [aside] = volume.asides();
+  expect(aside).toMatchObject({ reason: "superseded", note: "the note" });
+  expect(rowsOf(closedAtEnd(volume.continueAside(aside!.path)))).toEqual(["new"]);
 }
 
 export function testContract(newVolume: () => Volume): void {
@@ -237,11 +244,12 @@ export function testContract(newVolume: () => Volume): void {
     ]);
   });
 
-  test("a database that a successor has continued can't be rescued", async () => {
+  test("files that a successor has continued are not written again", async () => {
     const { storage, volume } = await begun();
     store(storage, "a");
     store(await open(volume), "b");
-    expect(storage.rescue()).toBeUndefined();
+    volume.writeAgain("");
+    expect([rowsOf(await open(volume)), volume.asides()]).toEqual([["a", "b"], []]);
   });
 
   test("files that are set aside can still be read, and new ones take their place", async () => {

@@ -160,7 +160,6 @@ test.each(Object.entries({ "Node.js": [process.execPath], ...others }))("a threa
   const args = name === "Deno" ? narrow : runtime.slice(1);
   expect(JSON.parse(run(runtime[0], ...args, join(import.meta.dirname, "runtime-program.ts"), folder))).toEqual({
     fenced: "FencedError",
-    rescued: 30,
     fault: "none",
     lastIndex: 40,
     hasSpace: true,

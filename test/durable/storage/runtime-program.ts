@@ -21,7 +21,6 @@ async function run(folder: string): Promise<object> {
   old.sql.exec("delete from rows");
   const disk = await volume.open();
   const fenced = await write(old, 1, () => {}).catch(({ name }) => name);
-  const rescued = old.rescue()?.appliedIndex;
   old.close();
 
   const memory = await new MemoryVolume().open();
@@ -38,7 +37,7 @@ async function run(folder: string): Promise<object> {
   aside[Symbol.dispose]();
   (await volume.open()).close();
   writeFileSync(`${folder}/hearsay.db`, readFileSync(`${folder}/hearsay.db`).fill(7, 100));
-  return { fenced, rescued, fault, lastIndex, hasSpace, rows, damaged: await volume.open().catch(({ name }) => name) };
+  return { fenced, fault, lastIndex, hasSpace, rows, damaged: await volume.open().catch(({ name }) => name) };
 }
 
 if (isMainThread) {

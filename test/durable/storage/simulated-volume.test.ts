@@ -72,10 +72,13 @@ test("the free space is the capacity without the database", async () => {
 
 test("the holder of a wiped disk can still rescue its database", async () => {
   const { disk, start } = simulatedMachine();
-  await expectRescue(start().volume, () => {
+  const { volume } = start();
+  const { holder } = disk.volume.lock;
+  const wipe = () => {
     disk.wipe();
     return start().volume;
-  });
+  };
+  await expectRescue(volume, wipe, () => disk.volume.passLock(disk.volume.lock, holder));
 });
 
 test("a wipe ends the hold, and a backup brings back the log with its last checkpoint", async () => {

@@ -1,0 +1,157 @@
+/**
+ * Imports what only a history that has lost has. The replica reads its files, and this sends the pages as ordinary
+ * commands. The note of the folder lists the names that are done, so a crash repeats at most one name.
+ *
+ * Say that the voters B and C have lost. B returns, its key K is imported, and the application deletes K. Hours later, C
+ * returns with K too. So the winner remembers in a store how far each name of each lost history has been imported, and
+ * C sends only what it has beyond B.
+ */
+import { HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import type { Peer } from "../../../peer/api/peer.ts";
+import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
+import type { ImportPlan, ImportRequest, LostName } from "../../deployment/rescue/requests.ts";
+import type { Survey } from "../../deployment/survey.ts";
+import { Condition } from "../../queue/group/condition.ts";
+import type { ValueRecord } from "../../queue/model/key-records.ts";
+import { shellWord } from "../../queue/model/shell-word.ts";
+import { queueOfStore, titleOf } from "../../queue/model/store-name.ts";
+import { decodeCommand } from "./commands.ts";
+import { NameSender } from "./sender.ts";
+
+/** The backoff after an import has failed. A queue may stay full for long. */
+const retryFirstMs = 1_000;
+const retryMaxMs = 60_000;
+
+/** What an importer needs of the replica's host. */
+export interface ImporterParts {
+  readonly peer: Peer;
+  readonly hooks: ExtensionHooks;
+  /** Whether the replica has a disk. A group in memory has no stores, and its files can't be read later. */
+  readonly hasFile: boolean;
+  survey(): Survey;
+  /** It rejects if the replica can't read the files, or has stopped. */
+  ask(request: ImportRequest): Promise<Uint8Array>;
+}
+
+/** The imports of one run of a replica. */
+export class Importer {
+  readonly #parts: ImporterParts;
+  readonly #changes: Condition;
+  /** The folders that have been reported, and the names of each that can't be imported. */
+  readonly #reported = new Set<string>();
+  #isDue = false;
+  #isRunning = false;
+
+  constructor(parts: ImporterParts) {
+    this.#parts = parts;
+    this.#changes = new Condition(parts.hooks.schedule);
+  }
+
+  /** The replica has folders to import. */
+  start(): void {
+    this.#isDue = true;
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** The announcements have changed. */
+  changed(): void {
+    this.#changes.notify();
+  }
+
+  end(): void {
+    this.#changes.end();
+  }
+
+  get #isOver(): boolean {
+    return this.#changes.isEnded || this.#parts.peer.isDraining || this.#parts.hooks.isClosing;
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    for (let failures = 0; this.#isDue && !this.#isOver;) {
+      // Until the leader has listed its names, one that exists could be taken for missing.
+      await this.#changes.until(() => this.#parts.survey().leader?.isListed === true);
+      this.#isDue = false;
+      let isDone = true;
+      const attempt = async (path: string, what: string, work: () => Promise<void>): Promise<void> => {
+        try {
+          if (!this.#isOver) await work();
+        } catch (error) {
+          isDone = false;
+          const message = `cannot import ${what} from ${path} yet, and will try again: ${(error as Error).message}`;
+          if (!this.#isOver) this.#report(path, `${path} ${what}`, message);
+        }
+      };
+      await attempt("the files that were set aside", "anything", async () => {
+        for (const path of await this.#ask<string[]>({ op: "folders" }))
+          await attempt(path, "anything", async () => {
+            const plan = await this.#ask<ImportPlan>({ op: "plan", path });
+            if (plan.names.length > 0 || plan.damage !== undefined) this.#report(path, path, describe(plan));
+            for (const lost of plan.names) await attempt(path, titleOf(lost.name), () => this.#import(plan, lost));
+            await this.#ask({ op: "close" });
+          });
+      });
+      this.#isDue ||= !isDone;
+      if (!isDone) await this.#changes.until(() => false, backoffMs(failures++, retryFirstMs, retryMaxMs));
+    }
+    this.#isRunning = false;
+  }
+
+  async #import({ path, source }: ImportPlan, { name, isNew, copies }: LostName): Promise<void> {
+    const { peer, hooks, hasFile, ask } = this.#parts;
+    // A service must not depend on the deployment of another.
+    const marksName = queueOfStore(["hearsay/imports", ...hooks.serviceNames.slice(0, 1)].join("/"));
+    await using sender = new NameSender(peer, hooks, name);
+    await using marks = hasFile ? new NameSender(peer, hooks, marksName) : undefined;
+    const key = `${source}/${name}`;
+    const stored = (await marks?.exists()) ? (await marks!.send("getKey", { key })).records?.[0] : undefined;
+    const mark = Number((stored as ValueRecord | undefined)?.value ?? 0);
+    let exists = await sender.exists();
+    let hasSentData = false;
+    await this.#ask({ op: "begin", name, mark, pageBytes: sender.group.pageBytes });
+    for (let page = await ask({ op: "page" }); page.length > 0; page = await ask({ op: "page" })) {
+      const { name: command, args, records } = decodeCommand(page);
+      if (this.#isOver) throw new HearsayError("closed", "the process is leaving");
+      // A name that the winner has deleted comes back only with data that the winner has never had.
+      if (!exists && records.length === 0 && !(isNew && mark === 0)) continue;
+      if (!exists) sender.create(copies);
+      exists = true;
+      hasSentData ||= records.length > 0;
+      const { value } = await sender.send(command, args, records);
+      if (value === undefined) throw new HearsayError("timeout", "it no longer knows what it has imported");
+      if (value.whyFull !== undefined) throw new HearsayError("busy", `it is full: ${value.whyFull}`);
+    }
+    const end = await this.#ask<{ mark: number; damagedRows: number }>({ op: "mark" });
+    if (end.damagedRows > 0) {
+      const message = `${end.damagedRows} rows of ${titleOf(name)} in ${path} are damaged, and were not imported`;
+      hooks.emit({ type: "storage", code: "file-damaged", path, message });
+    }
+    if (marks !== undefined && hasSentData && end.mark > mark) {
+      marks.create();
+      await marks.send("setKey", {}, [{ type: "value", key, version: 0, expiresAt: 0, value: `${end.mark}` }]);
+    }
+    await this.#ask({ op: "done", name });
+  }
+
+  async #ask<Value = undefined>(request: ImportRequest): Promise<Value> {
+    return JSON.parse(Buffer.from(await this.#parts.ask(request)).toString());
+  }
+
+  #report(path: string, subject: string, message: string): void {
+    const { hooks, hasFile } = this.#parts;
+    if (hasFile && !this.#reported.has(subject)) hooks.emit({ type: "storage", code: "file-set-aside", path, message });
+    this.#reported.add(subject);
+  }
+}
+
+/** The commands write to standard output, so that they leave no jobs in a working directory. */
+function describe({ path, isRelated, damage }: ImportPlan): string {
+  const rival = isRelated ? "a later recovery of its deployment" : "a deployment that began separately";
+  const imported = isRelated
+    ? "The jobs, queues and stores that it has added since they parted are being imported, and its other changes are not"
+    : "Its jobs, and the keys that only it has, are being imported";
+  const outcome = damage === undefined ? imported : `They are damaged (${damage}), so nothing is imported`;
+  const folder = `--data-dir ${shellWord(path)}`;
+  return `the data of this data directory has lost to ${rival}, and its files were set aside as ${path}. ${outcome}. The folder stays until you delete it. To read it, run: hearsay queue list ${folder}; hearsay keys list ${folder}. Both commands also have an export that takes the same option`;
+}
