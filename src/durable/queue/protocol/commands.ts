@@ -117,6 +117,8 @@ export interface ExportCursor {
   readonly entry?: string | undefined;
   readonly job?: JobKey;
   readonly attribute?: { readonly name: string; readonly version: number };
+  /** The last block of job numbers when the export began. */
+  readonly lastBlock?: number;
 }
 
 /** What an import has done with its jobs. */

@@ -1,0 +1,142 @@
+/**
+ * Lists a queue in pages: its entries by name, and then its jobs by ID. Any replica can continue after a page, and
+ * whatever is stored throughout an export is listed. A job's attributes follow it, and may span pages.
+ *
+ * A schedule keeps advancing during an export, and is useless without the run that it names. So that run also follows
+ * the schedule in the same page, which shows both at the same moment.
+ */
+import type { DamageError } from "../../storage/damage.ts";
+import type { Sql } from "../../storage/types.ts";
+import { logPrefix } from "../model/attributes.ts";
+import { scheduleIn } from "../model/export-items.ts";
+import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../model/records.ts";
+import type { ExportCursor } from "../protocol/commands.ts";
+import type { ReplyLimits } from "./batches.ts";
+import { blockNumberOf, blockSize, rowIdOf, unlessDamaged } from "./blocks.ts";
+import { type Job, stateOf } from "./job.ts";
+import { attributeOf, linePositionOf, valueNames } from "./parts.ts";
+import { Queue, tablesOf } from "./queue.ts";
+
+/** Jobs and lines are read this many at a time. */
+const rowsPerRead = 128;
+
+/** How a queue is exported. */
+export interface ExportOptions extends ReplyLimits {
+  /** The deployment's clock. Windows that have closed by then are left out. */
+  readonly now: number;
+  /** If defined, a job, value or entry whose row is damaged is reported to it, and left out. */
+  readonly onDamage?: ((error: DamageError) => void) | undefined;
+}
+
+/** Records that must share a page, and the position after them. */
+type Unit = readonly [records: readonly QueueRecord[], cursor: ExportCursor];
+
+/** One page of an export. The first begins with a `pause` record if the queue is paused. */
+export function exportPage(
+  queue: Queue,
+  after: ExportCursor | undefined,
+  options: ExportOptions,
+): { records: QueueRecord[]; cursor: ExportCursor | undefined } {
+  // Later blocks have only jobs that were added during the export, which could otherwise keep it going for ever.
+  const lastBlock = after?.lastBlock ?? queue.tables.blocks.lastId;
+  const records: QueueRecord[] = after || !queue.state.isPaused ? [] : [{ type: "pause", version: 1, isPaused: true }];
+  let bytes = 0;
+  let cursor: ExportCursor | undefined;
+  for (const [unit, position] of new Exporter(queue, options).unitsAfter(after ?? { entry: "" }, lastBlock)) {
+    for (const record of unit) bytes += recordBytes(record);
+    if (bytes > options.pageBytes && cursor !== undefined) return { records, cursor: { ...cursor, lastBlock } };
+    records.push(...unit);
+    cursor = position;
+  }
+  return { records, cursor: undefined };
+}
+
+/** All pages of a queue in a database that no replica uses, such as one that was set aside. It writes nothing. */
+export function* exportPages(sql: Sql, resourceId: number, options: ExportOptions): Iterable<QueueRecord[]> {
+  const queue = new Queue(tablesOf(sql), resourceId, options.onDamage);
+  let after: ExportCursor | undefined;
+  do {
+    const { records, cursor } = exportPage(queue, after, options);
+    yield records;
+    after = cursor;
+  } while (after !== undefined);
+}
+
+class Exporter {
+  readonly #queue: Queue;
+  readonly #options: ExportOptions;
+
+  constructor(queue: Queue, options: ExportOptions) {
+    this.#queue = queue;
+    this.#options = options;
+  }
+
+  *unitsAfter(after: ExportCursor, lastBlock: number): Iterable<Unit> {
+    const lastJob = after.job && this.#read(() => this.#queue.get(after.job!));
+    if (lastJob !== undefined) yield* this.#attributes(lastJob, after);
+    if (after.entry !== undefined) yield* this.#entries(after.entry);
+    const from = after.entry === undefined ? { ...after.job!, seq: after.job!.seq + 1 } : { producer: "", seq: 1 };
+    for (const job of this.#jobsFrom(from, lastBlock)) yield* this.#job(job);
+  }
+
+  #read<Value>(read: () => Value): Value | undefined {
+    return unlessDamaged(read, this.#options.onDamage);
+  }
+
+  *#entries(after: string): Iterable<Unit> {
+    const { entries } = this.#queue;
+    for (const row of entries.rowsBetween(after, "\uffff")) {
+      const entry = this.#read(() => entries.decode(row));
+      if (entry === undefined || (entry.expiresAt !== 0 && entry.expiresAt <= this.#options.now)) continue;
+      const schedule = scheduleIn(entry);
+      const run = schedule && this.#read(() => this.#queue.get(schedule.run));
+      if (run !== undefined && contentBytes(entry) + run.contentBytes <= this.#options.jobMaxBytes) yield* this.#job(run, entry);
+      else yield [[entry], { entry: entry.name }];
+    }
+  }
+
+  *#jobsFrom(first: JobKey, lastBlock: number): Iterable<Job> {
+    const queue = this.#queue;
+    const { blocks, statements } = queue.tables;
+    for (const block of blocks.from(queue.id, first, this.#options.onDamage)) {
+      if (block.jobs === 0 || block.id > lastBlock) continue;
+      const isFirst = block.producer === first.producer && block.number === blockNumberOf(first.seq);
+      const end = (block.id + 1) * blockSize - 1;
+      for (let from = isFirst ? rowIdOf(block, first.seq) : block.id * blockSize; from <= end;) {
+        const rows = this.#read(() => statements.jobsById.all(from, end, rowsPerRead));
+        for (const { id, data } of rows ?? []) {
+          const job = this.#read(() => queue.decode(id as number, data));
+          if (job !== undefined) yield job;
+        }
+        if (rows === undefined) from += rowsPerRead;
+        else from = rows.length < rowsPerRead ? end + 1 : (rows.at(-1)!.id as number) + 1;
+      }
+    }
+  }
+
+  *#job(job: Job, schedule?: EntryRecord): Iterable<Unit> {
+    const record = this.#read(() => this.#queue.tables.parts.record(job));
+    const cursor = { entry: schedule?.name, job: { producer: job.producer, seq: job.seq } };
+    const records = [schedule, record, record && stateOf(job)].filter((one) => one !== undefined);
+    if (records.length > 0) yield [records, cursor];
+    if (record !== undefined) yield* this.#attributes(job, cursor);
+  }
+
+  *#attributes(job: Job, after: ExportCursor): Iterable<Unit> {
+    const { parts } = this.#queue.tables;
+    const last = after.attribute;
+    const isInLog = last?.name.startsWith(logPrefix) === true;
+    for (const name of isInLog || job.values === undefined ? [] : valueNames) {
+      const value = name > (last?.name ?? "") ? this.#read(() => parts.value(job, name)) : undefined;
+      if (value) yield [[attributeOf(job, name, value)], { ...after, attribute: { name, version: 1 } }];
+    }
+    for (let previous = isInLog ? last : undefined; job.logLines > 0;) {
+      const position = previous && linePositionOf(previous);
+      const from = position && ([position[0], `${position[1]} `] as const);
+      const lines = this.#read(() => parts.lines(job, { from }, rowsPerRead)) ?? [];
+      for (const line of lines) yield [[line], { ...after, attribute: { name: line.name, version: line.version } }];
+      if (lines.length < rowsPerRead) return;
+      previous = lines.at(-1);
+    }
+  }
+}
