@@ -11,6 +11,7 @@ import { OpenAdds } from "../client/open-adds.ts";
 import { keepSender, takeSender } from "../client/sender.ts";
 import { Group, type GroupListener } from "../group/group.ts";
 import { Requests } from "../group/storage-requests.ts";
+import { reportCrash } from "../group/unheard-failures.ts";
 import { TroubleWatch } from "../health/trouble-watch.ts";
 import { storedJobsOf } from "../health/troubles.ts";
 import { noteWorker, registryOf } from "../local-queues.ts";
@@ -196,6 +197,10 @@ export class Endpoint implements GroupListener {
         return isFromLeader ? this.worker.respond(request) : refusal;
       case "events":
         return isFromLeader ? this.listeners.respond(request) : refusal;
+      case "crashes":
+        if (from !== this.#peer.id) return refusal;
+        for (const crash of request.crashes) reportCrash(this.group, crash);
+        return { ok: true };
       case "wake":
         if (request.lock === undefined) this.#wake();
         else for (const user of this.lockUsers) user.wake(request.lock);

@@ -1,6 +1,10 @@
 /** Warns about failing jobs that nothing listens for. Without this, a bug in a handler would print nothing at all. */
+
+import { HearsayError } from "../../../peer/api/errors.ts";
 import { WarningLimit } from "../../../peer/api/events/warning-limit.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
+import { failureEventOf } from "../model/failure-event.ts";
+import type { Crash } from "../protocol/messages.ts";
 import type { Group } from "./group.ts";
 
 /** A single crash may be a deployment or a lost machine. From this many on, the job itself is the likely cause. */
@@ -49,4 +53,18 @@ export function warnOfUnheardAttempt(group: Group, kind: Kind, message: string, 
   if (group.hooks.hasListener("attempt-failed") || (kind !== "retry" && hasQueueListener(group))) return;
   const remedy = 'To see every failure, give createPeer a logger, or listen with peer.on("attempt-failed")';
   warnOfUnheard(group, kind, () => `${message}. ${remedy}`, frames);
+}
+
+/** Emits `attempt-failed` for an attempt whose worker can't, and warns if the job may be the cause. */
+export function reportCrash(group: Group, { jobId, attempt, crashes, isLast, error }: Crash): void {
+  const failure = { queue: group.queue, jobId, attempt, isLast, error: new HearsayError("gone", error) };
+  const event = failureEventOf(failure, error);
+  group.hooks.emit(event);
+  if (isLast) warnOfUnheardAttempt(group, "failure", event.message);
+  else if (crashes >= repeatedCrashes)
+    warnOfUnheardAttempt(
+      group,
+      "crash",
+      `${event.message}. The job has lost ${crashes} workers, and may be crashing them`,
+    );
 }

@@ -1,5 +1,14 @@
 /** Decides what becomes of each job that a producer sends: its key or `dedupeKey` may be taken, or the queue full. */
-import { contentBytes, type DedupeMode, idOf, type JobRecord, type JobSettings, keyOf, type QueueRecord, settingsOf } from "../model/records.ts";
+import {
+  contentBytes,
+  type DedupeMode,
+  idOf,
+  type JobRecord,
+  type JobSettings,
+  keyOf,
+  type QueueRecord,
+  settingsOf,
+} from "../model/records.ts";
 import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.ts";
 import { evictForAdded, makeSpace, whyFull } from "./capacity.ts";
 import { type Job, jobOf, lists } from "./job.ts";
@@ -102,7 +111,8 @@ export function demandOf(step: Step, records: readonly JobRecord[], seen: SeenKe
 function admit(step: Step, record: JobRecord, mayOverfill: boolean, hasEvents: boolean): Verdict {
   const { queue, now, state } = step;
   const settings = record.key === undefined ? noSettings : settingsOf(record);
-  const dueAt = settings.dueAt === undefined ? now + record.dueAt : Math.max(now, Math.ceil(settings.dueAt + state.skewMs));
+  const dueAt =
+    settings.dueAt === undefined ? now + record.dueAt : Math.max(now, Math.ceil(settings.dueAt + state.skewMs));
   const job = jobOf(record, now, dueAt);
   const { replace, dedupe = plainMode } = settings;
   // BullMQ does not distinguish keys from IDs, so a BullMQ job's custom ID also conflicts with an equal generated ID.
@@ -128,7 +138,12 @@ function admit(step: Step, record: JobRecord, mayOverfill: boolean, hasEvents: b
   step.add(job, settings, hasEvents);
   if (!hasSpace) evictForAdded(step, job);
   if (job.hasFreedKey)
-    setWindow(step, job.dedupeKey, asHolder(job), (dedupe.extends ? undefined : holder?.expiresAt) ?? now + dedupe.windowMs!);
+    setWindow(
+      step,
+      job.dedupeKey,
+      asHolder(job),
+      (dedupe.extends ? undefined : holder?.expiresAt) ?? now + dedupe.windowMs!,
+    );
   return "added";
 }
 

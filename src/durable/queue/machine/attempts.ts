@@ -82,7 +82,8 @@ export function reconcile(step: Step, worker: string, held: readonly HeldAttempt
     if (job?.isRunning && job.detail === worker && job.version === version) continue;
     const hasEnded = job === undefined || isOver(job, attempt);
     const stray = { producer, seq, version, worker };
-    if (!hasEnded && (job.isPending || job.state === "failed") && version >= job.version) resume(step, job, worker, attempt);
+    if (!hasEnded && (job.isPending || job.state === "failed") && version >= job.version)
+      resume(step, job, worker, attempt);
     else if (attempt.isClaim) outcome.orders.push({ type: "revoke", id: 0, ...stray });
     else {
       state.strays.push(stray);

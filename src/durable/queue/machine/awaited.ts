@@ -86,7 +86,9 @@ export class AwaitedSearch {
     };
     const older = this.#dueJobs(lowest + 1, Math.min(added.first - 1, added.last, lowest + triedMax));
     const fromDrain = this.#dueJobs(added.first, Math.min(added.last, earlierUntil));
-    return [[first], older, fromDrain].flatMap((jobs) => Iterator.from(jobs).filter(isSibling).take(comparedMax).toArray());
+    return [[first], older, fromDrain].flatMap((jobs) =>
+      Iterator.from(jobs).filter(isSibling).take(comparedMax).toArray(),
+    );
   }
 
   /** The due jobs of the worker's process whose numbers lie in a range. */

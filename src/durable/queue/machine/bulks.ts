@@ -35,7 +35,8 @@ export function isAddingBulk({ bulks }: QueueState): boolean {
 /** When {@link continueBulks} has something to do. */
 export function bulksAt({ bulks }: QueueState): number {
   let at = Number.POSITIVE_INFINITY;
-  for (const { phase, usedAt } of bulks) at = Math.min(at, phase === "adding" || phase === "dropped" ? 0 : usedAt + unusedMs);
+  for (const { phase, usedAt } of bulks)
+    at = Math.min(at, phase === "adding" || phase === "dropped" ? 0 : usedAt + unusedMs);
   return at;
 }
 
@@ -67,7 +68,11 @@ function refusalOf(step: Step, own: Bulk | undefined, demand: Readonly<Demand>):
 }
 
 /** Stores a page. The capacity is checked at each one, so that a bulk which can't fit never fills the disk. */
-export function stage(step: Step, { bulk: number, from, least }: BulkPage, { member, records }: CommandContext): CommandResult<never> {
+export function stage(
+  step: Step,
+  { bulk: number, from, least }: BulkPage,
+  { member, records }: CommandContext,
+): CommandResult<never> {
   const { state, queue, now } = step;
   if (isAddingBulk(state)) return { refusal: "deferred" };
   let bulk = bulkOf(step, member);
@@ -114,7 +119,12 @@ export function addBulk(step: Step, page: BulkPage, context: CommandContext): Co
 }
 
 /** The reply to a bulk of one page. Its duplicates are stored only if they need several replies. */
-function firstVerdicts(step: Step, member: string, number: number, duplicates: Duplicates): CommandResult<BulkVerdicts> {
+function firstVerdicts(
+  step: Step,
+  member: string,
+  number: number,
+  duplicates: Duplicates,
+): CommandResult<BulkVerdicts> {
   if (duplicates.length === 0) return {};
   const { value } = pageOf(step, duplicates, duplicates.length);
   if (!value.hasMore) return { value };
@@ -140,7 +150,8 @@ function verdictsOf(step: Step, bulk: Bulk, from: number): CommandResult<BulkVer
   function* rest(): Iterable<Duplicates[number]> {
     let skipped = from;
     for (const [page, count] of bulk.duplicates.entries()) {
-      if (skipped < count) yield* (JSON.parse(read(step, bulk, `page ${page}`)!.toString()) as Duplicates).slice(skipped);
+      if (skipped < count)
+        yield* (JSON.parse(read(step, bulk, `page ${page}`)!.toString()) as Duplicates).slice(skipped);
       skipped = Math.max(0, skipped - count);
     }
   }

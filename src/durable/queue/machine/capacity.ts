@@ -83,7 +83,8 @@ export function whyFull({ queue, resource }: View): string {
   const ownShare = Math.max(jobs / (maxJobs ?? unlimited), bytes / (maxBytes ?? unlimited));
   if (given.length === 0 || diskBytesFor(jobs, bytes) >= ownShare * resource.capacityBytes)
     parts.push(`the smallest disk among its replicas has ${resource.capacityBytes} bytes for it`);
-  const remedy = "Failed jobs take up capacity: retry or remove them, and keep fewer with keepFailed, or removeOnFail in BullMQ";
+  const remedy =
+    "Failed jobs take up capacity: retry or remove them, and keep fewer with keepFailed, or removeOnFail in BullMQ";
   return failed === 0 ? parts.join("; ") : `${parts.join("; ")}. ${remedy}`;
 }
 
@@ -159,7 +160,10 @@ export function trim(
   for (let deleted = 0; step.rowsLeft > 0 && (surplus() > 0 || ageMs < unlimited);) {
     // Most calls delete one job or none, so each read is only as long as all the earlier ones together.
     const limit = Math.min(step.rowsLeft, Math.max(1, deleted, Math.ceil(surplus())));
-    const jobs = queue.count(other) === 0 ? queue.first(one, limit) : jobsIn(queue, [one, other])({}, limit).map(({ read }) => read());
+    const jobs =
+      queue.count(other) === 0
+        ? queue.first(one, limit)
+        : jobsIn(queue, [one, other])({}, limit).map(({ read }) => read());
     for (const job of jobs) {
       if (surplus() <= 0 && (endOf(job) + ageMs > now || deleted >= expiredMax)) return;
       step.discard(job);

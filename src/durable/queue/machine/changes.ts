@@ -6,7 +6,7 @@ import type { Proposal } from "../../deployment/service.ts";
 import type { JobKey, Outcome, QueueRecord } from "../model/records.ts";
 import { asBuffer } from "../protocol/codec.ts";
 import type { CommandResult, ImportCounts } from "../protocol/commands.ts";
-import { decodeMessage, encodeMessage, type WithRecords } from "../protocol/messages.ts";
+import { type Crash, decodeMessage, encodeMessage, type WithRecords } from "../protocol/messages.ts";
 import type { Plan } from "../schedules/cron-plan.ts";
 import type { Job } from "./job.ts";
 import type { Attempt, Worker } from "./queue-state.ts";
@@ -97,15 +97,6 @@ export interface Encoded<Message extends WithRecords = WithRecords> {
 export interface Ending {
   readonly job: JobKey;
   readonly outcome: Outcome | undefined;
-}
-
-/** An attempt that has ended with its worker. */
-export interface Crash {
-  readonly jobId: string;
-  readonly attempt: number;
-  readonly crashes: number;
-  readonly isLast: boolean;
-  readonly error: string;
 }
 
 /** What a worker must be told. `start` sends it a job, `cancel` fires a signal, and `revoke` ends a claim. */

@@ -36,7 +36,11 @@ export function claim(step: Step, { terms, only, added }: ArgsOf<"claim">, conte
   if (limitedMs > 0) return { value: { limitedMs } };
   const worker = state.workers.find(({ name }) => name === context.member);
   if (worker === undefined || (only === undefined && worker.awaited !== undefined)) return {};
-  const job = nextToClaim(step, worker, only && (only.length === 0 && worker.awaited ? worker.awaited : { names: only, added }));
+  const job = nextToClaim(
+    step,
+    worker,
+    only && (only.length === 0 && worker.awaited ? worker.awaited : { names: only, added }),
+  );
   if (job === undefined) return {};
   const { parts } = queue.tables;
   const mayNotFit = job.bytes + limits.pageBytes / 2 > context.freeBytes;
@@ -61,7 +65,9 @@ export function claim(step: Step, { terms, only, added }: ArgsOf<"claim">, conte
 export function whyFenced(job: Job | undefined, token: string | undefined, member: string): Refusal | undefined {
   if (job === undefined) return "missing";
   if (!job.isRunning) return token === undefined ? "wrong-state" : "unclaimed";
-  return token === undefined || (job.token === "" ? job.detail === member : job.token === token) ? undefined : "claimed";
+  return token === undefined || (job.token === "" ? job.detail === member : job.token === token)
+    ? undefined
+    : "claimed";
 }
 
 /** Answers `finish`. */
@@ -148,7 +154,11 @@ export function reclaim(step: Step): ResultOf<"reclaim"> {
   }
   let bytes = 0;
   const names = [...(head.stalled ?? []), ...outcome.stalled.splice(0)];
-  return { value: names.filter((name) => (bytes += nameBytes(name)) <= step.limits.pageBytes / 2) };
+  const fitsIntoReply = (name: string): boolean => {
+    bytes += nameBytes(name);
+    return bytes <= step.limits.pageBytes / 2;
+  };
+  return { value: names.filter(fitsIntoReply) };
 }
 
 /** The counts of the jobs that have finished in a state, with those of the full minutes, latest first. */
@@ -161,7 +171,11 @@ export function finishCountsOf({ entries }: Queue, state: string): History & { m
 function countFinish({ queue, limits }: Step, state: string, at: number, length: number): void {
   const { entries } = queue;
   let history = entries.value<History>("history", state) ?? { total: 0, minuteAt: at, minuteTotal: 0 };
-  const passed = Math.min(length, limits.pageBytes, Math.floor(at / minuteMs) - Math.floor(history.minuteAt / minuteMs));
+  const passed = Math.min(
+    length,
+    limits.pageBytes,
+    Math.floor(at / minuteMs) - Math.floor(history.minuteAt / minuteMs),
+  );
   if (passed > 0) {
     const idle = new Array<number>(Math.ceil(passed) - 1).fill(0);
     let bytes = 0;

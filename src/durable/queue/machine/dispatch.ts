@@ -66,7 +66,9 @@ function screen(step: Step, job: Job, worker: Worker): "start" | "settled" | "ot
   if (needsOtherWorker(step.queue, job, worker)) return "other-worker";
   if (holdsBack(step, job)) return "settled";
   // A worker runs one attempt of a job at a time, and it may still run one that no longer counts.
-  if (step.state.strays.some((one) => one.seq === job.seq && one.producer === job.producer && one.worker === worker.name))
+  if (
+    step.state.strays.some((one) => one.seq === job.seq && one.producer === job.producer && one.worker === worker.name)
+  )
     step.requeue(job, { at: step.now + stepAsideMs, place: "last", isSilent: true });
   else if (fitsAt(job, worker)) return "start";
   else {
@@ -97,7 +99,8 @@ export function dispatch(step: Step): boolean {
     else hasAwaiting = true;
   if (free > 0) step.ask();
   const hasMore = free > 0 && mayStart(step) && startJobs(step, Math.min(free, allowanceOf(step)));
-  if (hasAwaiting) for (const worker of workers) if (worker.awaited !== undefined) startAwaited(step, worker, worker.awaited);
+  if (hasAwaiting)
+    for (const worker of workers) if (worker.awaited !== undefined) startAwaited(step, worker, worker.awaited);
   return hasMore || (free > 0 && step.rowsLeft <= 0 && queue.firstTime(lists.held) <= step.now);
 }
 

@@ -32,7 +32,14 @@ function* rowsAfter({ id, tables }: Queue, after: number): Iterable<Row> {
 
 function put({ id, tables, state }: Queue, events: readonly EventRecord[]): void {
   const [last, bytes, page] = [events.at(-1)!.id, bytesOf(events), encodePage(events, 0)];
-  tables.statements.putEvents.run(id, last, events.length, bytes, checksumOf(id, last, events.length, bytes, page), page);
+  tables.statements.putEvents.run(
+    id,
+    last,
+    events.length,
+    bytes,
+    checksumOf(id, last, events.length, bytes, page),
+    page,
+  );
   state.events += events.length;
   state.eventBytes += bytes;
 }

@@ -90,7 +90,8 @@ class Exporter {
       if (entry === undefined || (entry.expiresAt !== 0 && entry.expiresAt <= this.#options.now)) continue;
       const schedule = scheduleIn(entry);
       const run = schedule && this.#read(() => this.#queue.get(schedule.run));
-      if (run !== undefined && contentBytes(entry) + run.contentBytes <= this.#options.jobMaxBytes) yield* this.#job(run, entry);
+      if (run !== undefined && contentBytes(entry) + run.contentBytes <= this.#options.jobMaxBytes)
+        yield* this.#job(run, entry);
       else yield [[entry], { entry: entry.name }];
     }
   }

@@ -86,7 +86,9 @@ export class Importer {
     if (state === undefined || ["waiting", "running", "detached"].includes(state.phase)) this.#active.add(idOf(record));
     if (queue.knows(record)) return queue.get(record) === undefined ? "finished" : "present";
     const isRestore = this.#member === undefined;
-    const job = isRestore ? jobOf(record, record.addedAt, record.dueAt) : jobOf(record, now, Math.max(now, record.dueAt));
+    const job = isRestore
+      ? jobOf(record, record.addedAt, record.dueAt)
+      : jobOf(record, now, Math.max(now, record.dueAt));
     job.at = record.dueAt;
     let list = this.#adopt(job, state);
     if (list !== lists.doubtful && job.key) {
@@ -155,7 +157,13 @@ export class Importer {
     const [kind, name] = splitName(entry);
     const isWindow = kind === "dedupe" || kind === "rate";
     if (entry.value === "" || (isWindow && entry.expiresAt <= now)) return undefined;
-    if (kind === "dedupe" ? holderOf(step, name) : isWindow ? queue.entries.current(kind, name, now) : queue.entries.record(kind, name))
+    if (
+      kind === "dedupe"
+        ? holderOf(step, name)
+        : isWindow
+          ? queue.entries.current(kind, name, now)
+          : queue.entries.record(kind, name)
+    )
       return undefined;
     const schedule = scheduleIn(entry);
     // A run that is already stored must not start without its schedule, which may therefore exceed the limit.
@@ -177,7 +185,10 @@ export class Importer {
       // The import has skipped the run, but a BullMQ schedule advances only when a worker takes one. So it gets a new
       // run, with an unused key.
       while (queue.find(runKeyOf(name, schedule.nextAt)) !== undefined) schedule.nextAt--;
-      schedule.run = { ...schedule.run, ...firstRun(step, this.#member ?? stored.run.producer.split("-", 2).join("-")) };
+      schedule.run = {
+        ...schedule.run,
+        ...firstRun(step, this.#member ?? stored.run.producer.split("-", 2).join("-")),
+      };
     }
     queue.entries.set("schedule", name, schedule);
     resumeSchedule(step, name, schedule);

@@ -16,7 +16,8 @@ const logShare = 0.25;
 
 type Values = readonly Pick<AttributeRecord, "name" | "value">[];
 
-const isAttribute = (name: string): name is AttributeName => name === "payload" || valueNames.includes(name as ValueName);
+const isAttribute = (name: string): name is AttributeName =>
+  name === "payload" || valueNames.includes(name as ValueName);
 
 /** Makes space for a job to grow. @returns the refusal if there is none */
 function refusalToGrow(step: Step, job: Job, growth: number): CommandResult<never> | undefined {
@@ -39,8 +40,13 @@ export function annotate(step: Step, job: Job | undefined, records: readonly Que
     reason = whyViewTooLarge(job, values, jobMaxBytes);
   }
   if (reason !== undefined) return { refusal: "too-large", reason };
-  const sizeOf = (name: string): number => bytesOfPart(name === "payload" ? job.payload : job.values?.[name as ValueName]);
-  const refusal = refusalToGrow(step, job, values.reduce((sum, { name, value }) => sum + value.length - sizeOf(name), 0));
+  const sizeOf = (name: string): number =>
+    bytesOfPart(name === "payload" ? job.payload : job.values?.[name as ValueName]);
+  const refusal = refusalToGrow(
+    step,
+    job,
+    values.reduce((sum, { name, value }) => sum + value.length - sizeOf(name), 0),
+  );
   if (refusal === undefined) for (const { name, value } of values) step.annotate(job, name as AttributeName, value);
   return refusal ?? {};
 }
@@ -51,7 +57,8 @@ export function log(step: Step, { job: name, by, keep }: ArgsOf<"log">, { record
   if (job === undefined) return { refusal: "missing" };
   const maxBytes = Math.min(logMaxBytes, logShare * (step.resource.limits.maxBytes ?? Number.POSITIVE_INFINITY));
   const text = (records[0] as AttributeRecord | undefined)?.value;
-  const line = text === undefined ? undefined : attributeOf(job, logPrefix + (job.lastLine + 1), text, job.lastLine + 1);
+  const line =
+    text === undefined ? undefined : attributeOf(job, logPrefix + (job.lastLine + 1), text, job.lastLine + 1);
   const bytes = line === undefined ? 0 : attributeBytes(line);
   const refusal = refusalToGrow(step, job, Math.min(bytes, Math.max(bytes, maxBytes) - job.logBytes));
   if (refusal !== undefined) return refusal;
@@ -177,7 +184,10 @@ function lastActivityOf(job: Job, skewMs: number, isPrioritized: boolean): numbe
 }
 
 /** Answers `sweep`. */
-export function sweep(step: Step, { selection, action, before, limit, cursor: from }: ArgsOf<"sweep">): ResultOf<"sweep"> {
+export function sweep(
+  step: Step,
+  { selection, action, before, limit, cursor: from }: ArgsOf<"sweep">,
+): ResultOf<"sweep"> {
   const isPrioritized = (selection.priorities?.[0] ?? 0) > 0;
   const names: string[] = [];
   let bytes = 0;
@@ -191,7 +201,10 @@ export function sweep(step: Step, { selection, action, before, limit, cursor: fr
   }
   const cursor = visit(jobsOf(step, selection), from, (job) => {
     if (names.length >= (limit ?? Number.POSITIVE_INFINITY) || bytes > step.limits.pageBytes) return false;
-    if (job.list === lists.gone || lastActivityOf(job, step.state.skewMs, isPrioritized) > (before ?? Number.POSITIVE_INFINITY))
+    if (
+      job.list === lists.gone ||
+      lastActivityOf(job, step.state.skewMs, isPrioritized) > (before ?? Number.POSITIVE_INFINITY)
+    )
       return true;
     if (act(job)) bytes += nameBytes(names[names.push(job.name) - 1]!);
     return true;

@@ -78,13 +78,19 @@ function setPaused(step: Step, isPaused: boolean): ResultOf<"pause"> {
   return {};
 }
 
-function configure(step: Step, { settings = {}, labels = {}, unlessLabel, ifLabel }: ArgsOf<"configure">): ResultOf<"configure"> {
+function configure(
+  step: Step,
+  { settings = {}, labels = {}, unlessLabel, ifLabel }: ArgsOf<"configure">,
+): ResultOf<"configure"> {
   const { entries } = step.queue;
   if (ifLabel !== undefined && entries.value("label", ifLabel[0]) !== ifLabel[1]) return { value: { existed: [] } };
   if (unlessLabel !== undefined && entries.record("label", unlessLabel)) return { value: { existed: [unlessLabel] } };
   const before = entries.settings;
   const existed: string[] = [];
-  for (const [kind, values] of [["setting", settings], ["label", labels]] as const)
+  for (const [kind, values] of [
+    ["setting", settings],
+    ["label", labels],
+  ] as const)
     for (const [name, value] of Object.entries(values)) {
       if (entries.record(kind, name) !== undefined) existed.push(name);
       if (value === null) entries.delete(kind, name);
@@ -131,7 +137,9 @@ export function nextWorkAt(queue: Queue): number {
   let heldAt = queue.firstTime(lists.held);
   if (heldAt <= state.now) {
     const isAwaiting = state.workers.some(({ awaited }) => awaited !== undefined);
-    const next = isAwaiting ? queue.tables.statements.minorAfter.get(queue.codeOf(lists.held), 0, state.now) : undefined;
+    const next = isAwaiting
+      ? queue.tables.statements.minorAfter.get(queue.codeOf(lists.held), 0, state.now)
+      : undefined;
     heldAt = (next?.at as number | undefined) ?? Number.POSITIVE_INFINITY;
   }
   const window = queue.waiting > 0 && queue.entries.settings.rateLimit ? queue.entries.record("rate", "") : undefined;
@@ -228,7 +236,8 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
   #run(step: Step, { head, message }: JobChange): void {
     const { state, outcome } = step;
     const records = message?.records ?? [];
-    if (head.op === "commands") outcome.results = applyBatch(message as Batch, this.#handlers, step.limits, step.context);
+    if (head.op === "commands")
+      outcome.results = applyBatch(message as Batch, this.#handlers, step.limits, step.context);
     else if (head.op === "restore") outcome.imported = new Importer(step, undefined).page(records).imported;
     else if (head.op === "results") {
       for (const record of records) if (record.type === "result") takeResult(step, head.worker, record);

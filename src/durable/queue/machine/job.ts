@@ -254,7 +254,19 @@ function extensionOf(job: Job): StateExtension | undefined {
   const isAsAdded = placement === "kept" && dedupeRole === "holder" && delayMs === job.firstDueAt - job.addedAt;
   if (isAsAdded && claims + leaseMs === 0 && claimedAt < 0 && finishedAt < 0 && !isStalled) return undefined;
   const times = { claimedAt, finishedAt };
-  return { priority, placement, dedupeRole, delayMs, claims, ...times, token, claimer, leaseMs, endedVersion: 0, isStalled };
+  return {
+    priority,
+    placement,
+    dedupeRole,
+    delayMs,
+    claims,
+    ...times,
+    token,
+    claimer,
+    leaseMs,
+    endedVersion: 0,
+    isStalled,
+  };
 }
 
 /** The state of a job. Undefined if its record says all. */

@@ -4,7 +4,14 @@
  */
 import { checksumOf, DamageError } from "../../storage/damage.ts";
 import { type AttributeName, attributeBytes } from "../model/attributes.ts";
-import { type AttributeRecord, contentBytes, encodingOf, idOf, type JobRecord, type QueueRecord } from "../model/records.ts";
+import {
+  type AttributeRecord,
+  contentBytes,
+  encodingOf,
+  idOf,
+  type JobRecord,
+  type QueueRecord,
+} from "../model/records.ts";
 import { asBuffer } from "../protocol/codec.ts";
 import { bytesOfPart, type Job, type Part, recordOf, stateOf, type ValueName } from "./job.ts";
 import { mustMatch, type Statements, unbounded } from "./tables.ts";
@@ -111,7 +118,11 @@ export class Parts {
   /** Some lines of a log, between two positions that both count. */
   lines(
     job: Job,
-    { from, to, isReversed = false }: { from?: LinePosition | undefined; to?: LinePosition | undefined; isReversed?: boolean },
+    {
+      from,
+      to,
+      isReversed = false,
+    }: { from?: LinePosition | undefined; to?: LinePosition | undefined; isReversed?: boolean },
     limit: number,
     offset = 0,
   ): AttributeRecord[] {

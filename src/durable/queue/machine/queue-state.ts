@@ -1,6 +1,7 @@
 /** What a queue stores in one row: its counters, and all else that nearly every entry reads or changes. */
-import type { AwaitedJobs } from "../protocol/awaited.ts";
+
 import type { JobKey } from "../model/records.ts";
+import type { AwaitedJobs } from "../protocol/awaited.ts";
 import { lists } from "./job.ts";
 
 /** A worker that may be given jobs. The leader's server keeps the list up to date. */

@@ -80,7 +80,8 @@ export class Queue {
     this.tables = tables;
     this.state = unlessDamaged(readState, onDamage) ?? emptyState();
     this.entries = new Entries(tables.statements, id, this.state);
-    for (const job of unlessDamaged(() => this.first(lists.running, unbounded), onDamage) ?? []) this.#countRunning(job, 1);
+    for (const job of unlessDamaged(() => this.first(lists.running, unbounded), onDamage) ?? [])
+      this.#countRunning(job, 1);
   }
 
   /** The number of jobs in all lists. */
@@ -134,7 +135,8 @@ export class Queue {
   /** The job that has this ID, or else this key. @param by - says which of the two the name is */
   find(name: string, by?: "id" | "key"): Job | undefined {
     return (
-      (by === "key" ? undefined : this.get(keyOf(name))) ?? (by === "id" ? undefined : this.named(nameKinds.key, name)[0])
+      (by === "key" ? undefined : this.get(keyOf(name))) ??
+      (by === "id" ? undefined : this.named(nameKinds.key, name)[0])
     );
   }
 
@@ -190,7 +192,8 @@ export class Queue {
     if (this.count(list) === 0) return Number.POSITIVE_INFINITY;
     const { firstExpiry, minorAfter } = this.tables.statements;
     const code = this.codeOf(list);
-    this.#firstTimes[list] ??= (list === lists.kept ? firstExpiry.get(code) : minorAfter.get(code, 0, -unbounded))?.at as number;
+    this.#firstTimes[list] ??= (list === lists.kept ? firstExpiry.get(code) : minorAfter.get(code, 0, -unbounded))
+      ?.at as number;
     const at = this.#firstTimes[list];
     if (at === undefined) throw new DamageError("the index of the jobs is damaged");
     return at;

@@ -5,7 +5,15 @@
  * Intervals advance here. The times of a cron expression depend on the runtime's time zones, so the leader's server
  * computes them, and proposes each as a {@link CronPlan}. BullMQ's workers compute the times of their own schedules.
  */
-import { contentBytes, durationMaxMs, idOf, type JobKey, type JobRecord, runKeyOf, settingsOf } from "../model/records.ts";
+import {
+  contentBytes,
+  durationMaxMs,
+  idOf,
+  type JobKey,
+  type JobRecord,
+  runKeyOf,
+  settingsOf,
+} from "../model/records.ts";
 import { isCronSchedule, type ScheduleEntry, type Timing, templateOf } from "../model/schedule-entry.ts";
 import type { ArgsOf, CommandContext, CommandResult, ResultOf } from "../protocol/commands.ts";
 import { evictForAdded, makeSpace, whyFull } from "./capacity.ts";
@@ -44,7 +52,12 @@ export function whyNeeded(queue: Queue, job: Job): string | undefined {
  * Creates or changes a schedule. Every process sets its schedules when it starts, which must neither drop an overdue
  * run nor restart an interval.
  */
-export function setSchedule(step: Step, name: string, timing: Timing, context: CommandContext): ResultOf<"setSchedule"> {
+export function setSchedule(
+  step: Step,
+  name: string,
+  timing: Timing,
+  context: CommandContext,
+): ResultOf<"setSchedule"> {
   const { queue, state } = step;
   const now = nowOf(step, timing);
   const cron = step.head.crons?.[context.number];
@@ -73,7 +86,8 @@ export function planRun(step: Step, args: ArgsOf<"planRun">, { member, records }
   const job = records[0] as JobRecord;
   const old = queue.entries.schedule(name);
   const pending = pendingRunOf(queue, old);
-  if ((old && idOf(old.run)) !== ifRun || (!isAdvance && ifPending !== (pending !== undefined))) return { value: "changed" };
+  if ((old && idOf(old.run)) !== ifRun || (!isAdvance && ifPending !== (pending !== undefined)))
+    return { value: "changed" };
   const rival = queue.find(runKeyOf(name, nextAt));
   if (rival !== undefined && (isAdvance || rival !== pending)) {
     if (isAdvance) step.emit({ type: "duplicated" }, rival);
@@ -131,7 +145,11 @@ export function applyPlan(step: Step, { name, run, action, plan }: CronPlan): vo
   else {
     if (action === "replace") step.discard(job!);
     markPlanned(step, name);
-    advanceTo(step, name, { ...schedule, ...plan, run: runOf(step, runAfter(queue, schedule.run), plan.nextAt - wallMs) });
+    advanceTo(step, name, {
+      ...schedule,
+      ...plan,
+      run: runOf(step, runAfter(queue, schedule.run), plan.nextAt - wallMs),
+    });
   }
 }
 
@@ -201,7 +219,11 @@ function advanceTo(step: Step, name: string, schedule: ScheduleEntry): void {
 }
 
 /** A full queue must not end a schedule, so its run may exceed the limits. */
-function addRun(step: Step, name: string, { run, nextAt, template: { priority, settings, base64 } }: ScheduleEntry): void {
+function addRun(
+  step: Step,
+  name: string,
+  { run, nextAt, template: { priority, settings, base64 } }: ScheduleEntry,
+): void {
   const payload = Buffer.from(base64, "base64").toString("latin1");
   const key = runKeyOf(name, nextAt);
   const record: JobRecord = { type: "job", ...run, priority, dedupeKey: "", settings, payload, key };

@@ -51,13 +51,20 @@ function boundsOf({ priorities, dueWithinMs }: Selection, now: number): [from: P
 }
 
 /** The jobs of one or two lists, merged. */
-export function jobsIn(queue: Queue, [one, other]: readonly [List, List], bounds?: readonly [Position, Position]): Ordered<Job> {
+export function jobsIn(
+  queue: Queue,
+  [one, other]: readonly [List, List],
+  bounds?: readonly [Position, Position],
+): Ordered<Job> {
   const [lowest, highest] = bounds ?? boundsOf({ state: "waiting" }, 0);
   return ({ from = lowest, to = highest, isReversed }, limit, offset = 0) => {
     if (queue.count(one) + queue.count(other) === 0) return [];
     const { placed, placedBack } = queue.tables.statements;
     const values = [queue.codeOf(one), ...from, ...to, queue.codeOf(other), ...from, ...to, limit, offset];
-    const rows = (isReversed ? placedBack : placed).all(...values) as Record<"major" | "minor" | "turn" | "id", number>[];
+    const rows = (isReversed ? placedBack : placed).all(...values) as Record<
+      "major" | "minor" | "turn" | "id",
+      number
+    >[];
     return rows.map(({ major, minor, turn, id }) => ({ position: [major, minor, turn], read: () => jobAt(queue, id) }));
   };
 }
@@ -110,7 +117,9 @@ export function countOf({ queue, now }: View, selection: Selection): number {
     if (lowest <= first && highest >= last) return count;
     return search([Math.max(lowest, first), -unbounded], [Math.min(highest, last), unbounded]);
   };
-  return within(urgent, -(2 ** 31), -1) + within(total - urgent - prioritized, 0, 0) + within(prioritized, 1, 2 ** 31 - 1);
+  return (
+    within(urgent, -(2 ** 31), -1) + within(total - urgent - prioritized, 0, 0) + within(prioritized, 1, 2 ** 31 - 1)
+  );
 }
 
 /**
@@ -118,7 +127,11 @@ export function countOf({ queue, now }: View, selection: Selection): number {
  *
  * @returns where to continue, or undefined at the end
  */
-export function visit(jobs: Ordered<Job>, cursor: Cursor | undefined, visitor: (job: Job) => boolean): Cursor | undefined {
+export function visit(
+  jobs: Ordered<Job>,
+  cursor: Cursor | undefined,
+  visitor: (job: Job) => boolean,
+): Cursor | undefined {
   const until = cursor?.until ?? jobs({ isReversed: true }, 1)[0]?.position;
   if (until === undefined) return undefined;
   for (const [count, { position, read }] of jobs({ from: cursor?.position, to: until }, stepRows + 1).entries())

@@ -113,6 +113,10 @@ export function prepareStatements(sql: Sql): Statements {
 export const unbounded: number = Number.MAX_SAFE_INTEGER;
 
 /** @param what - names the row in the message. @throws DamageError unless the columns have this checksum */
-export function mustMatch(what: string, checksum: unknown, ...columns: Parameters<typeof checksumOf>): void {
+export function mustMatch(
+  what: string,
+  checksum: unknown,
+  ...columns: readonly (string | number | Uint8Array | null)[]
+): void {
   if (checksumOf(...columns) !== checksum) throw new DamageError(`${what} is damaged`);
 }

@@ -195,7 +195,22 @@ interface ToWaiter {
   wake: [{ lock?: string | undefined }, Nothing];
 }
 
-type Exchanges = ToLeader & ToReplica & ToWorker & ToListener & ToWaiter;
+/** An attempt that has ended with its worker. */
+export interface Crash {
+  readonly jobId: string;
+  readonly attempt: number;
+  /** How many workers the job has lost. */
+  readonly crashes: number;
+  readonly isLast: boolean;
+  readonly error: string;
+}
+
+/** From the leader's replica to its own process, whose application learns of crashed attempts. */
+interface ToOwnProcess {
+  crashes: [{ crashes: readonly Crash[] }, Nothing];
+}
+
+type Exchanges = ToOwnProcess & ToLeader & ToReplica & ToWorker & ToListener & ToWaiter;
 
 /** The name of any request between the members of a queue, apart from a {@link StallRequest}. */
 export type Op = keyof Exchanges;
