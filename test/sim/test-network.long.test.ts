@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { openKeys } from "../../src/durable/keys/index.ts";
 import { json } from "../../src/peer/api/messages/payload.ts";
 import type { Peer } from "../../src/peer/api/peer.ts";
 import type { SubscribeOptions } from "../../src/peer/api/subscribe/subscription.ts";
@@ -203,6 +204,22 @@ describe("a test network", () => {
     const [heard] = listen([network.addPeer()], "news");
     await network.until(() => heard!.length === 1, { limitMs: 5_000 });
     expect(heard).toEqual(["kept"]);
+  });
+
+  test("a freeze only delays the calls that the peer has just made", async () => {
+    await using network = await createTestNetwork({ dataDir: ["a", "b", "c"], latencyMs: [1, 2] });
+    const peer = network.peers[0]!;
+    const keys = await openKeys(peer, "app");
+    await network.until(keys.set("plan", "trial"));
+    let isWritten = false;
+    const calls = [keys.set("plan", "pro").then(() => (isWritten = true)), peer.publish("news", "x")];
+    network.freeze(peer);
+    await network.advance(1_000);
+    expect(isWritten).toBe(false);
+    await expect(peer.publish("news", "y")).rejects.toMatchObject({ code: "process-frozen" });
+    network.thaw(peer);
+    await network.until(Promise.all(calls));
+    expect((await network.until(keys.get("plan"))).value).toBe("pro");
   });
 
   test("a frozen peer receives the messages that it has missed when it is thawed", async () => {

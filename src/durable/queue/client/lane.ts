@@ -124,6 +124,7 @@ export class Lane {
   async #sendAll(): Promise<void> {
     const group = this.#group;
     this.#isSending = true;
+    group.schedule.slices.markActive();
     // Waiting for a microtask lets a caller's loop add more commands to the first batch.
     await undefined;
     let tried: { readonly leader: string | undefined; readonly afterFailures: number } | undefined;
