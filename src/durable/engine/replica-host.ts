@@ -36,6 +36,8 @@ export interface HostOwner {
   circumstances(): Pick<View, "isExiting" | "isOneOfSeveral" | "adoptFrom" | "founding" | "isWindingDown">;
   /** Set while the replica gives its data to another deployment. It then takes no calls, and at last attracts none. */
   standing?(): "refusing" | "withdrawn" | undefined;
+  /** The `copies` that this process asks for, if each replica has its own. Users are told when those differ. */
+  wantedCopies?(): number;
   /** A process has joined or ended: see {@link ReplicaHost.statusOf}. */
   processChanged?(): void;
   /** The replica's state or names have changed. */
@@ -307,7 +309,7 @@ export class ReplicaHost {
       else if (mayCreate && explains) names.set(name, { copies });
     }
     // A replica in memory exists for one name, and counts toward its copies from the start.
-    const { hasFile, standing } = this.#owner;
+    const { hasFile, standing, wantedCopies } = this.#owner;
     if (!hasFile)
       for (const [name, { copies = severalCopies }] of this.#wishes) if (!names.has(name)) names.set(name, { copies });
     for (const name of this.#joined.keys()) if (!names.has(name)) this.#leave(name);
@@ -326,6 +328,7 @@ export class ReplicaHost {
       isOffering: isOffering || isRetiring,
       isRetiring,
       damagedFiles: state.damagedFiles,
+      ...(wantedCopies && { wantedCopies: wantedCopies(), asksForCopies: true }),
       ...(explains && { shortage, founding, error: state.error }),
     };
     for (const [name, own] of names) this.#join(name, { ...shared, ...own });

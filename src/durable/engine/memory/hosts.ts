@@ -7,8 +7,9 @@ export const memoryPrefix = "\u0001hearsay/memory/";
 /** The options of a replica in memory, with their defaults filled in. */
 export interface MemoryOptions {
   readonly copies: number;
-  readonly maxJobs: number;
-  readonly maxBytes: number;
+  readonly maxJobs?: number | undefined;
+  /** Without it, the queue shares its process's memory with the others that have none. */
+  readonly maxBytes?: number | undefined;
 }
 
 /** What a replica in memory announces besides the traits of all replicas. */

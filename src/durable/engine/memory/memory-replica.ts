@@ -13,7 +13,6 @@ import type { HostTraits, Survey } from "../../deployment/survey.ts";
 import type { Endpoint } from "../../queue/endpoint/endpoint.ts";
 import type { HeldReplica } from "../../queue/endpoint/hosted-name.ts";
 import type { Group } from "../../queue/group/group.ts";
-import { type MemoryFolder, MemoryVolume } from "../../storage/memory-volume.ts";
 import { Announcements } from "../announcements.ts";
 import { founderFor } from "../first-start.ts";
 import { ReplicaHost } from "../replica-host.ts";
@@ -22,6 +21,7 @@ import { Departure } from "./departure.ts";
 import { copiesIn, kinOf, knowsMost, type MemoryOptions, type MemoryTraits, memoryPrefix } from "./hosts.ts";
 import { directoriesAmong, directoryLeaderOf, Move } from "./move.ts";
 import { AutomaticRecovery } from "./recovery.ts";
+import { QueueVolume, sharedMemoryOf } from "./shared-memory.ts";
 
 /** How long a replica that has moved its queue tells the others so. One that has missed it repeats the import. */
 const tellMovedMs = 5_000;
@@ -41,7 +41,7 @@ export interface MemoryUse {
 interface Running {
   readonly host: ReplicaHost;
   readonly recovery: AutomaticRecovery;
-  readonly folder: MemoryFolder;
+  readonly volume: QueueVolume;
 }
 
 /** The replica of one queue in one process. Once it has stopped, its process is a client of the queue. */
@@ -179,12 +179,11 @@ export class MemoryReplica implements HeldReplica {
   }
 
   async #stopHost(): Promise<void> {
-    const { host, recovery, folder } = this.#running ?? {};
+    const { host, recovery, volume } = this.#running ?? {};
     this.#running = undefined;
     recovery?.end();
     await host?.stop();
-    // The garbage collector does not see the size of a database, and would free it late.
-    if (folder !== undefined) new MemoryVolume(folder).clear();
+    volume?.free();
     this.#announcements.end();
     this.#group.changes.notify();
     this.#use.onChange?.();
@@ -222,14 +221,14 @@ export class MemoryReplica implements HeldReplica {
 
   #start(): Running {
     const [peer, hooks, announcements, { queue }] = [this.#peer, this.#hooks, this.#announcements, this.#group];
-    const folder: MemoryFolder = { path: "", files: new Map() };
+    const volume = new QueueVolume(sharedMemoryOf(hooks.schedule), () => this.#use.options.maxBytes === undefined);
     const host: ReplicaHost = new ReplicaHost({
       peer,
       hooks,
       announcements,
       topic: memoryPrefix + queue,
       hasFile: false,
-      openPort: localPort(hooks.schedule, new MemoryVolume(folder)),
+      openPort: localPort(hooks.schedule, volume),
       traits: () => this.#traits(),
       circumstances: () => ({
         isExiting: this.departure.isDraining,
@@ -239,13 +238,14 @@ export class MemoryReplica implements HeldReplica {
         const stage = this.#move?.stage;
         return stage === "copying" ? "refusing" : stage === "withdrawn" ? stage : undefined;
       },
+      wantedCopies: () => this.#use.options.copies,
       changed: this.#reviewSoon,
       processChanged: this.#reviewSoon,
       take: (output) => this.#take(output),
     });
     const copies = (): number => copiesIn(host.survey, this.#use.options);
     const recovery = new AutomaticRecovery({ queue, hooks, host, own: () => announcements.own, copies });
-    return { host, recovery, folder };
+    return { host, recovery, volume };
   }
 
   #take(_output: Output): void {}

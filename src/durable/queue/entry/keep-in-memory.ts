@@ -1,19 +1,17 @@
 /** Gives a factory of BullMQ with `store: true` its replicas, and chooses their limits. */
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
+import { severalCopies } from "../../deployment/copies.ts";
 import { KeptQueues } from "../../engine/memory/kept-queues.ts";
+import { sharedMemoryOf } from "../../engine/memory/shared-memory.ts";
 import { usesRaft } from "../../engine/switch.ts";
 import type { ReplicaOptions } from "../group/storage-requests.ts";
 import { storeInMemory } from "../host/memory-storage.ts";
-import { replicaSettingsOf, sharedLimitsOf } from "../options.ts";
 import { measureHeap } from "./file-storage.ts";
 import { heapLimitOf, memoryFacts } from "./heap-limit.ts";
 
-/**
- * Without `maxBytes`, a queue may take this share of the heap limit. Its jobs are not on the heap, but that limit tells how
- * much memory the process was meant to use.
- */
-const jobsShare = 0.4;
+/** A queue may fill 3/8 of the shared memory, and SQLite can copy no database of more than 2 GiB for another replica. */
+const sharedMaxBytes = 4 * 2 ** 30;
 
 /** The queues that a factory stores. */
 export interface FactoryQueues {
@@ -28,11 +26,10 @@ export function keepInMemory(peer: Peer, hooks: ExtensionHooks, options: Replica
     measureHeap(peer);
     return storeInMemory(peer, hooks, options);
   }
-  const { copies } = replicaSettingsOf({ copies: options.copies, store: true })!;
-  const { isVirtual } = hooks.schedule.runner;
-  const shareBytes = isVirtual
-    ? Number.POSITIVE_INFINITY
-    : Math.floor(jobsShare * heapLimitOf(memoryFacts()).heapBytes);
-  const { maxJobs, maxBytes } = sharedLimitsOf(options, shareBytes);
-  return new KeptQueues(peer, hooks, { copies, maxJobs, maxBytes: options.maxBytes ?? Math.min(maxBytes, shareBytes) });
+  const { schedule } = hooks;
+  // The jobs are not on the heap, but its limit tells how much memory the process was meant to use.
+  if (!schedule.runner.isVirtual)
+    sharedMemoryOf(schedule).limitBytes = Math.min(sharedMaxBytes, heapLimitOf(memoryFacts()).heapBytes);
+  const { copies = severalCopies, maxJobs, maxBytes } = options;
+  return new KeptQueues(peer, hooks, { copies, maxJobs, maxBytes });
 }

@@ -1,0 +1,62 @@
+/**
+ * The memory that a process has for the queues without a `maxBytes`. It stands for a disk that their replicas share, so
+ * the deployment's usual rules decide what each may take: a part of what the others leave, at the smallest voter.
+ */
+import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import type { Files } from "../../storage/files.ts";
+import { MemoryVolume } from "../../storage/memory-volume.ts";
+
+/** The symbol is global, because a process may load several copies of this module. */
+const memoryKey = Symbol.for("hearsay.queues.memory");
+
+/** What the replicas of one process use together. */
+export interface SharedMemory {
+  limitBytes: number;
+  usedBytes: number;
+}
+
+/** The memory of a peer's process. Each virtual peer is a process of its own. */
+export function sharedMemoryOf({ runner }: Schedule): SharedMemory {
+  const owner = runner.isVirtual ? runner : globalThis;
+  if (!(memoryKey in owner))
+    Object.defineProperty(owner, memoryKey, { value: { limitBytes: Number.POSITIVE_INFINITY, usedBytes: 0 } });
+  return Reflect.get(owner, memoryKey);
+}
+
+/** The files of one replica in memory. */
+export class QueueVolume extends MemoryVolume {
+  readonly #memory: SharedMemory;
+  readonly #isShared: () => boolean;
+  #countedBytes = 0;
+
+  /** @param isShared - whether the queue has no limit of its own at present */
+  constructor(memory: SharedMemory, isShared: () => boolean) {
+    super();
+    this.#memory = memory;
+    this.#isShared = isShared;
+  }
+
+  /** Frees all files at once. The garbage collector does not see the size of a database, and would free it late. */
+  free(): void {
+    const files = super.takeFiles();
+    for (const name of files.list()) files.remove(name);
+    this.#count(0);
+  }
+
+  protected override takeFiles(): Files {
+    const memory = this.#memory;
+    return Object.assign(super.takeFiles(), {
+      adjustReserve: (databaseBytes: number): boolean => {
+        this.#count(this.#isShared() ? databaseBytes : 0);
+        return false;
+      },
+      freeBytes: (): number =>
+        this.#isShared() ? Math.max(0, memory.limitBytes - memory.usedBytes) : Number.POSITIVE_INFINITY,
+    });
+  }
+
+  #count(bytes: number): void {
+    this.#memory.usedBytes += bytes - this.#countedBytes;
+    this.#countedBytes = bytes;
+  }
+}

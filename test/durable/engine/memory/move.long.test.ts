@@ -1,0 +1,110 @@
+/** Queues in memory that meet a data directory. */
+import { beforeEach, expect, test, vi } from "vitest";
+import { localQueues } from "../../../../src/durable/queue/index.ts";
+import { virtualWorld } from "../../../integrations/bullmq/virtual-world.ts";
+import { empty, numbers, queueWorld, sleep } from "../../queue/support/world.ts";
+
+beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
+
+const later = { delayMs: 1e9 };
+
+/** Three replicas in memory. `directories` starts two data directories, which is as many as `copies` needs. */
+async function inMemory() {
+  const world = await queueWorld();
+  const all = [await world.replica(), await world.replica(), await world.replica()];
+  const directories = async () => [await world.start({ dataDir: "a" }), await world.start({ dataDir: "b" })];
+  const haveMoved = () => all.every(({ peer, local }) => peer.isDraining || local().role === "client");
+  return { ...world, all, directories, haveMoved };
+}
+
+test("a group gives its jobs, schedules, settings and pause to the directories, and its processes become clients", async () => {
+  const { network, client, all, add, directories, haveMoved, counts, events } = await inMemory();
+  await network.until(client.pause());
+  await network.until(client.configure({ concurrency: 3 }));
+  await network.until(client.schedule("daily", "run", { everyMs: 86_400_000 }));
+  const [id] = await add(["a", "b"]);
+  await directories();
+  await network.until(haveMoved);
+  await network.until(Promise.all(all.map(({ peer }) => peer.drain())), { limitMs: 1_000 });
+  const status = await network.until(client.status());
+  expect([status.isPaused, status.replicas.map(({ hasFile }) => hasFile)]).toEqual([true, [true, true]]);
+  expect([await counts(), events]).toEqual([{ ...empty, waiting: 2, delayed: 1 }, []]);
+  expect((await network.until(client.get(id!)))?.text()).toBe("a");
+  expect(await network.until(client.settings())).toEqual({ concurrency: 3 });
+  expect(await network.until(client.schedules())).toMatchObject([{ name: "daily" }]);
+});
+
+test("during a move, every read sees all earlier jobs, and every job runs once", async () => {
+  const { network, client, start, add, directories, haveMoved, runs } = await inMemory();
+  await add(numbers(30).map((one) => one.padEnd(60_000)), later);
+  (await start()).work(400, 8);
+  const sent: string[] = [];
+  const delayed = new Set<number>();
+  let isOver = false;
+  const traffic = (async () => {
+    while (!isOver) {
+      await client.add(`job ${sent.length}`);
+      sent.push(`job ${sent.length}`);
+      delayed.add(await client.count("delayed"));
+      await sleep(network.peers[0]!, 60);
+    }
+  })();
+  await directories();
+  await network.until(haveMoved);
+  await network.advance(1_000);
+  isOver = true;
+  await network.until(traffic);
+  await network.advance(20_000);
+  expect([[...delayed], runs.sort()]).toEqual([[30], sent.sort()]);
+});
+
+test("another replica finishes the move if the leader crashes in the middle of it", async () => {
+  const { network, all, add, start, counts } = await inMemory();
+  await add(numbers(40).map((one) => one.padEnd(60_000)), later);
+  const first = await start({ dataDir: "a" });
+  const second = network.addPeer({ dataDir: "b" });
+  await network.until(() => first.local().storedJobs > 0);
+  expect(first.local().storedJobs).toBeLessThan(40);
+  network.crash(all[0]!.peer);
+  await network.until(() => all.slice(1).every(({ local }) => local().role === "client"));
+  expect([await counts(), localQueues(second)[0]!.role]).toEqual([{ ...empty, delayed: 40 }, expect.not.stringMatching("client")]);
+});
+
+test("a lone survivor moves its jobs without a recovery", async () => {
+  const { network, all, add, directories, counts } = await inMemory();
+  await add(["a"], later);
+  await network.advance(500);
+  for (const { peer } of all.slice(0, 2)) network.crash(peer);
+  await network.advance(20_000);
+  await directories();
+  await network.until(() => all[2]!.local().role === "client");
+  expect(await counts()).toEqual({ ...empty, delayed: 1 });
+});
+
+test("a group keeps serving while the directory lacks its copies", async () => {
+  const { network, all, add, start, counts } = await inMemory();
+  await start({ dataDir: "a" });
+  await network.advance(10_000);
+  await add(["a"], later);
+  expect([await counts(), all[0]!.local().role]).toEqual([{ ...empty, delayed: 1 }, "leader"]);
+});
+
+test("a process that finds its queue in a directory stores nothing, even while that is down", async () => {
+  const { network, start, replica, add } = await queueWorld();
+  const directory = await start({ dataDir: "a", copies: 1 });
+  const { local } = await replica({ copies: 1 });
+  await network.until(directory.peer.drain());
+  await expect(add(["a"], { waitMs: 20_000 })).rejects.toMatchObject({ code: "timeout" });
+  expect(local().role).toBe("client");
+});
+
+test("factories of BullMQ and their volunteers move a queue too", async () => {
+  const { network, until, start } = await virtualWorld();
+  const factories = [await start({ store: true }), await start({ store: true })];
+  const queue = factories[0]!.queue();
+  await until(queue.add("job", 1));
+  for (const dataDir of ["a", "b", "c"]) await start({ dataDir });
+  await network.advance(10_000);
+  expect(factories.flatMap(({ peer }) => localQueues(peer).map(({ role }) => role))).toEqual(["client"]);
+  expect([await until(queue.count()), factories.flatMap(({ warnings }) => warnings)]).toEqual([1, []]);
+});
