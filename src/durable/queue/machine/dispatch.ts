@@ -12,7 +12,7 @@ import { compareStarts, type Job, type List, lists } from "./job.ts";
 import type { Queue } from "./queue.ts";
 import type { Worker } from "./queue-state.ts";
 import { allowanceOf, countStarts } from "./rate-limit.ts";
-import { holdsBack } from "./schedules.ts";
+import { holdsBack, scheduleOfNextRun } from "./schedules.ts";
 import { type Step, stepRows, type View } from "./step.ts";
 
 /** How long a job is delayed if its worker must not start it yet. The jobs behind it go ahead. */
@@ -61,14 +61,26 @@ function needsOtherWorker({ state }: Queue, job: Job, worker: Worker): boolean {
   return !fitsAt(job, worker) && state.workers.some((one) => one.awaited === undefined && fitsAt(job, one));
 }
 
+/**
+ * Whether a job could take others with it. If it crashed the process that has their last copy, no drain would report them.
+ * So a job whose worker has crashed before waits until only such jobs are left, and the next runs of schedules.
+ */
+function endangersOthers({ queue }: Step, job: Job, { hasLastCopy }: Worker): boolean {
+  if (!hasLastCopy || job.crashes === 0) return false;
+  const unfinished = queue.size - queue.count(lists.completed) - queue.count(lists.kept);
+  if (unfinished > stepRows) return true;
+  const pending = [lists.ready, lists.suspect, lists.delayed, lists.held].flatMap((list) => queue.first(list, stepRows));
+  const mayBeRisked = (one: Job): boolean => one.crashes > 0 || scheduleOfNextRun(queue, one) !== undefined;
+  return [...pending, ...queue.runningAt()].filter(mayBeRisked).length < unfinished;
+}
+
 /** Whether a due job can start at a worker. `settled`: it no longer waits, because it has been delayed or failed. */
 function screen(step: Step, job: Job, worker: Worker): "start" | "settled" | "other-worker" {
   if (needsOtherWorker(step.queue, job, worker)) return "other-worker";
   if (holdsBack(step, job)) return "settled";
   // A worker runs one attempt of a job at a time, and it may still run one that no longer counts.
-  if (
-    step.state.strays.some((one) => one.seq === job.seq && one.producer === job.producer && one.worker === worker.name)
-  )
+  const isStray = step.state.strays.some((one) => one.seq === job.seq && one.producer === job.producer && one.worker === worker.name);
+  if (isStray || endangersOthers(step, job, worker))
     step.requeue(job, { at: step.now + stepAsideMs, place: "last", isSilent: true });
   else if (fitsAt(job, worker)) return "start";
   else {

@@ -13,6 +13,8 @@ export interface Worker {
   readonly maxPayloadBytes?: number | undefined;
   /** Set if it has stopped, and only takes what the handlers of its draining process await. */
   readonly awaited?: AwaitedJobs | undefined;
+  /** Set if all jobs would end with its process. */
+  readonly hasLastCopy?: boolean | undefined;
 }
 
 /** One attempt of a job at a worker. */
