@@ -315,7 +315,9 @@ export class Replica {
       running!.driver.state.resources.settings.voters[voter]?.address ??
       this.#survey.voters.find((known) => known.id === voter)?.address ??
       "";
-    const stored = running?.driver.members.voters.map((voter) => ({ id: voter, address: addressOf(voter) }));
+    // An election needs a majority of the latest voters in the log, even if their change has never been committed.
+    const { members } = (running?.driver.raft.leader === undefined ? running?.driver.raft : running.driver) ?? {};
+    const stored = members?.voters.map((voter) => ({ id: voter, address: addressOf(voter) }));
     const upkeep = this.#upkeep;
     if (running !== undefined && before?.openedAt !== openedAt) this.#listDamagedFiles();
     if (running !== undefined) this.#spaceBytes ??= spaceOf(running);

@@ -39,7 +39,7 @@ export interface ReplicaState {
   /** False for a standby that has never been a learner. */
   readonly hasData: boolean;
   readonly term: number;
-  /** The last committed voters that it knows of. */
+  /** The last committed voters that it knows of. While it knows of no leader, the last ones in its log. */
   readonly voters: readonly Voter[];
   readonly leadership?: Leadership | undefined;
   /** The term and the index of its last entry. It is announced only while the deployment lacks a leader or a majority. */

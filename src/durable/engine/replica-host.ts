@@ -120,7 +120,7 @@ export class ReplicaHost {
     });
     this.#importer = new Importer({ ...owner, survey: () => this.survey, ask: (request) => this.rescue(request) });
     this.#cleanUps = [
-      () => this.#importer.end(),
+      () => void this.#importer.end(),
       () => this.#statuses.end(),
       () => this.#transport.end(),
       peer.on("suspect", () => this.refresh()),
@@ -199,6 +199,11 @@ export class ReplicaHost {
   async locate(name: string, home: string | undefined, replaces: string | undefined): Promise<string | undefined> {
     const output = await this.#ask((id) => ({ type: "locate", id, name, home, replaces }));
     return output?.type === "located" ? output.home : undefined;
+  }
+
+  /** Gives up the imports of lost histories. Resolves when they ask the replica nothing more. */
+  endImports(): Promise<void> {
+    return this.#importer.end();
   }
 
   /** Asks the replica about an import or a backup. It rejects with the reason if there is no reply. */

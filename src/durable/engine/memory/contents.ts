@@ -3,6 +3,7 @@
  * send them to whichever replica leads the queue's clients.
  */
 import type { Bytes } from "../../../peer/api/messages/payload.ts";
+import type { ImportPlan, ImportRequest } from "../../deployment/rescue/requests.ts";
 import { ExportAssembler } from "../../queue/client/export-assembler.ts";
 import { importPages } from "../../queue/client/import-pages.ts";
 import { repeatDelayMs } from "../../queue/group/condition.ts";
@@ -14,6 +15,7 @@ import { pack, unpack } from "../../queue/protocol/batch.ts";
 import type { Command, ExportCursor, LaneName, ResultOf } from "../../queue/protocol/commands.ts";
 import { decodeMessage, encodeMessage, type Reply, type Request } from "../../queue/protocol/messages.ts";
 import type { ReplicaHost } from "../replica-host.ts";
+import { decodeCommand } from "../rescue/commands.ts";
 
 function requestOf(lane: LaneName, member: string, command: Command): Request<"commands"> {
   const [commands, records] = pack([command]);
@@ -66,6 +68,23 @@ export async function* unfinishedIn(items: AsyncIterable<Item>, now: number): As
   }
 }
 
+/** Ends the import of the histories that have lost at this replica. @returns the IDs of their unfinished jobs */
+export async function unimportedAt(host: ReplicaHost, { queue, pageBytes }: Group): Promise<string[]> {
+  const ask = async <Value>(request: ImportRequest): Promise<Value> =>
+    JSON.parse(Buffer.from(await host.rescue(request)).toString());
+  const ids = new Set<string>();
+  await host.endImports();
+  for (const path of await ask<string[]>({ op: "folders" })) {
+    if ((await ask<ImportPlan>({ op: "plan", path })).names.length === 0) continue;
+    await ask({ op: "begin", name: queue, mark: 0, pageBytes });
+    for (let page = await host.rescue({ op: "page" }); page.length > 0; page = await host.rescue({ op: "page" }))
+      for (const record of decodeCommand(page).records)
+        if (record.type === "job") ids.add(idOf(record));
+        else if (record.type === "state" && record.phase === "completed") ids.delete(idOf(record));
+  }
+  return [...ids];
+}
+
 /** Where an import goes, and who hears of its trouble. */
 export interface ImportTarget {
   /** The leader that takes the next page. Undefined while there is none. */
@@ -79,9 +98,10 @@ export interface ImportTarget {
 /**
  * Imports items, and repeats each page until all of it fits. What the queue has already stays as it is.
  *
+ * @param isPaused - whether the queue is paused first, so that none of the jobs starts
  * @returns false if it was given up
  */
-export async function importInto(group: Group, items: AsyncIterable<Item>, target: ImportTarget): Promise<boolean> {
+export async function importInto(group: Group, items: AsyncIterable<Item>, isPaused: boolean, target: ImportTarget): Promise<boolean> {
   const sender = group.newProducer();
   let number = 0;
   const write = async (records: readonly QueueRecord[]): Promise<boolean> => {
@@ -98,6 +118,7 @@ export async function importInto(group: Group, items: AsyncIterable<Item>, targe
     }
     return false;
   };
+  if (isPaused && !(await write([{ type: "pause", version: 1, isPaused }]))) return false;
   for await (const page of importPages(items, group)) if (!(await write(page))) return false;
   return true;
 }

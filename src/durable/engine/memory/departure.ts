@@ -13,7 +13,8 @@ import type { Group } from "../../queue/group/group.ts";
 import { storedJobsOf } from "../../queue/health/troubles.ts";
 import type { QueueStatus } from "../../queue/types.ts";
 import type { ReplicaHost } from "../replica-host.ts";
-import { InterruptedError, itemsAt, unfinishedIn } from "./contents.ts";
+import { InterruptedError, itemsAt, unfinishedIn, unimportedAt } from "./contents.ts";
+import type { MemoryHost } from "./hosts.ts";
 
 /** How long the last replica waits for a successor. A new process counts as ready before its announcement has spread. */
 const successorMs = 2_000;
@@ -32,6 +33,8 @@ export interface DepartureParts {
   own(): Host | undefined;
   /** Whether the replica is moving the queue to a data directory, and will stop when it has. */
   isMoving(): boolean;
+  /** Whether the replica has yet to import a history that has lost. */
+  isImporting(): boolean;
   changed(): void;
 }
 
@@ -64,7 +67,10 @@ export class Departure {
     if (survey === undefined || !own?.isDraining || survey.hosts[0] === own) return false;
     // The jobs of a history that has lost are imported once the winner has a leader.
     if (own.hasData && survey.hostOf(own.id) === undefined) return false;
-    if (survey.leader !== undefined && survey.hasMajority) return !survey.isVoter(own.id);
+    const leader = survey.leader as MemoryHost | undefined;
+    // Raft's messages overtake announcements. A leader that still took this replica for one that stays would add it again.
+    if (leader !== undefined && survey.hasMajority)
+      return leader.leaving?.includes(own.id) === true && !survey.isVoter(own.id) && !leader.leadership!.learners.includes(own.id);
     // Without a majority, a voter may yet be needed to make one up, or to recover with the replica that knows more.
     return !survey.isVoter(own.id) && survey.hosts.every(({ position }) => position !== undefined);
   }
@@ -118,10 +124,16 @@ export class Departure {
     hooks.emit({ type: "storage", code: "jobs-at-risk", path: "", message });
   }
 
-  /** Emits `storage` for the jobs that end with this replica. @returns the error for its caller, if there are any */
-  async reportLoss(): Promise<HearsayError | undefined> {
+  /**
+   * Emits `storage` for the jobs that end with this replica.
+   *
+   * @param isEnding - whether it ends now, so that an import can't be finished any more
+   * @returns the error for its caller, if there are such jobs
+   */
+  async reportLoss(isEnding: boolean): Promise<HearsayError | undefined> {
     const { queue, hooks } = this.#parts.group;
-    const keys = await this.#unsaved();
+    const unimported = this.#parts.isImporting() && isEnding ? await unimportedAt(this.#parts.host()!, this.#parts.group) : [];
+    const keys = [...new Set([...(await this.#unsaved()), ...unimported])];
     if (keys.length === 0) return undefined;
     const message = `${jobsIn(keys.length, queue)} could not be saved: no other replica has taken over, and this replica has no file`;
     if (message !== this.#loss)
@@ -149,8 +161,8 @@ export class Departure {
   #progress(mayWork: () => boolean): string {
     const { status, awaitsResults } = this.#summary ?? {};
     const { counts, doubtfulJobs, isPaused, workers } = status ?? {};
-    const { group, own } = this.#parts;
-    return JSON.stringify([
+    const { group, own, isImporting } = this.#parts;
+    return JSON.stringify([isImporting(), 
       counts,
       doubtfulJobs,
       isPaused,
@@ -165,6 +177,7 @@ export class Departure {
   /** Whether the jobs are finished, or nobody could come for them and none can run. */
   async #mayEnd(mayWork: () => boolean): Promise<boolean> {
     const { group } = this.#parts;
+    if (this.#parts.isImporting()) return false;
     const status = this.#summary?.status;
     const now = group.schedule.clockMs();
     const { waiting = 0, running = 0, failed = 0 } = status?.counts ?? {};
@@ -197,7 +210,8 @@ export class Departure {
     if (survey === undefined || own === undefined) return [];
     const keeps = (one: Host): boolean =>
       one !== own && one.hasData && (one === survey.hosts[0] || (stays(one) && survey.isVoter(one.id)));
-    const isKept = survey.hostOf(own.id) !== undefined && !this.#parts.isMoving() && survey.hosts.some(keeps);
+    const { hasMoved } = own as MemoryHost;
+    const isKept = hasMoved || (survey.hostOf(own.id) !== undefined && survey.hosts.some(keeps));
     return isKept ? [] : await this.#unfinished(Number.POSITIVE_INFINITY);
   }
 

@@ -19,6 +19,8 @@ export interface MemoryTraits {
   readonly isVolunteer?: boolean | undefined;
   /** Whether it has the queue. A leader has not while the queue is obliterated and unused. */
   readonly hasQueue?: boolean | undefined;
+  /** Set by a leader: the replicas of which it has heard that they drain. It gives those no vote any more. */
+  readonly leaving?: readonly string[] | undefined;
   /** Whether it has given all that the group had to a data directory, so that the other replicas can end. */
   readonly hasMoved?: boolean | undefined;
 }

@@ -8,7 +8,6 @@
 import { HearsayError } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
-import type { Output } from "../../deployment/channel.ts";
 import type { HostTraits, Survey } from "../../deployment/survey.ts";
 import type { Endpoint } from "../../queue/endpoint/endpoint.ts";
 import type { HeldReplica } from "../../queue/endpoint/hosted-name.ts";
@@ -62,6 +61,7 @@ export class MemoryReplica implements HeldReplica {
   #move: Move | undefined;
   #mayStart = false;
   #hasMoved = false;
+  #hasToldMoved = false;
 
   /**
    * Makes this process a replica. If it runs one only for other processes, the caller takes that one over, with its jobs.
@@ -101,6 +101,7 @@ export class MemoryReplica implements HeldReplica {
       group,
       host: () => this.#running?.host,
       own: () => this.#running && this.#announcements.own,
+      isImporting: () => this.#running?.volume.hasLostHistory === true,
       isMoving: () => this.#move !== undefined && !this.#hasMoved,
       changed: this.#reviewSoon,
     });
@@ -158,7 +159,7 @@ export class MemoryReplica implements HeldReplica {
     const { hasDrainBegun, drainDeadline } = this.#hooks;
     if (isForced || !hasDrainBegun) return await this.departure.secure(isForced);
     await this.handOver(drainDeadline, () => false);
-    await this.departure.reportLoss();
+    await this.departure.reportLoss(false);
   }
 
   end(): Promise<void> {
@@ -167,7 +168,7 @@ export class MemoryReplica implements HeldReplica {
   }
 
   async #end(): Promise<void> {
-    const loss = this.#hasMoved || this.#hooks.schedule.isEnded ? undefined : await this.departure.reportLoss();
+    const loss = this.#hooks.schedule.isEnded ? undefined : await this.departure.reportLoss(true);
     await this.#stop();
     if (this.#endpoint.memory === this) this.#endpoint.memory = undefined;
     if (loss !== undefined) throw loss;
@@ -198,9 +199,9 @@ export class MemoryReplica implements HeldReplica {
     const { queue } = group;
     if (!hasGroup && directoriesAmong(group.replicas).length > 0) return void this.#stop();
     this.#running ??= this.#start();
-    const { host, recovery } = this.#running;
+    const { host, recovery, volume } = this.#running;
     const { survey } = host;
-    if (this.departure.isReleased || this.#hasAnotherMoved(survey)) return void this.#stop();
+    if ((this.departure.isReleased || this.#isMoveOver(survey)) && !volume.hasLostHistory) return void this.#stop();
     const { options, isUnused } = this.#use;
     const { maxJobs, maxBytes } = options;
     host.setWish(queue, {
@@ -221,7 +222,7 @@ export class MemoryReplica implements HeldReplica {
 
   #start(): Running {
     const [peer, hooks, announcements, { queue }] = [this.#peer, this.#hooks, this.#announcements, this.#group];
-    const volume = new QueueVolume(sharedMemoryOf(hooks.schedule), () => this.#use.options.maxBytes === undefined);
+    const volume = new QueueVolume(sharedMemoryOf(hooks.schedule), () => this.#use.options.maxBytes === undefined, this.#reviewSoon);
     const host: ReplicaHost = new ReplicaHost({
       peer,
       hooks,
@@ -241,17 +242,17 @@ export class MemoryReplica implements HeldReplica {
       wantedCopies: () => this.#use.options.copies,
       changed: this.#reviewSoon,
       processChanged: this.#reviewSoon,
-      take: (output) => this.#take(output),
+      // Only files on a disk can be taken by another process, and only a thread can stop unasked.
+      take() {},
     });
     const copies = (): number => copiesIn(host.survey, this.#use.options);
     const recovery = new AutomaticRecovery({ queue, hooks, host, own: () => announcements.own, copies });
     return { host, recovery, volume };
   }
 
-  #take(_output: Output): void {}
-
   #traits(): HostTraits & MemoryTraits {
     const { serviceNames, maxPayloadBytes } = this.#hooks;
+    const isLeading = this.#running?.host.state?.leadership !== undefined;
     return {
       services: serviceNames,
       createdAt: this.#createdAt,
@@ -262,6 +263,7 @@ export class MemoryReplica implements HeldReplica {
       options: this.#use.options,
       isVolunteer: this.givesWay || undefined,
       hasQueue: this.#running?.host.names.has(this.#group.queue) || undefined,
+      leaving: isLeading ? this.#announcements.others.flatMap(({ id, isDraining }) => (isDraining ? id : [])) : undefined,
       hasMoved: this.#hasMoved || undefined,
     };
   }
@@ -278,7 +280,6 @@ export class MemoryReplica implements HeldReplica {
 
   #considerMove(host: ReplicaHost, survey: Survey): void {
     const [group, announcements] = [this.#group, this.#announcements];
-    if (this.#hasMoved && survey.hosts.length === 1) return void this.#stop();
     if (this.#move !== undefined || survey.history === undefined || !knowsMost(survey, announcements.own)) return;
     if (directoryLeaderOf(group) === undefined) return;
     const move = new Move({
@@ -290,18 +291,21 @@ export class MemoryReplica implements HeldReplica {
       changed: this.#reviewSoon,
     });
     this.#move = move;
-    void move.run().then((hasMoved) => {
+    void move.run().then(async (hasMoved) => {
       this.#hasMoved = hasMoved;
-      if (hasMoved) void group.changes.until(() => this.hasStopped, tellMovedMs).then(() => this.#stop());
-      else this.#move = undefined;
+      if (!hasMoved) this.#move = undefined;
+      this.#reviewSoon();
+      if (hasMoved) await group.changes.until(() => this.hasStopped, tellMovedMs);
+      this.#hasToldMoved = hasMoved;
       this.#reviewSoon();
     });
   }
 
-  /** Whether another replica has moved all that this one has. One of another history may have more, and moves that itself. */
-  #hasAnotherMoved(survey: Survey): boolean {
+  /** Whether a directory has all that this replica has. One of another history may have more, and moves that itself. */
+  #isMoveOver(survey: Survey): boolean {
     const { own } = this.#announcements;
-    if (own === undefined || this.#hasMoved || !kinOf(survey).some(({ hasMoved }) => hasMoved)) return false;
+    if (this.#hasMoved) return this.#hasToldMoved || survey.hosts.every((one) => one === own);
+    if (own === undefined || !kinOf(survey).some(({ hasMoved }) => hasMoved)) return false;
     return !own.hasData || survey.hostOf(own.id) !== undefined;
   }
 }

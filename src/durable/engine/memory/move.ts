@@ -13,6 +13,7 @@
 import type { Group } from "../../queue/group/group.ts";
 import type { ReplicaMember } from "../../queue/group/members.ts";
 import { titleOf } from "../../queue/model/store-name.ts";
+import type { QueueStatus } from "../../queue/types.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import { InterruptedError, importInto, itemsAt } from "./contents.ts";
 
@@ -84,7 +85,8 @@ export class Move {
       const message = `some jobs of ${titleOf(queue)} wait in the memory of this process until its data directories take them: ${whyFull ?? "those have not answered"}`;
       hooks.emit({ type: "storage", code: "jobs-at-risk", path: "", message });
     };
-    return await importInto(group, itemsAt(host, group), { leader: () => directoryLeaderOf(group), onDelay, isOver });
+    const isPaused = (host.summaryOf(queue)?.status as QueueStatus | undefined)?.isPaused === true;
+    return await importInto(group, itemsAt(host, group), isPaused, { leader: () => directoryLeaderOf(group), onDelay, isOver });
   }
 
   #enter(stage: Move["stage"]): void {

@@ -7,7 +7,7 @@
  * 2 × `copies` − 1 replicas, only one side of a partition has that many, and one of them has each confirmed call.
  */
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
-import { type History, isSameHistory } from "../../deployment/history.ts";
+import { isSameHistory } from "../../deployment/history.ts";
 import type { Host, Survey, Voter } from "../../deployment/survey.ts";
 import { titleOf } from "../../queue/model/store-name.ts";
 import type { ReplicaHost } from "../replica-host.ts";
@@ -36,8 +36,6 @@ export class AutomaticRecovery {
   #cancelWait: (() => void) | undefined;
   /** The group as it was when the replica was last asked to recover it. */
   #asked: { readonly survey: Survey; readonly own: Host; readonly unexcused: readonly Voter[] } | undefined;
-  /** The history that this replica has begun, until it leads it. Its announcement names the earlier voters until then. */
-  #begun: History | undefined;
   #calls = 0;
 
   constructor(parts: RecoveryParts) {
@@ -51,7 +49,6 @@ export class AutomaticRecovery {
     const seen = survey.voters.flatMap(({ id }) => survey.hostOf(id) ?? this.#lastSeen.get(id) ?? []);
     if (survey.voters.length > 0) this.#lastSeen = new Map(seen.map((one) => [one.id, one]));
     this.#reportIfRecovered();
-    if (survey.leader !== undefined && survey.hasMajority) this.#begun = undefined;
     if (!this.#isDue(survey)) return void this.end();
     this.#cancelWait ??= hooks.schedule.after(settleMs, () => this.#recover());
   }
@@ -65,7 +62,6 @@ export class AutomaticRecovery {
     const { host, copies } = this.#parts;
     const own = this.#parts.own();
     if (survey.history === undefined || survey.hasMajority || !knowsMost(survey, own)) return false;
-    if (isSameHistory(survey.history, this.#begun)) return false;
     if (survey.kin.length >= copies()) return true;
     // A survivor that drains can save the jobs only as a leader. No other side can have a majority if the voters have ended.
     const hasEnded = ({ id }: Voter): boolean => {
@@ -97,7 +93,6 @@ export class AutomaticRecovery {
     const { survey, unexcused } = asked;
     // A replica that joins the history of another takes a new ID.
     if (now.id !== asked.own.id) return;
-    this.#begun = now.history;
     // If most voters are accounted for, so are the jobs.
     if (2 * unexcused.length < survey.voters.length) return;
     const where = unexcused.map(({ address }) => address).join(", ");

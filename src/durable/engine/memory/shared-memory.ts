@@ -27,13 +27,25 @@ export function sharedMemoryOf({ runner }: Schedule): SharedMemory {
 export class QueueVolume extends MemoryVolume {
   readonly #memory: SharedMemory;
   readonly #isShared: () => boolean;
+  readonly #onImported: () => void;
   #countedBytes = 0;
 
   /** @param isShared - whether the queue has no limit of its own at present */
-  constructor(memory: SharedMemory, isShared: () => boolean) {
+  constructor(memory: SharedMemory, isShared: () => boolean, onImported: () => void) {
     super();
     this.#memory = memory;
     this.#isShared = isShared;
+    this.#onImported = onImported;
+  }
+
+  /** Whether it has the files of a history that has lost. They are deleted once they have been imported. */
+  get hasLostHistory(): boolean {
+    return this.asides().some(({ note }) => note !== undefined);
+  }
+
+  override setNote(path: string, note: string | undefined): void {
+    super.setNote(path, note);
+    if (note === undefined) this.#onImported();
   }
 
   /** Frees all files at once. The garbage collector does not see the size of a database, and would free it late. */

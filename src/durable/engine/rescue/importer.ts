@@ -6,7 +6,7 @@
  * returns with K too. So the winner remembers in a store how far each name of each lost history has been imported, and
  * C sends only what it has beyond B.
  */
-import { HearsayError } from "../../../peer/api/errors.ts";
+import { closedError, HearsayError } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
@@ -40,6 +40,7 @@ export class Importer {
   readonly #changes: Condition;
   /** The folders that have been reported, and the names of each that can't be imported. */
   readonly #reported = new Set<string>();
+  #asking: Promise<Uint8Array> | undefined;
   #isDue = false;
   #isRunning = false;
 
@@ -59,19 +60,23 @@ export class Importer {
     this.#changes.notify();
   }
 
-  end(): void {
+  /** Resolves when the replica has answered the last request. */
+  async end(): Promise<void> {
     this.#changes.end();
+    await Promise.allSettled([this.#asking]);
   }
 
   get #isOver(): boolean {
-    return this.#changes.isEnded || this.#parts.peer.isDraining || this.#parts.hooks.isClosing;
+    const { peer, hooks, hasFile } = this.#parts;
+    // Files in memory end with the process, so its drain waits for their import.
+    return this.#changes.isEnded || (hasFile && peer.isDraining) || hooks.isClosing;
   }
 
   async #run(): Promise<void> {
     this.#isRunning = true;
     for (let failures = 0; this.#isDue && !this.#isOver;) {
       // Until the leader has listed its names, one that exists could be taken for missing.
-      await this.#changes.until(() => this.#parts.survey().leader?.isListed === true);
+      await this.#changes.until(() => !this.#parts.hasFile || this.#parts.survey().leader?.isListed === true);
       this.#isDue = false;
       let isDone = true;
       const attempt = async (path: string, what: string, work: () => Promise<void>): Promise<void> => {
@@ -99,7 +104,8 @@ export class Importer {
   }
 
   async #import({ path, source }: ImportPlan, { name, isNew, copies }: LostName): Promise<void> {
-    const { peer, hooks, hasFile, ask } = this.#parts;
+    const { peer, hooks, hasFile } = this.#parts;
+    const ask = (request: ImportRequest): Promise<Uint8Array> => this.#askForBytes(request);
     // A service must not depend on the deployment of another.
     const marksName = queueOfStore(["hearsay/imports", ...hooks.serviceNames.slice(0, 1)].join("/"));
     await using sender = new NameSender(peer, hooks, name);
@@ -135,7 +141,13 @@ export class Importer {
   }
 
   async #ask<Value = undefined>(request: ImportRequest): Promise<Value> {
-    return JSON.parse(Buffer.from(await this.#parts.ask(request)).toString());
+    return JSON.parse(Buffer.from(await this.#askForBytes(request)).toString());
+  }
+
+  #askForBytes(request: ImportRequest): Promise<Uint8Array> {
+    if (this.#changes.isEnded) throw closedError();
+    this.#asking = this.#parts.ask(request);
+    return this.#asking;
   }
 
   #report(path: string, subject: string, message: string): void {
