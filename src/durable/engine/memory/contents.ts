@@ -101,7 +101,12 @@ export interface ImportTarget {
  * @param isPaused - whether the queue is paused first, so that none of the jobs starts
  * @returns false if it was given up
  */
-export async function importInto(group: Group, items: AsyncIterable<Item>, isPaused: boolean, target: ImportTarget): Promise<boolean> {
+export async function importInto(
+  group: Group,
+  items: AsyncIterable<Item>,
+  isPaused: boolean,
+  target: ImportTarget,
+): Promise<boolean> {
   const sender = group.newProducer();
   let number = 0;
   const write = async (records: readonly QueueRecord[]): Promise<boolean> => {

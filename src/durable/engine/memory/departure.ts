@@ -70,7 +70,11 @@ export class Departure {
     const leader = survey.leader as MemoryHost | undefined;
     // Raft's messages overtake announcements. A leader that still took this replica for one that stays would add it again.
     if (leader !== undefined && survey.hasMajority)
-      return leader.leaving?.includes(own.id) === true && !survey.isVoter(own.id) && !leader.leadership!.learners.includes(own.id);
+      return (
+        leader.leaving?.includes(own.id) === true &&
+        !survey.isVoter(own.id) &&
+        !leader.leadership!.learners.includes(own.id)
+      );
     // Without a majority, a voter may yet be needed to make one up, or to recover with the replica that knows more.
     return !survey.isVoter(own.id) && survey.hosts.every(({ position }) => position !== undefined);
   }
@@ -132,7 +136,8 @@ export class Departure {
    */
   async reportLoss(isEnding: boolean): Promise<HearsayError | undefined> {
     const { queue, hooks } = this.#parts.group;
-    const unimported = this.#parts.isImporting() && isEnding ? await unimportedAt(this.#parts.host()!, this.#parts.group) : [];
+    const unimported =
+      this.#parts.isImporting() && isEnding ? await unimportedAt(this.#parts.host()!, this.#parts.group) : [];
     const keys = [...new Set([...(await this.#unsaved()), ...unimported])];
     if (keys.length === 0) return undefined;
     const message = `${jobsIn(keys.length, queue)} could not be saved: no other replica has taken over, and this replica has no file`;
@@ -162,7 +167,8 @@ export class Departure {
     const { status, awaitsResults } = this.#summary ?? {};
     const { counts, doubtfulJobs, isPaused, workers } = status ?? {};
     const { group, own, isImporting } = this.#parts;
-    return JSON.stringify([isImporting(), 
+    return JSON.stringify([
+      isImporting(),
       counts,
       doubtfulJobs,
       isPaused,

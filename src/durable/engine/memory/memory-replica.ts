@@ -222,7 +222,11 @@ export class MemoryReplica implements HeldReplica {
 
   #start(): Running {
     const [peer, hooks, announcements, { queue }] = [this.#peer, this.#hooks, this.#announcements, this.#group];
-    const volume = new QueueVolume(sharedMemoryOf(hooks.schedule), () => this.#use.options.maxBytes === undefined, this.#reviewSoon);
+    const volume = new QueueVolume(
+      sharedMemoryOf(hooks.schedule),
+      () => this.#use.options.maxBytes === undefined,
+      this.#reviewSoon,
+    );
     const host: ReplicaHost = new ReplicaHost({
       peer,
       hooks,
@@ -263,7 +267,9 @@ export class MemoryReplica implements HeldReplica {
       options: this.#use.options,
       isVolunteer: this.givesWay || undefined,
       hasQueue: this.#running?.host.names.has(this.#group.queue) || undefined,
-      leaving: isLeading ? this.#announcements.others.flatMap(({ id, isDraining }) => (isDraining ? id : [])) : undefined,
+      leaving: isLeading
+        ? this.#announcements.others.flatMap(({ id, isDraining }) => (isDraining ? id : []))
+        : undefined,
       hasMoved: this.#hasMoved || undefined,
     };
   }

@@ -86,7 +86,11 @@ export class Move {
       hooks.emit({ type: "storage", code: "jobs-at-risk", path: "", message });
     };
     const isPaused = (host.summaryOf(queue)?.status as QueueStatus | undefined)?.isPaused === true;
-    return await importInto(group, itemsAt(host, group), isPaused, { leader: () => directoryLeaderOf(group), onDelay, isOver });
+    return await importInto(group, itemsAt(host, group), isPaused, {
+      leader: () => directoryLeaderOf(group),
+      onDelay,
+      isOver,
+    });
   }
 
   #enter(stage: Move["stage"]): void {

@@ -64,11 +64,15 @@ export class AutomaticRecovery {
     if (survey.history === undefined || survey.hasMajority || !knowsMost(survey, own)) return false;
     if (survey.kin.length >= copies()) return true;
     // A survivor that drains can save the jobs only as a leader. No other side can have a majority if the voters have ended.
+    return own!.isDraining === true && this.#haveMissingEnded(survey);
+  }
+
+  #haveMissingEnded(survey: Survey): boolean {
     const hasEnded = ({ id }: Voter): boolean => {
-      const status = host.statusOf(this.#lastSeen.get(id)?.process ?? "");
+      const status = this.#parts.host.statusOf(this.#lastSeen.get(id)?.process ?? "");
       return status === "left" || status === "exited";
     };
-    return own!.isDraining === true && survey.voters.every((voter) => survey.isHealthy(voter.id) || hasEnded(voter));
+    return survey.voters.every((voter) => survey.isHealthy(voter.id) || hasEnded(voter));
   }
 
   #recover(): void {
@@ -78,7 +82,9 @@ export class AutomaticRecovery {
     if (!this.#isDue(survey)) return;
     // A voter that drains hands its jobs over, or reports them as lost itself.
     const unexcused = survey.voters.filter(({ id }) => !survey.isHealthy(id) && !this.#lastSeen.get(id)?.isDraining);
-    this.#asked = { survey, own: own()!, unexcused };
+    // Half of the voters have each committed entry, and the others have made no more since if they have ended.
+    const isWhole = 2 * survey.healthyVoters.length >= survey.voters.length && this.#haveMissingEnded(survey);
+    this.#asked = { survey, own: own()!, unexcused: isWhole ? [] : unexcused };
     // Nothing waits for the reply. The announcements show the result, and the wait begins again if there is none.
     host.send({ type: "recover", id: 0, call: `automatic ${++this.#calls}`, copies: copies() });
     this.review();

@@ -3,8 +3,7 @@
  * the deployment's usual rules decide what each may take: a part of what the others leave, at the smallest voter.
  */
 import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
-import type { Files } from "../../storage/files.ts";
-import { MemoryVolume } from "../../storage/memory-volume.ts";
+import { type MemoryFiles, MemoryVolume } from "../../storage/memory-volume.ts";
 
 /** The symbol is global, because a process may load several copies of this module. */
 const memoryKey = Symbol.for("hearsay.queues.memory");
@@ -55,7 +54,7 @@ export class QueueVolume extends MemoryVolume {
     this.#count(0);
   }
 
-  protected override takeFiles(): Files {
+  protected override takeFiles(): MemoryFiles {
     const memory = this.#memory;
     return Object.assign(super.takeFiles(), {
       adjustReserve: (databaseBytes: number): boolean => {

@@ -317,7 +317,7 @@ export class Group {
   /** Whether the replicas that a write needs are there, as far as the leader has announced. */
   get hasEnoughReplicas(): boolean {
     if (this.leader === undefined) return false;
-    const { copies, shortage, founding, error } = this.leader.replica;
+    const { copies, shortage, founding, error, hasFile, term } = this.leader.replica;
     return (founding ?? error) === undefined && shortage === undefined && this.replicas.length >= copies;
   }
 
@@ -336,7 +336,7 @@ export class Group {
       return `it has no replica, because ${unconfiguredText}. To keep the jobs only in memory, pass store: true and copies: 1`;
     if (this.leader === undefined)
       return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
-    const { copies, shortage, founding, error } = this.leader.replica;
+    const { copies, shortage, founding, error, hasFile, term } = this.leader.replica;
     if (error !== undefined && (shortage?.voters ?? 1) === 1)
       return `the data directory at ${this.leader.address} cannot store it: ${error}`;
     if (founding !== undefined) {
@@ -351,7 +351,7 @@ export class Group {
     const missing = copies - this.replicas.length;
     if (missing <= 0) return reason ?? "its replicas have not answered";
     const remedy =
-      directory === undefined && !isStore(this.queue)
+      directory === undefined && !isStore(this.queue) && !(hasFile && term !== undefined)
         ? "Open it in more processes with store: true, or pass copies: 1 for development"
         : `Each data directory is one replica: start the other machines. Remove the seeds and peers only if there have never been others, because they may have ${contentOf(this.queue)} that this one lacks. If they are gone for good, run: ${commandFor(this.queue, "recover")} --copies 1`;
     return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. ${remedy}`;

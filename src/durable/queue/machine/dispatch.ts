@@ -69,7 +69,9 @@ function endangersOthers({ queue }: Step, job: Job, { hasLastCopy }: Worker): bo
   if (!hasLastCopy || job.crashes === 0) return false;
   const unfinished = queue.size - queue.count(lists.completed) - queue.count(lists.kept);
   if (unfinished > stepRows) return true;
-  const pending = [lists.ready, lists.suspect, lists.delayed, lists.held].flatMap((list) => queue.first(list, stepRows));
+  const pending = [lists.ready, lists.suspect, lists.delayed, lists.held].flatMap((list) =>
+    queue.first(list, stepRows),
+  );
   const mayBeRisked = (one: Job): boolean => one.crashes > 0 || scheduleOfNextRun(queue, one) !== undefined;
   return [...pending, ...queue.runningAt()].filter(mayBeRisked).length < unfinished;
 }
@@ -79,7 +81,9 @@ function screen(step: Step, job: Job, worker: Worker): "start" | "settled" | "ot
   if (needsOtherWorker(step.queue, job, worker)) return "other-worker";
   if (holdsBack(step, job)) return "settled";
   // A worker runs one attempt of a job at a time, and it may still run one that no longer counts.
-  const isStray = step.state.strays.some((one) => one.seq === job.seq && one.producer === job.producer && one.worker === worker.name);
+  const isStray = step.state.strays.some(
+    (one) => one.seq === job.seq && one.producer === job.producer && one.worker === worker.name,
+  );
   if (isStray || endangersOthers(step, job, worker))
     step.requeue(job, { at: step.now + stepAsideMs, place: "last", isSilent: true });
   else if (fitsAt(job, worker)) return "start";

@@ -16,7 +16,9 @@ export function ownRiskOf(context: Pick<Context, "replication" | "clients">): "r
   const { copies, replicas, voting } = context.replication();
   const [own, ...others] = replicas;
   if (own!.hasFile) return undefined;
-  const voters = others.filter((one) => !one.isDraining && voting?.voters.some(({ address }) => address === one.address));
+  const voters = others.filter(
+    (one) => !one.isDraining && voting?.voters.some(({ address }) => address === one.address),
+  );
   if (voters.length === 0) return own!.isDraining ? "last-copy" : undefined;
   const works = (peer: string): boolean => context.clients.some(({ id, worker }) => id === peer && worker === "active");
   return copies > 1 && voters.every(({ id }) => works(id)) ? "reserved" : undefined;

@@ -36,7 +36,10 @@ test("a group gives its jobs, schedules, settings and pause to the directories, 
 
 test("during a move, every read sees all earlier jobs, and every job runs once", async () => {
   const { network, client, start, add, directories, haveMoved, runs } = await inMemory();
-  await add(numbers(30).map((one) => one.padEnd(60_000)), later);
+  await add(
+    numbers(30).map((one) => one.padEnd(60_000)),
+    later,
+  );
   (await start()).work(400, 8);
   const sent: string[] = [];
   const delayed = new Set<number>();
@@ -60,14 +63,20 @@ test("during a move, every read sees all earlier jobs, and every job runs once",
 
 test("another replica finishes the move if the leader crashes in the middle of it", async () => {
   const { network, all, add, start, counts } = await inMemory();
-  await add(numbers(40).map((one) => one.padEnd(60_000)), later);
+  await add(
+    numbers(40).map((one) => one.padEnd(60_000)),
+    later,
+  );
   const first = await start({ dataDir: "a" });
   const second = network.addPeer({ dataDir: "b" });
   await network.until(() => first.local().storedJobs > 0);
   expect(first.local().storedJobs).toBeLessThan(40);
   network.crash(all[0]!.peer);
   await network.until(() => all.slice(1).every(({ local }) => local().role === "client"));
-  expect([await counts(), localQueues(second)[0]!.role]).toEqual([{ ...empty, delayed: 40 }, expect.not.stringMatching("client")]);
+  expect([await counts(), localQueues(second)[0]!.role]).toEqual([
+    { ...empty, delayed: 40 },
+    expect.not.stringMatching("client"),
+  ]);
 });
 
 test("a lone survivor moves its jobs without a recovery", async () => {
