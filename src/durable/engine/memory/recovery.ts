@@ -59,7 +59,7 @@ export class AutomaticRecovery {
   }
 
   #isDue(survey: Survey): boolean {
-    const { host, copies } = this.#parts;
+    const { copies } = this.#parts;
     const own = this.#parts.own();
     if (survey.history === undefined || survey.hasMajority || !knowsMost(survey, own)) return false;
     if (survey.kin.length >= copies()) return true;

@@ -317,7 +317,7 @@ export class Group {
   /** Whether the replicas that a write needs are there, as far as the leader has announced. */
   get hasEnoughReplicas(): boolean {
     if (this.leader === undefined) return false;
-    const { copies, shortage, founding, error, hasFile, term } = this.leader.replica;
+    const { copies, shortage, founding, error } = this.leader.replica;
     return (founding ?? error) === undefined && shortage === undefined && this.replicas.length >= copies;
   }
 
