@@ -31,6 +31,7 @@ export function seedLines(event: SeedEvent): string[] {
       return [report, `Not on the list -- ${event.report.dead} (it did not register with this seed)`];
     }
     case "removed": {
+      if (event.evidence === "expired") return [`Removed -- ${event.peer} (lease ended; it was not renewed)`];
       const cause = event.reporters > 0 ? counted(event.reporters, "report") : "lease ended";
       const evidence = event.evidence === "refused" ? "it refuses connections" : "it does not answer";
       return [`Removed -- ${event.peer} (${cause}; ${evidence})`];

@@ -10,8 +10,8 @@ import { type ClassicMessage, classicTimestamp } from "../core/classic.ts";
 import type { Effects } from "../core/effects.ts";
 import type { Address } from "../core/model/address.ts";
 
-/** The result of a test. */
-export type Evidence = "answered" | "refused" | "silent";
+/** The result of a test. `expired`: the lease of a peer has ended, and the seed has no way to test that peer. */
+export type Evidence = "answered" | "refused" | "silent" | "expired";
 
 /** The result for one peer. `reporters`: how many reports led to the test; 0 if the peer's lease had ended. */
 export interface Finding {

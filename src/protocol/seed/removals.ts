@@ -157,7 +157,7 @@ export class Removals {
     const { address } = this.#registry.nextToEnd()!;
     if (!this.#canTest || !this.#registry.speaksClassic(address)) {
       this.#nextLeaseCheckAt = now;
-      this.#found(now, { peer: address, evidence: "silent", reporters: 0, roundTripMs: 0 });
+      this.#found(now, { peer: address, evidence: "expired", reporters: 0, roundTripMs: 0 });
       return;
     }
     // The peer gets a new lease while it is being tested, so that the next one in line gets its turn.

@@ -20,7 +20,7 @@ test("a classic report does not remove it, but the end of its lease does, withou
   const seed = seedWithPeer().report(peer);
   seed.runTo(60_000);
   expect(seed.dialTimes(peer)).toEqual([]);
-  expect(seed.eventsOf("removed")).toMatchObject([{ at: 25_000, peer, reporters: 0 }]);
+  expect(seed.eventsOf("removed")).toMatchObject([{ at: 25_000, peer, evidence: "expired", reporters: 0 }]);
 });
 
 test("a classic peer that takes over its port is tested, and stays", () => {

@@ -94,7 +94,7 @@ interface SeedRequest extends Exchange {
  * Keeps this peer registered with its seeds.
  *
  * A seed is `unasked`, and after each request `registered`, `failed` or `classic`. Only *chosen* seeds are renewed and
- * retried. More are chosen whenever fewer than a majority can still answer.
+ * retried. More are chosen whenever fewer than a majority can still answer, and so is any seed that registers this peer.
  *
  * Specification: docs/internals/protocol/membership.md, "Seed registration".
  */
@@ -293,8 +293,10 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     seed.state = "registered";
     this.#writable.failure = "";
     seed.leaseEndsAt = now + leaseMs;
-    // A seed that was only asked for contacts is not asked again: a majority is enough.
-    if (seed.isChosen) seed.askAt = now + this.#renewalPause(leaseMs);
+    // A seed that was only asked for contacts, or probed, has registered this peer too. If that lease ended, the seed
+    // would remove a living peer, which would still count the seed towards its majority.
+    seed.isChosen = true;
+    seed.askAt = now + this.#renewalPause(leaseMs);
     const { id, address } = this.self.contact;
     const others = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));
     // A seed keeps one id per address, so it lists another peer at the registered address only to report it.

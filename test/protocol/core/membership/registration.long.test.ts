@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { LinkId } from "../../../../src/protocol/core/effects.ts";
 import { Registration, type RegistrationEvent } from "../../../../src/protocol/core/membership/registration.ts";
 import { type Hello, seedCapability } from "../../../../src/protocol/core/model/message.ts";
+import { seedDefaults } from "../../../../src/protocol/seed/seed-core.ts";
 import type { AnyMessage } from "../../../../src/sim/virtual-peer.ts";
 import { partIo } from "../../../support/component/context.ts";
 import { OriginalSeedCore } from "../../../support/core/toy-cores.ts";
@@ -285,7 +286,6 @@ describe("a peer's registrations", () => {
     ask(peer);
     world.run(secondMs / 10);
     expect(peer.core.dials.slice(before)).toHaveLength(3);
-    // Those that were asked for help only are not renewed: a majority is enough.
     const helped = peer.core.dials.length;
     for (let i = 0; i < 6_000; i++) {
       ask(peer);
@@ -295,6 +295,31 @@ describe("a peer's registrations", () => {
     const calls = (peer.core.dials.length - helped) / 3;
     expect(calls).toBeGreaterThan(30);
     expect(calls).toBeLessThan(90);
+  });
+
+  test.each(["askAll", "probe"] as const)("a registration that %s has made is renewed like any other", (method) => {
+    const world = new SeedWorld(12, { seeds: 3 });
+    const peer = world.startPeer(1);
+    world.run(secondMs);
+    peer.call((core, now) => core.registration[method](now));
+    world.run(2 * minuteMs);
+    const lastRenewals = new Map(peer.core.of("registered").map(({ seed, at }) => [seed, at]));
+    expect([...lastRenewals.values()].map((at) => world.now - at < seedDefaults.leaseMs)).toEqual([true, true, true]);
+    expect(world.seeds.flatMap((seed) => seed.eventsOf("removed"))).toEqual([]);
+  });
+
+  test("a peer that has once asked all seeds keeps a majority when one of them fails", () => {
+    for (const failing of [0, 1, 2]) {
+      const world = new SeedWorld(12, { seeds: 3 });
+      const peer = world.startPeer(1);
+      world.run(secondMs);
+      ask(peer);
+      world.run(2 * minuteMs);
+      world.seeds[failing]!.process.crash();
+      world.run(2 * minuteMs);
+      const renewals = peer.core.of("registered").filter(({ at }) => world.now - at < seedDefaults.leaseMs);
+      expect(new Set(renewals.map(({ seed }) => seed)).size).toBe(2);
+    }
   });
 
   test("a peer that needs contacts first waits for the replies of its chosen seeds", () => {
