@@ -107,8 +107,7 @@ export class ClassicPeerCore extends ClassicMember {
    *   something else, or the whole text has more than 1,024 bytes of UTF-8
    */
   publish(now: number, body: string): Gossip {
-    const { own } = this;
-    if (own === undefined) throw new PeerError("not-joined", "no seed has answered yet: try again later");
+    const own = this.#joinedAddress();
     if (!body.startsWith(gossipMark)) throw new PeerError("bad-text", "a classic message begins with GOSSIP");
     const gossip = composeGossip(classicTimestamp(now, this.#sequence++), own, body);
     const bytes = gossipBytes(gossip.text);
@@ -117,6 +116,16 @@ export class ClassicPeerCore extends ClassicMember {
     }
     this.relay(now, gossip);
     return gossip;
+  }
+
+  /** The longest body that {@link publish} accepts, in bytes of UTF-8. @throws {@link PeerError} `not-joined` */
+  bodyMaxBytes(now: number): number {
+    return maxGossipBytes - gossipBytes(composeGossip(classicTimestamp(now), this.#joinedAddress(), "").text);
+  }
+
+  #joinedAddress(): Address {
+    if (this.own === undefined) throw new PeerError("not-joined", "no seed has answered yet: try again later");
+    return this.own;
   }
 
   override get nextWake(): number {

@@ -143,7 +143,12 @@ describe("seeds and classic peers as processes", () => {
     const said = `:127.0.0.1:${chat.port}:GOSSIP hello, all of you\n`;
     await until(() => peer.stdout().includes(said), "the chat is heard", peer);
     await until(() => /:GOSSIP2\n/.test(peer.stdout()), "the messages of the first peer", peer);
-    await until(() => /not published: the text is too long\n/.test(chat.stderr()), "a refused line", chat);
+    await until(
+      () =>
+        /not published: the text is too long: it has 1,349 bytes of UTF-8, and the limit is 98\d\n/.test(chat.stderr()),
+      "a refused line",
+      chat,
+    );
     expect(peer.stdout()).toContain(`Linked -- 127.0.0.1:${chat.port}`);
     chat.child.kill("SIGKILL");
     await until(() => seed.stdout().includes(`Removed -- 127.0.0.1:${chat.port}`), "the seed removes it", seed);
