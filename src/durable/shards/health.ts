@@ -23,6 +23,8 @@ export class Health {
   #othersHealthySince = Infinity;
   /** Set while the host stands back. */
   #returnAt: number | undefined;
+  /** The last error of a shard before the host stood back, which drops its copies. */
+  #lastError = "";
   /** When a failing host that owns no shard counts as healthy again. It has no other way to show that it has recovered. */
   #clearAt = Infinity;
   /** How often it has stood back since a shard last worked. */
@@ -44,6 +46,14 @@ export class Health {
     return this.#returnAt !== undefined;
   }
 
+  /** Says why this host's shards don't open, for the dashboard. Undefined if none has failed. */
+  troubleOf(copies: readonly Copy[], now: number): string | undefined {
+    if (this.isStandingBack) return `it leaves its shards to the other hosts, because ${this.#lastError}`;
+    const [first, ...more] = copies.filter((copy) => isFailed(copy, now));
+    const how = more.length === 0 ? "" : `${more.length + 1} of its shards are failing. For example, `;
+    return first && how + first.failure!.error.message;
+  }
+
   /** @param copies - the copies of the shards that this host owns. @returns when to look again */
   review(view: View, copies: readonly Copy[], now: number): number {
     const hasHealthyHost = view.hosts.some(
@@ -61,9 +71,11 @@ export class Health {
     else if (copies.some((copy) => works(copy, now))) [this.#isFailing, this.#pauses, this.#clearings] = [false, 0, 0];
     // Older tries don't count, or the first host to recover from a database's outage would get all shards.
     if (!this.#haveAllFailed(copies, this.#othersHealthySince, now)) {
-      const tasks = this.#isFailing ? copies.filter((copy) => copy.phase === "opening" && !works(copy, now)) : [];
+      const isUnproven = (copy: Copy): boolean => (this.#isFailing ? !works(copy, now) : isFailed(copy, now));
+      const tasks = copies.filter((copy) => copy.phase === "opening" && isUnproven(copy));
       return Math.min(this.#clearAt, ...tasks.map(({ openedAt }) => openedAt + retryMaxMs));
     }
+    this.#lastError = copies.find(({ failure }) => failure !== undefined)!.failure!.error.message;
     const pauseMs = backoffMs(this.#pauses++, pauseMinMs, pauseMaxMs);
     const what = `this process can open none of its shards of ${JSON.stringify(this.#name)}`;
     this.#reporter.warn("failing", `${what}, so it leaves them to the other hosts for ${pauseMs / 1_000} s`);
@@ -82,6 +94,11 @@ export class Health {
     if (failed.some(({ failure }) => failure!.error.code === "timeout")) return true;
     return failed.length === copies.length && !copies.some((copy) => works(copy, now));
   }
+}
+
+/** Whether a shard has failed, and has not worked since. It may be opening again. */
+export function isFailed(copy: Copy, now: number): boolean {
+  return copy.failure !== undefined && !works(copy, now);
 }
 
 /** A task's `open` stays pending, so it counts as working once it has run for long enough. */

@@ -5,7 +5,7 @@ import { AnswerError, type HearsayError, type HearsayErrorCode } from "../../pee
 import { Contacts } from "./contacts.ts";
 import type { Copy, Result } from "./copy.ts";
 import { Custody } from "./custody.ts";
-import { Health } from "./health.ts";
+import { Health, isFailed } from "./health.ts";
 import { grantMs, HostPermit, type LeaseState, type PermitSettings } from "./permit.ts";
 import { PlacementWriter } from "./placement.ts";
 import { type Control, internalName, processOf, refusals } from "./protocol.ts";
@@ -49,6 +49,8 @@ export class Host {
   readonly #cleanups: (() => void)[];
   #phase: "starting" | "hosting" | "leaving" | "ended" = "starting";
   #cancelTimer = (): void => {};
+  /** What the last review has found to keep shards from running here. */
+  #trouble: string | undefined;
 
   constructor(runtime: Runtime, roster: Roster, settings: HostSettings) {
     const { peer } = runtime;
@@ -77,7 +79,13 @@ export class Host {
     const { copies } = this.#custody;
     this.#rounds = new Rounds({ ...sources, custody: this.#custody });
     this.#router = new Router({ ...sources, copies });
-    this.#placement = new PlacementWriter({ ...sources, copies, tryWrite: (write) => reporter.tryWrite(write) });
+    this.#placement = new PlacementWriter({
+      ...sources,
+      copies,
+      isFailed: (shard) => isFailed(copies.get(shard)!, peer.now()),
+      trouble: () => this.#trouble,
+      tryWrite: (write) => reporter.tryWrite(write),
+    });
     this.#cleanups = [
       peer.answer(internalName(settings.name), (question) => this.#control(question)),
       peer.onDrain(() => this.leave()),
@@ -170,6 +178,7 @@ export class Host {
     const roundAt = lease === "lapsed" ? Infinity : this.#rounds.review(view, now);
     this.#cancelTimer();
     this.#cancelTimer = this.#runtime.after(Math.min(roundAt, healthAt) - now, this.#reviewSoon);
+    this.#trouble = this.#troubleAt(now, lease);
     this.#placement.writeSoon();
     if (this.#phase !== "leaving") return;
     if (copies.size === 0) this.#end();
@@ -179,11 +188,23 @@ export class Host {
   /** Writes the entry that tells the others whether this host takes shards. @returns when to look again */
   #announce(now: number): number {
     const health = this.#health;
-    const owned = [...this.#custody.copies].flatMap(([shard, copy]) => (this.#isWanted(shard) ? copy : []));
-    const nextAt = health.review(this.#roster.view, owned, now);
+    const nextAt = health.review(this.#roster.view, this.#owned, now);
     const isLeaving = this.#phase === "leaving" || health.isStandingBack || this.#permit.lacksLock;
     this.#reporter.tryWrite(() => this.#roster.enter(isLeaving, health.isFailing));
     return nextAt;
+  }
+
+  /** The copies of the shards that this host should run. */
+  get #owned(): Copy[] {
+    return [...this.#custody.copies].flatMap(([shard, copy]) => (this.#isWanted(shard) ? copy : []));
+  }
+
+  #troubleAt(now: number, lease: LeaseState): string | undefined {
+    const [own, ruling] = [this.#settings.count, this.#roster.view.count];
+    if (this.#phase === "leaving") return undefined;
+    if (own !== ruling) return `it has count ${own}, but the other hosts have count ${ruling}`;
+    if (lease === "none") return this.#permit.shortage;
+    return this.#health.troubleOf(this.#owned, now) ?? this.#rounds.troubleAt(now);
   }
 
   #leaseChanged(state: LeaseState): void {

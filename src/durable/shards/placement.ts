@@ -1,4 +1,7 @@
-/** Shows where the shards are, for `Shards.placement` and the dashboard. Safety never depends on it. */
+/**
+ * Shows where the shards are, and why some don't run, for `Shards.placement` and the dashboard. Safety never depends on
+ * it.
+ */
 import type { Peer } from "../../peer/api/peer.ts";
 import { countMax, publicName } from "./protocol.ts";
 import type { Runtime } from "./runtime.ts";
@@ -7,6 +10,8 @@ import type { ShardHost } from "./types.ts";
 const key = "shards";
 /** Each change of the placement goes to all peers, so those of one move are written together. */
 const writeDelayMs = 100;
+/** A longer description of a trouble is cut, because the entry must fit into one value. The logger gets all of it. */
+const troubleMaxLength = 400;
 
 /** What a {@link PlacementWriter} needs from its host. */
 export interface PlacementSources {
@@ -14,6 +19,10 @@ export interface PlacementSources {
   readonly name: string;
   readonly count: number;
   readonly copies: ReadonlyMap<number, { readonly isRunning: boolean }>;
+  /** Whether the copy of a shard has failed, and has not worked since. */
+  isFailed(shard: number): boolean;
+  /** What keeps shards from running at this host, if anything does. */
+  trouble(): string | undefined;
   /** See `Reporter.tryWrite`. */
   tryWrite(write: () => void): void;
 }
@@ -57,9 +66,11 @@ export class PlacementWriter {
   }
 
   #entry(): string {
-    const { count, copies } = this.#sources;
+    const { count, copies, isFailed, trouble } = this.#sources;
     const running = [...copies].flatMap(([shard, { isRunning }]) => (isRunning ? shard : []));
-    return JSON.stringify({ count, shards: rangesOf(running) });
+    const retrying = running.filter(isFailed).length;
+    const rest = { retrying: retrying || undefined, trouble: trouble()?.slice(0, troubleMaxLength) };
+    return JSON.stringify({ count, shards: rangesOf(running), ...rest });
   }
 }
 

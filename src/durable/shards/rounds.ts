@@ -10,6 +10,8 @@ const pauseMinMs = 10;
 const pauseMaxMs = 500;
 /** A host that can't take its shards for this long tells the logger what it waits for. */
 const stallMs = 15_000;
+/** The dashboard is told sooner, but not of the waits that every move has. */
+const shownStallMs = 3_000;
 
 /** What the rounds need from their host. */
 export interface RoundSources {
@@ -30,9 +32,15 @@ export class Rounds {
   #pauses = 0;
   #nextAt = 0;
   #blockedSince = Infinity;
+  #blocker: string | undefined;
 
   constructor(sources: RoundSources) {
     this.#sources = sources;
+  }
+
+  /** Says what has kept this host from taking its shards for some time, if anything has. */
+  troubleAt(now: number): string | undefined {
+    return now - this.#blockedSince >= shownStallMs ? `its new shards are waiting for ${this.#blocker}` : undefined;
   }
 
   /** Starts a round, if one is due. @returns when to look again */
@@ -64,6 +72,7 @@ export class Rounds {
     if (runtime.isEnded) return;
     const now = runtime.peer.now();
     if (view === this.#view) this.#nextAt = now + backoffMs(this.#pauses++, pauseMinMs, pauseMaxMs);
+    this.#blocker = blocker;
     this.#blockedSince = blocker === undefined ? Infinity : Math.min(now, this.#blockedSince);
     if (now - this.#blockedSince >= stallMs)
       reporter.warn("stall", `${reporter.describe(shards)} are still waiting for ${blocker}`);
