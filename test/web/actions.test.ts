@@ -2,8 +2,10 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { durationMaxMs } from "../../src/durable/queue/internal.ts";
 import { Endpoint, type RequestError } from "../../web/dashboard/endpoint.ts";
+import { formatDateTime } from "../../web/dashboard/format.ts";
 import { fateOf, noteAction } from "../../web/dashboard/queues/job-fate.ts";
 import { faultOf } from "../../web/dashboard/queues/job-numbers.ts";
+import { jsonQuestion } from "../../web/dashboard/queues/payload-checks.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 
@@ -46,11 +48,30 @@ test("the numbers of a new job are checked in the units of their fields", () => 
 
 test("a job that has gone is explained by what the page has seen and done", () => {
   expect(fateOf("mail", "ann", undefined)).toContain("no job with this key or ID");
-  expect(fateOf("mail", "ann", { id: "1", state: "delayed" })).toContain("has already run");
+  expect(fateOf("mail", "ann", { id: "1", state: "delayed" })).toMatch(
+    /last seen delayed.*either completed or been removed/,
+  );
   expect(fateOf("mail", "ann", { id: "1", state: "completed" })).toContain("has since been deleted");
   noteAction("mail", { id: "1", key: "ann" }, "retry");
-  expect(fateOf("mail", "ann", undefined)).toContain("was retried. It has completed since");
-  expect(fateOf("mail", "ann", { id: "2", state: "failed" })).toContain("was failed, and is gone");
+  expect(fateOf("mail", "ann", undefined)).toMatch(
+    /^You have retried a job with this key.*either completed or been removed/,
+  );
+  expect(fateOf("mail", "1", undefined)).toMatch(/^You have retried this job.*either completed or been removed/);
+  expect(fateOf("mail", "ann", { id: "2", state: "failed" })).toContain("was last seen failed");
   noteAction("mail", { id: "1", key: "ann" }, "remove");
   expect(fateOf("mail", "1", { id: "1", state: "running" })).toBe("You have removed this job.");
+});
+
+test("broken JSON is questioned only in a payload that is meant to be JSON", () => {
+  expect(jsonQuestion('{"a":', '{"a":1}')).toMatch(/not valid JSON.*Save it anyway/s);
+  expect(jsonQuestion("", "7")).toContain("not valid JSON");
+  expect(jsonQuestion(" [1,")).toMatch(/not valid JSON.*Add it anyway/s);
+  const harmless = [jsonQuestion("[2]", "{}"), jsonQuestion("{name}!", "{name}"), jsonQuestion("hi"), jsonQuestion("")];
+  expect(harmless).toEqual([undefined, undefined, undefined, undefined]);
+});
+
+test("a date names its time zone, which is the user's if the wanted one is unknown", () => {
+  const at = Date.UTC(2027, 0, 10, 8);
+  expect(formatDateTime(at, "America/New_York")).toBe("10 Jan 2027, 03:00:00 GMT-5");
+  expect(formatDateTime(at, "Nowhere/Atlantis")).toBe(formatDateTime(at));
 });

@@ -249,16 +249,16 @@ describe.skipIf(browserPath === undefined)("the dashboard of one peer, opened af
     for (const one of started) one.crash();
   });
 
-  test("counts and draws all members that the peer knows, and the links between them", async () => {
+  test("counts and draws all members but the replaced one, and the links between them", async () => {
     await page.waitForSelector('.totals [data-status="alive"]:has-text("4 alive")');
-    await page.waitForSelector('.totals [data-status="dead"]:has-text("3 dead")');
+    await page.waitForSelector('.totals [data-status="dead"]:has-text("2 dead")');
     await page.getByRole("tab", { name: "Overlay" }).click();
     await page.getByText(/^4 peers, \d+ links?, all connected/).waitFor();
-    expect(await page.getAttribute(".canvas", "data-points")).toBe("7");
+    expect(await page.getAttribute(".canvas", "data-points")).toBe("6");
   });
 
   test("opens the dead peer that was clicked, and not the one that has its address now", async () => {
-    await page.locator('.directory tr[data-status="dead"] button', { hasText: victims[0]! }).click();
+    await page.locator('.directory tr[data-status="replaced"] button', { hasText: victims[0]! }).click();
     await page.waitForSelector('.panel .status[data-status="dead"]');
     await page.getByRole("button", { name: "Show it" }).click();
     await page.waitForSelector('.panel .status[data-status="alive"]');

@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { mergeChanges } from "../../src/operate/http/changes.ts";
 import type {
   Change,
   DirectoryEntryAnswer,
@@ -6,7 +7,7 @@ import type {
   OverviewAnswer,
   OverviewPeer,
 } from "../../src/operate/http/schemas.ts";
-import { describeIncident, incidentsOf } from "../../web/dashboard/incidents.ts";
+import { describeIncident, type Facts, incidentsOf } from "../../web/dashboard/incidents.ts";
 import { conditionsOf } from "../../web/dashboard/overview.ts";
 
 const start = 1_700_000_000_000;
@@ -80,6 +81,17 @@ const cases: Readonly<Record<string, readonly [overview: ReturnType<typeof seen>
       { p3: "refused", p4: "refused" },
     ),
     ["p3 killed → declared dead by all", "p4 killed → declared dead by 4 of 5"],
+  ],
+  "a process was killed, and a peer that had been away first heard old news of it": [
+    seen(
+      [
+        [0, "suspect", "p3", "p5", { isGone: true }],
+        [300, "alive", "p3", "p2"],
+        [480, "dead", "p3", "p5", { isGone: true, count: 6 }],
+      ],
+      { p3: "refused" },
+    ),
+    ["p3 killed → suspected by p5 → declared dead by all +0.480 s"],
   ],
   "a machine was switched off: one line": [
     seen(
@@ -207,4 +219,73 @@ test("the member list decides which peers are lost, and no cause is named that i
     "dead",
     "unreachable",
   ]);
+});
+
+describe("a peer that is killed during a partition", () => {
+  const [near, far] = ["p1 p2 p3", "p4 p5 p6 p7"];
+  const without = (victim: string, side: string) => side.replace(victim, "").trim().replace("  ", " ");
+  const killed = (atMs: number, victim: string, by: string): Line[] => [
+    [atMs, "suspect", victim, by, { isGone: true }],
+    [atMs + 400, "dead", victim, by, { isGone: true }],
+  ];
+  /** The side that has missed the kill hears at the heal that the victim had lived on, and then finds it gone. */
+  const healed = (victim: string, killMs: number, healMs: number) => {
+    const [own, other] = near.includes(victim) ? [near, far] : [far, near];
+    const lines: Line[] = [
+      ...silent(0, far, near),
+      ...silent(0, near, far),
+      [killMs, "unlink", victim, without(victim, own)],
+      ...killed(killMs + 20, victim, without(victim, own)),
+      ...back(healMs, without(victim, own), other),
+      ...back(healMs, other, without(victim, own)),
+      ...back(healMs, victim, other),
+      ...killed(healMs + 10, victim, other),
+    ];
+    const reports = lines.flatMap(([atMs, type, peer, by, more]) =>
+      by.split(" ").map((one) => {
+        return { type, peer: short(peer), by: short(one), at: start + atMs, isGone: false, forMs: null, ...more };
+      }),
+    );
+    return { ...seen([], { [victim]: "refused" }), changes: mergeChanges(reports) };
+  };
+  const heads = (overview: ReturnType<typeof seen>, facts?: Facts) =>
+    incidentsOf(overview, facts).map((one) => [one.at - start, describeIncident(one, nameOf)[0], one.isOpen]);
+
+  test.each([
+    ["p6", 10_000, 20_000],
+    ["p2", 10_000, 20_000],
+    ["p6", 3_000, 20_000],
+    ["p2", 10_000, 12_000],
+  ])("%s at %i ms keeps the time of its kill and its side, after a heal at %i ms", (victim, killMs, healMs) => {
+    const expected = [
+      [0, expect.stringMatching(/^Network split for a while, two sides: 4 and 3 \((p[123](, )?){3}\)$/), false],
+      [killMs, `${victim} killed`, false],
+    ];
+    const overview = healed(victim, killMs, healMs);
+    expect(heads(overview)).toEqual(expected);
+    expect(heads(overview, { kills: [{ peer: short(victim), at: start + killMs }] })).toEqual(expected);
+    expect(told(overview)[1]).toMatch(/declared dead by all[^→]*$/);
+  });
+
+  test("still counts on the observer's side while the partition lasts", () => {
+    const ports = { p2: "refused", p4: "silent", p5: "silent", p6: "silent", p7: "silent" } as const;
+    expect(heads(seen([...silent(0, far, near), ...killed(10_000, "p2", "p1 p3")], ports))).toEqual([
+      [0, "Network split, two sides: 4 and 3 (p1, p2, p3)", true],
+      [10_000, "p2 killed", false],
+    ]);
+  });
+
+  test("is listed at once by a local network, even on the far side", () => {
+    const overview = seen(silent(0, far, near), { p4: "silent", p5: "silent", p6: "refused", p7: "silent" });
+    expect(heads(overview, { kills: [{ peer: short("p6"), at: start + 10_000 }] })).toEqual([
+      [0, "Network split, two sides: 4 and 3 (p1, p2, p3)", true],
+      [10_000, "p6 killed", false],
+    ]);
+  });
+});
+
+test("a lost peer that has been replaced is no ongoing incident, and its successor's port does not make it frozen", () => {
+  const overview = seen(silent(0, "p7", "p1"), { p7: "open" });
+  const [incident] = incidentsOf(overview, { replaced: new Set([short("p7")]) });
+  expect([describeIncident(incident!, nameOf)[0], incident!.isOpen]).toEqual(["p7 unreachable", false]);
 });

@@ -174,6 +174,7 @@ function pagesOf(peers: number): PeerPages {
     maps: {
       entriesHeld: 0,
       maps: () => [],
+      presences: () => [],
       entries: () => ({ counts: { latest: 0, presence: 0 }, matching: 0, entries: [], next: null }),
     },
     counters: () => ({ delivered: 0, published: 0, duplicates: 0, gaps: 0 }),

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Keys } from "../../src/durable/keys/index.ts";
 import type { Queue } from "../../src/durable/queue/index.ts";
 import type { Peer } from "../../src/index.ts";
+import { createSecret } from "../../src/peer/net/security/secret.ts";
 import { until, Workshop } from "../operate/cli/running.ts";
 import { addCompletedJob, addFailedJobs } from "../support/api/queues.ts";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.ts";
@@ -152,7 +153,7 @@ describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => 
     await expectAccessible(page, ".queues");
   });
 
-  test("a retried job that is not kept is said to have completed, and a removed one to run on", async () => {
+  test("a retried job that is not kept is said to be gone, and a removed one to run on", async () => {
     const { mail, url } = await application();
     const [failed] = await addFailedJobs(mail, ["ann"], "refused");
     const finish = Promise.withResolvers<void>();
@@ -160,7 +161,7 @@ describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => 
     mail.work((job) => (job.text() === "slow" ? finish.promise : undefined));
     const page = await pageAt(`${url}#/queues?queue=mail&job=${failed}`);
     await press(page, "Retry");
-    await said(page, "This job was retried. It has completed since");
+    await said(page, "You have retried this job, and the queue no longer has it");
 
     await mail.add("slow", { key: "bob" });
     await page.evaluate("location.hash = '#/queues?queue=mail&job=bob'");
@@ -173,6 +174,118 @@ describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => 
     expect(await asking).toContain("It is running. Its handler goes on");
     await said(page, "Removed a running job. Its handler goes on");
     await said(page, "You have removed this job.");
+  });
+
+  /** Two separate clicks at one place, as two taps are. The second comes 200 ms after the first one's action has ended. */
+  async function pressTwice(page: Page, name: string, ended: string): Promise<void> {
+    const button = page.getByRole("button", { name, exact: true }).first();
+    await button.click({ trial: true });
+    await button.evaluate(async (first, note) => {
+      const { x, y, width, height } = first.getBoundingClientRect();
+      const { ownerDocument: document } = first;
+      const notes = document.querySelector(".notes");
+      // The page's own timer starts in the same task as this one, so a busy machine can't change their order.
+      await new Promise((resolve) => {
+        const onChange = () => notes.textContent.includes(note) && setTimeout(resolve, 200);
+        new document.defaultView.MutationObserver(onChange).observe(notes, { childList: true, subtree: true });
+        first.click();
+      });
+      document.elementFromPoint(x + width / 2, y + height / 2).click();
+    }, ended);
+    await page.locator("[aria-disabled=true]").first().waitFor({ state: "detached" });
+  }
+
+  test("a double click is one action, although the page changes under the pointer", async () => {
+    const { mail, url } = await application();
+    await addFailedJobs(mail, ["ann", "bob"], "refused");
+    for (const hours of [1, 24]) await mail.add("x", { key: `in ${hours} h`, delayMs: hours * 3_600_000 });
+    const page = await pageAt(`${url}#/queues?queue=mail&list=delayed`);
+    await pressTwice(page, "Run now", "Moved");
+    expect(await mail.get("in 24 h")).toMatchObject({ state: "delayed" });
+    await page.getByRole("link", { name: /^Failed/ }).click();
+    await pressTwice(page, "Retry", "Retried");
+    expect(await mail.counts()).toMatchObject({ waiting: 2, failed: 1 });
+
+    await mail.schedule("nightly", "x", { cron: "0 3 * * *", timeZone: "Asia/Kathmandu" });
+    await page.getByRole("link", { name: "Schedules" }).click();
+    await said(page, /next run .* 03:00:00 GMT\+5:45/);
+    await pressTwice(page, "Run now", "Added a run");
+    expect(await mail.counts()).toMatchObject({ waiting: 3 });
+    await press(page, "Pause");
+    await pressTwice(page, "Resume", "Resumed");
+    expect(await mail.status()).toMatchObject({ isPaused: false });
+  });
+
+  test("an edit asks before it saves broken JSON, or replaces somebody else's change", async () => {
+    const { mail, url } = await application();
+    await mail.add('{"to":"ann"}', { key: "ann", delayMs: 3_600_000 });
+    const page = await pageAt(`${url}#/queues?queue=mail&job=ann`);
+    const save = async (text: string, answer: "accept" | "dismiss") => {
+      await page.getByLabel("New payload").fill(text);
+      const asking = page.waitForEvent("dialog").then((dialog) => dialog[answer]().then(() => dialog.message()));
+      await press(page, "Save");
+      return asking;
+    };
+    const stored = async () => (await mail.get("ann"))!.text();
+    await press(page, "Edit");
+    expect(await save('{"to":', "dismiss")).toContain("not valid JSON");
+    await mail.update("ann", { payload: '{"to":"bob"}' });
+    expect(await save('{"to":"cy"}', "dismiss")).toMatch(/Somebody has changed.*"bob"/s);
+    expect(await stored()).toBe('{"to":"bob"}');
+    await save('{"to":"cy"}', "accept");
+    await expect.poll(stored).toBe('{"to":"cy"}');
+  });
+
+  test("shards that can't open are shown with their error, as text, under Incidents and Topics", async () => {
+    const { peer, url } = await application();
+    const { openShards } = await built("shards/index.js");
+    const open = () => Promise.reject(new Error("<img src=x> is down"));
+    openShards(peer, "feeds", { count: 4 }).host(open, { onError() {} });
+    const page = await pageAt(`${url}#/incidents`);
+    await said(page, "The set “feeds” has 0 of 4 shards running");
+    await said(page, "has failed: <img src=x> is down");
+    expect(await page.innerText(".wall")).not.toContain("No recent incidents");
+    await expectAccessible(page, ".wall");
+    await page.getByRole("link", { name: "feeds" }).click();
+    await page.locator(".shards").getByText("has failed: <img src=x> is down").waitFor();
+    await expectAccessible(page, ".topics");
+  });
+
+  test("a killed process is no alarm once it has been restarted", async () => {
+    const [{ createPeer }, { serveAdmin }] = await Promise.all(["index.js", "admin/index.js"].map(built));
+    const secret = createSecret();
+    const peer: Peer = closedAtEnd(await createPeer({ listen: { host: "127.0.0.1" }, secret }));
+    const { url } = await serveAdmin(peer);
+    const workshop = closedAtEnd(new Workshop());
+    const start = () =>
+      workshop.run(["peer", "--port", "0", "--host", "127.0.0.1", "--peer", peer.address], undefined, {
+        HEARSAY_SECRET: secret,
+      });
+    const first = start();
+    const page = await pageAt(`${url}#/incidents`);
+    await said(page, "All 2 peers are alive");
+    first.child.kill("SIGKILL");
+    await said(page, "1 of 2 peers is alive: 1 killed");
+    start();
+    await said(page, "All 2 peers are alive");
+    expect((await page.locator(".totals [data-status]").allTextContents()).join().trim()).toBe("2 alive");
+    expect(await page.locator(".directory .chip").allTextContents()).toContainEqual(
+      expect.stringContaining("replaced 1"),
+    );
+  });
+
+  test("a classic network names the limit of a text, and accepts a text of that length", async () => {
+    const { url } = await command(["up", "--dialect", "classic", "--peers", "2", "--every", "1h"]);
+    const page = await pageAt(`${url}#/actions`);
+    await signIn(page, token);
+    await said(page, "2 alive");
+    await page.getByLabel("Message to all peers").fill("ö".repeat(600));
+    await press(page, "Publish");
+    const refusal = await page.locator(".notes .bad").innerText();
+    const [, limit] = /it has 1,200 bytes of UTF-8, and the limit is (\d+)/.exec(refusal)!;
+    await page.getByLabel("Message to all peers").fill("x".repeat(Number(limit)));
+    await press(page, "Publish");
+    await said(page, "has published it");
   });
 
   test("a store is shown with its trouble and its keys, and a value is read whole, all as text", async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { DirectoryEntryAnswer, PeerRef, StreamEvent } from "../../src/operate/http/schemas.ts";
-import { linesMax, Timeline } from "../../web/dashboard/timeline.ts";
+import { countsByKind, linesMax, Timeline } from "../../web/dashboard/timeline.ts";
 
 const someone = (name: string): PeerRef => ({ id: null, name, address: "127.0.0.1:1" });
 const entry = (name: string): DirectoryEntryAnswer => ({
@@ -98,6 +98,51 @@ describe("the timeline", () => {
       ["b", "127.0.0.1:1 is dead"],
       ["a", "127.0.0.1:1 is dead"],
     ]);
+  });
+
+  const removed = (reason: string, at: number): StreamEvent => {
+    return { type: "registration", at, seed: someone("s1"), peer: someone("p3"), change: "removed", reason };
+  };
+  const deaths = (timeline: Timeline) => countsByKind(timeline.latest).get("death") ?? 0;
+
+  test("a peer that a seed has removed counts as dead only if it refuses connections", () => {
+    const timeline = new Timeline();
+    timeline.onEvent(removed("expired", 0));
+    timeline.onEvent(removed("silent", 1));
+    expect([deaths(timeline), timeline.latest[1]!.text]).toEqual([
+      0,
+      "p3 is no longer registered: its lease has ended",
+    ]);
+    timeline.onEvent(removed("refused", 2));
+    expect(deaths(timeline)).toBe(1);
+  });
+
+  test("a death counts once however many notice it, and again after a restart", () => {
+    const timeline = new Timeline();
+    timeline.onEvent(dead("p1", "p3", 0));
+    timeline.onEvent({ type: "mourned", at: 1, peer: someone("p3"), afterMs: 1 });
+    timeline.onEvent(removed("refused", 2));
+    expect([timeline.latest.length, deaths(timeline)]).toEqual([3, 1]);
+    timeline.onEvent({ type: "join", at: 9_000, observer: someone("p1"), peer: entry("p3") });
+    timeline.onEvent(dead("p1", "p3", 20_000));
+    expect(deaths(timeline)).toBe(2);
+  });
+
+  test("a death is taken back when the same process is alive again", () => {
+    const timeline = new Timeline();
+    const alive = { type: "alive", at: 9_000, observer: someone("p1") } as const;
+    timeline.onEvent(dead("p1", "p3", 0));
+    timeline.onEvent({ ...alive, peer: { ...entry("p3"), epoch: 2 } });
+    expect(deaths(timeline)).toBe(1);
+    timeline.onEvent({ ...alive, peer: entry("p3") });
+    expect([deaths(timeline), timeline.latest.at(-1)!.text]).toEqual([0, "p3 was declared dead, but was alive"]);
+  });
+
+  test("a peer that is known to have run is not counted as dead at that time", () => {
+    const timeline = new Timeline(undefined, (_peer, at) => at < 10_000);
+    timeline.onEvent(dead("p1", "p3", 0));
+    timeline.onEvent(dead("p2", "p3", 10_400));
+    expect(timeline.latest.map(({ kind }) => kind)).toEqual(["death", "suspicion"]);
   });
 
   test("omits messages and their hops", () => {

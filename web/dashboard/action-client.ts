@@ -14,6 +14,7 @@ import type {
 import { type Endpoint, RequestError } from "./endpoint.ts";
 import { printableText } from "./escapes.ts";
 import { counted, sentence } from "./format.ts";
+import { restButtons } from "./guarded-button.tsx";
 import { noteAction } from "./queues/job-fate.ts";
 import { ending, type Note, selected, showNote } from "./state.ts";
 
@@ -230,6 +231,7 @@ export class ActionClient {
   }
 
   async #attempt<Answer>({ path, body, doubt, describe, refusals, timeoutMs }: Action<Answer>): Promise<boolean> {
+    restButtons();
     try {
       const verdict = describe(await this.#endpoint.act<Answer>(path, body, timeoutMs));
       if (typeof verdict === "string") showNote("good", verdict);
@@ -243,6 +245,7 @@ export class ActionClient {
         showNote("open", `${sentence(`${doubt}, but that is not confirmed: ${reason}`)} Check before you try again.`);
       return false;
     } finally {
+      restButtons();
       this.#onEnd();
     }
   }

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import type { ActionName } from "../../src/operate/http/schemas.ts";
 import { isLivingPeer } from "../graph/picture.ts";
 import type { ActionClient } from "./action-client.ts";
+import { GuardedButton } from "./guarded-button.tsx";
 import { actions, disabledReason, isClassic, network, picture, selected, self } from "./state.ts";
 
 /** The network-wide actions that this endpoint supports. They are disabled while it is disconnected. */
@@ -33,20 +34,14 @@ interface ActionButtonProps {
   readonly run: () => Promise<boolean>;
 }
 
-/** A button for an action, if the endpoint has it. It is disabled while the action runs. */
+/** A button for an action, if the endpoint has it. */
 export function ActionButton({ action, label, title, run }: ActionButtonProps) {
-  const [isBusy, setBusy] = useState(false);
   if (!actions.value.has(action)) return null;
   const why = disabledReason(action);
-  const onClick = async () => {
-    setBusy(true);
-    await run();
-    setBusy(false);
-  };
   return (
-    <button type="button" disabled={why !== undefined || isBusy} title={why ?? title ?? label} onClick={onClick}>
+    <GuardedButton disabled={why !== undefined} title={why ?? title ?? label} run={run}>
       {label}
-    </button>
+    </GuardedButton>
   );
 }
 

@@ -5,8 +5,8 @@ import { titleOf } from "../graph/picture.ts";
 /** The column that rows are sorted by. */
 export type SortKey = "name" | "status" | "since" | "rtt" | "tags";
 
-/** A status in the table. Peers that were declared dead are told apart by whether they may still run. */
-export type ListedStatus = DirectoryEntryAnswer["status"] | "unreachable" | "frozen";
+/** A status in the table. Peers that were declared dead are told apart by whether they may still run, or have a successor. */
+export type ListedStatus = DirectoryEntryAnswer["status"] | "unreachable" | "frozen" | "replaced";
 
 /** The search, the filter and the order of the table. */
 export interface TableSettings {

@@ -3,13 +3,15 @@ import type { DirectoryEntryAnswer, RegistrationAnswer } from "../../src/operate
 import { keyOf } from "../graph/picture.ts";
 import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
 import { open } from "./action-client.ts";
-import { rowsOf, type SortKey, type TableSettings, tagText } from "./directory-rows.ts";
+import { type ListedStatus, rowsOf, type SortKey, type TableSettings, tagText } from "./directory-rows.ts";
 import { formatDuration, formatLatency, formatNumber } from "./format.ts";
 import { now } from "./now.ts";
 import { Rows } from "./rows.tsx";
 import { directory, nameOf, registrations, selected, self, shownStatusOf } from "./state.ts";
 
-const statuses = ["alive", "suspect", "unreachable", "frozen", "dead", "left"] as const;
+const statuses = ["alive", "suspect", "unreachable", "frozen", "dead", "left", "replaced"] as const;
+/** These have a chip only while a peer has them. */
+const rare: readonly ListedStatus[] = ["unreachable", "frozen", "replaced"];
 const rowHeight = 34;
 const look = signal<TableSettings>({ text: "", statuses: new Set(statuses), sort: "name", isDescending: false });
 const columns: readonly (readonly [key: SortKey, title: string, isWide: boolean])[] = [
@@ -60,9 +62,9 @@ function Filter({
   readonly entries: readonly DirectoryEntryAnswer[];
   readonly matching: number;
 }) {
-  const counts = { alive: 0, suspect: 0, unreachable: 0, frozen: 0, dead: 0, left: 0 };
+  const counts = { alive: 0, suspect: 0, unreachable: 0, frozen: 0, dead: 0, left: 0, replaced: 0 };
   for (const entry of entries) counts[shownStatusOf(entry)]++;
-  const offered = statuses.filter((status) => counts[status] > 0 || (status !== "unreachable" && status !== "frozen"));
+  const offered = statuses.filter((status) => counts[status] > 0 || !rare.includes(status));
   const toggle = (status: (typeof statuses)[number]) => {
     const next = new Set(look.value.statuses);
     if (!next.delete(status)) next.add(status);
@@ -91,7 +93,7 @@ function Filter({
             aria-pressed={look.value.statuses.has(status)}
             onClick={() => toggle(status)}
           >
-            <StatusIcon status={status} /> {statusLabels[status]} {formatNumber(counts[status])}
+            <Status status={status} /> {formatNumber(counts[status])}
           </button>
         ))}
       </fieldset>
@@ -139,7 +141,7 @@ function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
         {nameOf(entry).includes(entry.address) ? null : <span class="address wide">{entry.address}</span>}
       </td>
       <td>
-        <StatusIcon status={status} /> {statusLabels[status]}
+        <Status status={status} />
       </td>
       <td>{formatDuration(now.value - entry.since)}</td>
       <td class="wide">{formatLatency(entry.rttMs)}</td>
@@ -150,6 +152,15 @@ function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
         {entry.dialect === "classic" ? <span class="self">classic</span> : null}
       </td>
     </tr>
+  );
+}
+
+function Status({ status }: { readonly status: ListedStatus }) {
+  return (
+    <>
+      <StatusIcon status={status === "replaced" ? "left" : status} />{" "}
+      {status === "replaced" ? status : statusLabels[status]}
+    </>
   );
 }
 

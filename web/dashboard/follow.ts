@@ -66,7 +66,7 @@ const changing = new Set<StreamEvent["type"]>([
 export class EndpointFollower {
   readonly #endpoint: Endpoint;
   readonly #messages = new Messages();
-  readonly #timeline = new Timeline(state.nameOf);
+  readonly #timeline = new Timeline(state.nameOf, state.wasRunning);
   readonly #entries = new Map<string, DirectoryEntryAnswer>();
   readonly #structure = new Poller(() => this.#readStructure(), { soonMs: 120, restMs: 3_000 });
   readonly #directory = new Poller(() => this.#readDirectory(), { soonMs: 600, restMs: 10_000 });

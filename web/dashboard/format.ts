@@ -58,6 +58,23 @@ export function formatTime(at: number): string {
   return new Date(at).toLocaleTimeString("en-GB");
 }
 
+/** A date and a time that name their time zone: `10 Jan 2027, 03:00:00 GMT-5`. The default is this machine's zone. */
+export function formatDateTime(at: number, timeZone?: string): string {
+  const clock = { hour: "2-digit", minute: "2-digit", second: "2-digit", timeZoneName: "short" } as const;
+  try {
+    return new Date(at).toLocaleString("en-GB", {
+      day: "numeric",
+      month: "short",
+      year: "numeric",
+      ...clock,
+      timeZone,
+    });
+  } catch {
+    // The browser does not know this zone.
+    return formatDateTime(at);
+  }
+}
+
 /** The message of an error as a sentence, with a capital and a full stop. */
 export function sentence(text: string): string {
   const whole = text.charAt(0).toUpperCase() + text.slice(1);

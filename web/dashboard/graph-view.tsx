@@ -7,7 +7,7 @@ import { componentCountOf, isLivingPeer, isTroubled, sparseMax } from "../graph/
 import type { PulseHop } from "../graph/pulses.ts";
 import { StatusIcon, statusLabels } from "../graph/status-icon.tsx";
 import { theme } from "../graph/theme.ts";
-import { counted } from "./format.ts";
+import { counted, formatDateTime } from "./format.ts";
 import { onHop } from "./hops.ts";
 import { saveFile } from "./save-file.ts";
 import { network, picture, selected, self, sendsStraight, showNote, tracedMessage } from "./state.ts";
@@ -118,7 +118,7 @@ export function GraphView() {
 function saveImage({ placed }: OverlayGraph): void {
   const at = Date.now();
   const message = tracedMessage.value;
-  const captions = [`${caption()} ${new Date(at).toLocaleString("sv-SE")}`];
+  const captions = [`${caption()} ${formatDateTime(at)}`];
   if (message !== undefined) captions.push(`Path of “${message.preview}” from ${message.origin}.`);
   const legend = legendOf(picture.value, { sendsStraight: sendsStraight.value, hasPaths: message !== undefined });
   imageOf({ picture: picture.value, placed, path: path.value, captions, legend }).toBlob((file) => {

@@ -36,9 +36,22 @@ export interface Incident {
   readonly steps: readonly Step[];
   /** Whether the incident is not over yet. */
   readonly isOpen: boolean;
+  /** Whether it is over because its peers are back. It is also over if they have ended, or have been replaced. */
+  readonly isRecovered: boolean;
 }
 
-/** One peer's outage, from the first symptom until the peer is back. */
+/** What the page knows besides the reports of peers. Peers are named by {@link shortIdOf}. */
+export interface Facts {
+  /** The kills of a local network, with their exact times. */
+  readonly kills?: readonly { readonly peer: string; readonly at: number }[];
+  /** The dead peers that a new process has replaced. */
+  readonly replaced?: ReadonlySet<string>;
+}
+
+/**
+ * One peer's outage, from the first symptom until the peer is back or has ended. A peer that is killed while it is cut
+ * off has two: its silence, and its kill.
+ */
 interface Episode {
   readonly peer: string;
   at: number;
@@ -50,7 +63,16 @@ interface Episode {
   stopped?: Change;
   backAt?: number;
   isBack?: boolean;
+  /** Whether the peer will never be back: it was killed later, has left, or has been replaced. */
+  hasEnded?: boolean;
+  /** Whether a local network has said that it killed the peer. */
+  isKnownKill?: boolean;
+  /** When the peer's connections last broke. */
+  unlinkedAt?: number;
 }
+
+/** A change, or a kill of {@link Facts}. */
+type Sign = Change | { readonly type: "kill"; readonly peer: string; readonly at: number };
 
 type Seen = Pick<OverviewAnswer, "observer" | "peers" | "changes">;
 
@@ -77,12 +99,15 @@ export function shortIdOf(id: string): string {
 }
 
 /** All incidents, the oldest first. */
-export function incidentsOf(seen: Seen): Incident[] {
+export function incidentsOf(seen: Seen, { kills = [], replaced }: Facts = {}): Incident[] {
   const peers = new Map(seen.peers.map((peer) => [shortIdOf(peer.id), peer]));
-  const episodes = episodesOf(seen.changes);
+  const known = kills.filter(({ peer }) => peers.has(peer)).map((kill): Sign => ({ type: "kill", ...kill }));
+  const episodes = episodesOf([...known, ...seen.changes].sort((a, b) => a.at - b.at));
   for (const episode of episodes) {
     // Peers keep only their latest changes, so the one that reported the return may have been dropped.
-    episode.isBack = episode.backAt !== undefined || peers.get(episode.peer)?.status === "alive";
+    const isAlive = peers.get(episode.peer)?.status === "alive" && !episode.hasEnded && !episode.isKnownKill;
+    episode.isBack = episode.backAt !== undefined || isAlive;
+    episode.hasEnded ||= !episode.isBack && replaced?.has(episode.peer) === true;
   }
   const kinds = new Map(episodes.map((episode) => [episode, kindOf(episode, peers.get(episode.peer))]));
   const ofKind = (kind: IncidentKind) => episodes.filter((episode) => kinds.get(episode) === kind);
@@ -90,7 +115,9 @@ export function incidentsOf(seen: Seen): Incident[] {
     clustersOf(of, within(ms)).map((cluster) => together(kind, cluster, seen.peers));
   const frozen = ofKind("frozen");
   const lost = clustersOf(ofKind("lost"), areLostTogether);
-  const splits = lost.filter((cluster) => isSplit(cluster, episodes)).map((cluster) => splitOf(cluster, seen));
+  const splits = lost
+    .filter((cluster) => isSplit(cluster, episodes))
+    .map((cluster) => splitOf(cluster, ofKind("killed"), seen));
   const doubted = ofKind("doubted").filter((episode) => !splits.some(({ explains }) => explains(episode)));
   const incidents = [
     ...incidentsOfKind("killed", togetherMs),
@@ -110,8 +137,9 @@ export function incidentsOf(seen: Seen): Incident[] {
     ...splits.map(({ incident }) => incident),
   ];
   for (const { type, peer, at } of seen.changes) {
-    if (type === "leave")
-      incidents.push({ kind: "left", at, peers: [peer], trait: "", others: 0, steps: [], isOpen: false });
+    if (type !== "leave") continue;
+    const over = { isOpen: false, isRecovered: false };
+    incidents.push({ kind: "left", at, peers: [peer], trait: "", others: 0, steps: [], ...over });
   }
   return incidents.sort((a, b) => a.at - b.at);
 }
@@ -119,48 +147,94 @@ export function incidentsOf(seen: Seen): Incident[] {
 /** Longest time from a lost link to the suspicion that it causes. A silent neighbor takes longest. */
 const signMaxMs = 4_000;
 
-function episodesOf(changes: readonly Change[]): Episode[] {
+function episodesOf(signs: readonly Sign[]): Episode[] {
   const all: Episode[] = [];
   const open = new Map<string, Episode>();
-  for (const change of changes) {
-    const { type, peer, at, isGone, count } = change;
+  const begin = (peer: string, at: number, mourners = 0): Episode => {
+    const episode = { peer, at, mourners, isGone: false };
+    open.set(peer, episode);
+    all.push(episode);
+    return episode;
+  };
+  for (const sign of signs) {
+    const { type, peer, at } = sign;
     let episode = open.get(peer);
-    if (episode === undefined && (type === "unlink" || type === "suspect" || type === "dead")) {
-      episode = { peer, at, mourners: 0, isGone: false };
-      open.set(peer, episode);
-      all.push(episode);
+    if (episode !== undefined && isLaterKill(sign, episode)) {
+      episode.hasEnded = true;
+      const { unlinkedAt = at, mourners } = episode;
+      episode = begin(peer, at - unlinkedAt <= signMaxMs ? unlinkedAt : at, mourners);
     }
-    if (type === "late") {
-      const from = at - change.forMs!;
+    if (type === "kill") Object.assign(episode ?? begin(peer, at), { at, isGone: true, isKnownKill: true });
+    else if (type === "unlink") (episode ?? begin(peer, at)).unlinkedAt = at;
+    else if (type === "suspect" || type === "dead") accuse(episode ?? begin(peer, at), sign);
+    else if (type === "late") {
+      const from = at - sign.forMs!;
       // A stall explains any suspicion that overlaps it. Otherwise only a long stall counts, because short ones are
       // common.
       const touched = all.findLast((one) => one.peer === peer && one.at >= from && one.at <= at);
-      if (touched !== undefined) touched.stopped = change;
-      else if (change.forMs! >= awayMinMs)
-        all.push({ peer, at: from, mourners: 0, isGone: false, stopped: change, backAt: at });
+      if (touched !== undefined) touched.stopped = sign;
+      else if (sign.forMs! >= awayMinMs)
+        all.push({ peer, at: from, mourners: 0, isGone: false, stopped: sign, backAt: at });
+    } else if (episode === undefined) continue;
+    else if (type !== "leave" && isStaleNews(sign, episode, signs))
+      episode.mourners = Math.max(0, episode.mourners - sign.count);
+    else {
+      if (type === "leave") episode.hasEnded = true;
+      else episode.backAt = at;
+      open.delete(peer);
     }
-    if (episode === undefined) continue;
-    // Links also close for other reasons, so one that closed long before is not a symptom of this death.
-    const isFirst = (type === "suspect" || type === "dead") && (episode.suspected ?? episode.dead) === undefined;
-    if (isFirst && at - episode.at > signMaxMs) episode.at = at;
-    if (type === "suspect") episode.suspected ??= change;
-    if (type === "dead") {
-      episode.dead ??= change;
-      episode.mourners += count;
-    }
-    if (type === "suspect" || type === "dead") episode.isGone ||= isGone;
-    if (type === "alive" || type === "join") episode.backAt = at;
-    if (type === "alive" || type === "join" || type === "leave") open.delete(peer);
   }
   // A lost connection alone is not an incident.
-  return all.filter(({ suspected, dead, stopped }) => (suspected ?? dead ?? stopped) !== undefined);
+  return all.filter((one) => one.isKnownKill || (one.suspected ?? one.dead ?? one.stopped) !== undefined);
 }
 
-function kindOf({ isGone, suspected, dead, stopped, isBack }: Episode, peer: OverviewPeer | undefined): IncidentKind {
-  if (isGone && dead !== undefined) return "killed";
+function accuse(episode: Episode, change: Change): void {
+  // Links also close for other reasons, so one that closed long before is not a symptom of this death.
+  const isFirst = !episode.isKnownKill && (episode.suspected ?? episode.dead) === undefined;
+  if (isFirst && change.at - episode.at > signMaxMs) episode.at = change.at;
+  episode.isGone ||= change.isGone;
+  if (change.type === "suspect") episode.suspected ??= change;
+  else {
+    episode.dead ??= change;
+    episode.mourners += change.count;
+  }
+}
+
+/** Whether a sign shows the kill of a peer that was silent before, for example because it was cut off. */
+function isLaterKill(sign: Sign, { at, isGone, suspected, dead }: Episode): boolean {
+  const silence = suspected ?? dead;
+  if (isGone || silence === undefined) return false;
+  if (sign.type === "kill") return true;
+  // Broken connections are the first sign of a kill, so an accusation that follows them probably belongs to it.
+  return sign.isGone && sign.at - silence.at > (at < silence.at ? signMaxMs : togetherMs);
+}
+
+/**
+ * Whether the return of a killed peer is only old news. When a partition heals, the side that has missed the kill first
+ * hears that the peer had outlived its silence, and then accuses it again at once.
+ */
+function isStaleNews(alive: Change, { peer, isGone, isKnownKill }: Episode, signs: readonly Sign[]): boolean {
+  if (isKnownKill) return true;
+  if (alive.type !== "alive" || !isGone) return false;
+  return signs.some(
+    (sign) =>
+      sign.peer === peer &&
+      (sign.type === "suspect" || sign.type === "dead") &&
+      sign.lastAt >= alive.at &&
+      sign.at <= alive.lastAt + signMaxMs,
+  );
+}
+
+function kindOf(episode: Episode, peer: OverviewPeer | undefined): IncidentKind {
+  const { isGone, isKnownKill, suspected, dead, stopped, isBack } = episode;
+  if (isKnownKill || (isGone && dead !== undefined)) return "killed";
   if (suspected === undefined && dead === undefined) return "late";
-  if (stopped !== undefined || (!isBack && peer?.port === "open")) return "frozen";
+  if (stopped !== undefined || (isOngoing(episode) && peer?.port === "open")) return "frozen";
   return dead === undefined && isBack ? "doubted" : "lost";
+}
+
+function isOngoing({ isBack, hasEnded }: Episode): boolean {
+  return !isBack && !hasEnded;
 }
 
 /** Groups episodes that belong together, oldest first. */
@@ -183,6 +257,7 @@ function within(ms: number): (a: Episode, b: Episode) => boolean {
 function areLostTogether(a: Episode, b: Episode): boolean {
   if (within(silentTogetherMs)(a, b)) return true;
   if (!within(lostTogetherMs)(a, b)) return false;
+  if (a.hasEnded || b.hasEnded) return Math.max(a.at, b.at) < Math.min(a.backAt ?? Infinity, b.backAt ?? Infinity);
   if (!a.isBack || !b.isBack) return !a.isBack && !b.isBack;
   return (
     a.backAt !== undefined &&
@@ -198,11 +273,12 @@ function together(kind: IncidentKind, cluster: readonly Episode[], peers: readon
   const witnesses = peers.filter(
     ({ id, report, since }) => report !== null && since < at && !ids.includes(shortIdOf(id)),
   );
-  const isOpen = kind !== "killed" && cluster.some(({ isBack }) => !isBack);
+  const isOpen = kind !== "killed" && cluster.some(isOngoing);
+  const isRecovered = cluster.every(({ isBack }) => isBack);
   const steps =
     kind === "doubted" || kind === "late" ? suspicionStepsOf(cluster, at) : stepsOf(cluster, at, witnesses.length);
   const about = [...new Set(ids)];
-  return { kind, at, peers: about, trait: commonTagOf(about, peers), others: 0, steps, isOpen };
+  return { kind, at, peers: about, trait: commonTagOf(about, peers), others: 0, steps, isOpen, isRecovered };
 }
 
 /** When an episode began. A stalled process's own report is the most accurate source. */
@@ -237,7 +313,7 @@ function stepsOf(cluster: readonly Episode[], at: number, witnesses: number): St
  */
 function isSplit(cluster: readonly Episode[], all: readonly Episode[]): boolean {
   if (cluster.length < 2) return false;
-  if (cluster.some(({ isBack }) => !isBack)) return true;
+  if (cluster.some(isOngoing)) return true;
   const far = new Set(cluster.map(({ peer }) => peer));
   const [from, to] = [cluster[0]!.at - silentTogetherMs, Math.max(...cluster.map(({ at, backAt = at }) => backAt))];
   return all.some(
@@ -251,19 +327,25 @@ interface Split {
   explains(episode: Episode): boolean;
 }
 
-function splitOf(cluster: readonly Episode[], { observer, peers }: Seen): Split {
+function splitOf(cluster: readonly Episode[], kills: readonly Episode[], seen: Seen): Split {
+  const { observer, peers } = seen;
   const starts = cluster.map((episode) => episode.at).sort((a, b) => a - b);
   const usual = starts[Math.floor(starts.length / 2)]!;
   const at = starts.find((one) => usual - one <= silentTogetherMs)!;
-  const there = peers.filter(({ status, since }) => status !== "left" && (status !== "alive" || since < at));
   const own = shortIdOf(observer.id ?? "");
   const isFar = farFrom(own, cluster);
   const lost = new Set(cluster.map(({ peer }) => peer));
-  const far = [...lost].filter(isFar);
-  const near = there
-    .map(({ id }) => shortIdOf(id))
-    .filter((id) => !far.includes(id) && (lost.has(id) || !isEnded(id, there)));
-  const isOpen = cluster.some(({ peer, isBack }) => isFar(peer) && !isBack);
+  const members = new Set([...lost, ...runningAt(at, kills, seen)]);
+  // A peer that was killed before its silence was noticed is not among the lost ones. Only its own side saw it go.
+  const isKilledFar = (peer: string) =>
+    kills.some(({ peer: killed, at: then, suspected }) => {
+      if (killed !== peer || suspected === undefined || Math.abs(then - at) > silentTogetherMs) return false;
+      return isFar(suspected.by[0]!) === suspected.isGone;
+    });
+  const far = [...members].filter((peer) => (lost.has(peer) ? isFar(peer) : isKilledFar(peer)));
+  const near = [...members].filter((peer) => !far.includes(peer));
+  const isOpen = cluster.some((episode) => isFar(episode.peer) && isOngoing(episode));
+  const isRecovered = !isOpen && cluster.some(({ isBack }) => isBack);
   const [smaller, larger] = far.length <= near.length ? [far, near] : [near, far];
   const steps: Step[] = [];
   const deaths = cluster.flatMap(({ dead }) => dead ?? []);
@@ -278,10 +360,10 @@ function splitOf(cluster: readonly Episode[], { observer, peers }: Seen): Split 
     steps.push({ text, by: [], afterMs });
   }
   const backAt = Math.max(...cluster.map((episode) => episode.backAt ?? at));
-  if (!isOpen) steps.push({ text: "partition healed", by: [], afterMs: backAt - at });
+  if (isRecovered) steps.push({ text: "partition healed", by: [], afterMs: backAt - at });
   const trait = commonTagOf(smaller, peers);
   return {
-    incident: { kind: "split", at, peers: smaller, trait, others: larger.length, steps, isOpen },
+    incident: { kind: "split", at, peers: smaller, trait, others: larger.length, steps, isOpen, isRecovered },
     explains({ peer, at: then, suspected }) {
       const isMeanwhile = then > at - silentTogetherMs && (isOpen || then < backAt + silentTogetherMs);
       return isMeanwhile && suspected?.by.every((accuser) => isFar(accuser) !== isFar(peer)) === true;
@@ -304,9 +386,16 @@ function commonTagOf(ids: readonly string[], peers: readonly OverviewPeer[]): st
   return tag === undefined ? "" : tag.join("=");
 }
 
-function isEnded(id: string, peers: readonly OverviewPeer[]): boolean {
-  const status = peers.find((peer) => shortIdOf(peer.id) === id)?.status;
-  return status === "dead" || status === "left";
+/** The peers whose processes ran at some time. The sides of a split don't shrink when one of them ends later. */
+function runningAt(at: number, kills: readonly Episode[], { peers, changes }: Seen): string[] {
+  const joinedAt = new Map(changes.flatMap(({ type, peer, at: then }) => (type === "join" ? [[peer, then]] : [])));
+  const killedAt = new Map(kills.flatMap(({ peer, at: then, isBack }) => (isBack ? [] : [[peer, then]])));
+  return peers.flatMap(({ id, status, since }) => {
+    const peer = shortIdOf(id);
+    const endedAt = killedAt.get(peer) ?? (status === "dead" || status === "left" ? since : Number.POSITIVE_INFINITY);
+    const startedAt = status === "alive" ? since : (joinedAt.get(peer) ?? 0);
+    return startedAt < at && at < endedAt ? peer : [];
+  });
 }
 
 /**
@@ -337,7 +426,7 @@ function farFrom(own: string, cluster: readonly Episode[]): (peer: string) => bo
   return (peer) => isFar.get(peer) ?? true;
 }
 
-const heads: Readonly<Record<IncidentKind, readonly [now: string, then: string]>> = {
+const heads: Readonly<Record<IncidentKind, readonly [lasting: string, recovered: string]>> = {
   killed: ["killed", "killed"],
   frozen: ["frozen", "temporarily frozen"],
   lost: ["unreachable", "temporarily unreachable"],
@@ -350,14 +439,14 @@ const namedMax = 4;
 
 /** An incident in words: first its beginning, then each step. */
 export function describeIncident(incident: Incident, nameOf: (peer: string) => string): string[] {
-  const { kind, peers, trait, others, steps, isOpen } = incident;
+  const { kind, peers, trait, others, steps, isOpen, isRecovered } = incident;
   const names = peers.slice(0, namedMax).map(nameOf).join(", ");
   const listed = peers.length <= namedMax ? names : `${names} and ${peers.length - namedMax} more`;
   const who = trait === "" ? listed : `all ${peers.length} of ${trait}`;
   const head =
     kind === "split"
       ? `Network split${isOpen ? "" : " for a while"}, two sides: ${others} and ${peers.length} (${who})`
-      : `${who} ${heads[kind][isOpen ? 0 : 1]}`;
+      : `${who} ${heads[kind][isRecovered ? 1 : 0]}`;
   return [head, ...steps.map(({ text, by, afterMs }) => `${[text, ...by.map(nameOf)].join(" ")}${after(afterMs)}`)];
 }
 

@@ -15,7 +15,7 @@ const waitShareMax = 0.25;
 /** A tag with more values than this is not offered for grouping. */
 const groupsMax = 40;
 
-/** The state of a peer in one word. `dead`: the cause is not known yet. `replaced`: a new peer has its address. */
+/** The state of a peer in one word. `dead`: the cause is not known yet. `replaced`: a new process has taken its place. */
 export type PeerCondition =
   "alive" | "late" | "suspected" | "dead" | "killed" | "frozen" | "unreachable" | "left" | "replaced";
 
@@ -58,16 +58,17 @@ export interface Figures {
  *
  * @param entries - the member list. Its statuses count, because the overview is some seconds older
  * @param local - the peers of a local network, which knows whether their processes run
+ * @param replaced - the ids of the dead peers that have a successor
  */
 export function conditionsOf(
   peers: readonly OverviewPeer[],
   incidents: readonly Incident[],
   entries: readonly DirectoryEntryAnswer[] = [],
   local: readonly NetworkPeer[] = [],
+  replaced: Pick<ReadonlySet<string>, "has"> = new Set(),
 ): ReadonlyMap<string, PeerCondition> {
   const kinds = new Map<string, IncidentKind>();
   for (const { kind, peers: about } of incidents) for (const peer of about) kinds.set(peer, kind);
-  const taken = new Set(peers.filter(({ status }) => status === "alive").map(({ address }) => address));
   const listed = new Map(entries.map(({ id, status }) => [id, status]));
   const processes = new Map(local.map(({ id, status, isOutside }) => [id, isOutside ? undefined : causes[status]]));
   return new Map(
@@ -75,8 +76,7 @@ export function conditionsOf(
       const status = listed.get(peer.id) ?? peer.status;
       // An incident that was derived from another status says nothing about this one.
       const kind = processes.get(peer.id) ?? (status === peer.status ? kinds.get(shortIdOf(peer.id)) : undefined);
-      const isReplaced = peer.status !== "alive" && taken.has(peer.address);
-      return [peer.id, conditionOf({ ...peer, status }, kind, isReplaced)];
+      return [peer.id, conditionOf({ ...peer, status }, kind, replaced.has(peer.id))];
     }),
   );
 }

@@ -19,7 +19,17 @@ import { counted, formatBytes, formatDuration, formatLatency, formatNumber } fro
 import { Lock, securityText } from "./link-security.tsx";
 import { now } from "./now.ts";
 import { SeedList } from "./seeds-view.tsx";
-import { directory, ending, neighbors as linked, nameOf, network, overview, picture, self } from "./state.ts";
+import {
+  directory,
+  ending,
+  neighbors as linked,
+  nameOf,
+  network,
+  overview,
+  picture,
+  self,
+  successors,
+} from "./state.ts";
 
 interface Details {
   readonly neighbors: NeighborsAnswer;
@@ -223,10 +233,12 @@ function Facts({ rows }: { readonly rows: readonly (readonly [key: string, value
 /** Says that a dead peer's address now belongs to another peer, since the two look alike. */
 function Successor({ of }: { readonly of: DirectoryEntryAnswer }) {
   if (!isEnded(of.status)) return null;
-  const next = directory.value?.entries.find(({ address, status }) => address === of.address && !isEnded(status));
+  const next =
+    successors.value.get(of.id ?? "") ??
+    directory.value?.entries.find(({ address, status }) => address === of.address && !isEnded(status));
   return next === undefined ? null : (
     <p class="why">
-      Another peer has this address now.{" "}
+      {next.address === of.address ? "Another peer has this address now." : "A new process has taken its place."}{" "}
       <button type="button" class="link" onClick={() => open(keyOf(next))}>
         Show it
       </button>

@@ -31,6 +31,7 @@ import type { Message } from "./messages.ts";
 import { labelsOf } from "./names.ts";
 import { conditionsOf } from "./overview.ts";
 import { docks, type Place, type QueuePlace, type StorePlace, stages, type View } from "./place.ts";
+import { successorsOf } from "./successors.ts";
 import type { TimelineLine } from "./timeline.ts";
 
 /** The state of the connection to the endpoint. */
@@ -170,16 +171,38 @@ export const notes = signal<readonly Note[]>([]);
 /** Peers that this page has killed or made leave. They get no more requests. */
 export const ending = signal<ReadonlySet<string>>(new Set());
 
+/** Whether a peer's process is known to have run at some time. Only a local network knows that. */
+export function wasRunning({ name }: PeerRef, at: number): boolean {
+  const peer = network.value?.peers.find((one) => one.name === name && !one.isOutside);
+  return peer !== undefined && at < (peer.endedAt ?? Number.POSITIVE_INFINITY);
+}
+
+/** The process that has replaced a dead peer, by that peer's id. */
+export const successors = computed(() => successorsOf(directory.value?.entries ?? [], overview.value));
+
 /** The incidents of the whole network, oldest first. */
-export const incidents = computed(() => (overview.value === undefined ? [] : incidentsOf(overview.value)));
+export const incidents = computed(() => {
+  if (overview.value === undefined) return [];
+  const kills = (network.value?.peers ?? []).flatMap(({ id, status, endedAt, isOutside }) =>
+    status === "killed" && id !== null && !isOutside ? { peer: shortIdOf(id), at: endedAt! } : [],
+  );
+  return incidentsOf(overview.value, { kills, replaced: new Set([...successors.value.keys()].map(shortIdOf)) });
+});
 
 /** The state of each peer of the overview, by its id. */
 export const conditions = computed(() =>
-  conditionsOf(overview.value?.peers ?? [], incidents.value, directory.value?.entries, network.value?.peers),
+  conditionsOf(
+    overview.value?.peers ?? [],
+    incidents.value,
+    directory.value?.entries,
+    network.value?.peers,
+    successors.value,
+  ),
 );
 
 /** The status that the page shows for an entry of the member list. A peer that was declared dead may still run. */
 export function shownStatusOf({ id, status }: DirectoryEntryAnswer): ListedStatus {
+  if (successors.value.has(id ?? "")) return "replaced";
   const condition = status === "dead" && id !== null ? conditions.value.get(id) : undefined;
   return condition === "unreachable" || condition === "frozen" ? condition : status;
 }
@@ -187,10 +210,14 @@ export function shownStatusOf({ id, status }: DirectoryEntryAnswer): ListedStatu
 /**
  * The status of each peer, by its key, including peers that the graph no longer shows. In a partition, every peer is
  * lost to some other. So the header, the graph, the list and the incidents all take the view of one member list. A
- * local network adds what it has done to its peers, before the others have noticed.
+ * local network adds what it has done to its peers, before the others have noticed. Replaced peers are left out.
  */
 const statuses = computed<ReadonlyMap<string, PointStatus>>(() => {
-  const listed = new Map(directory.value?.entries.map((entry) => [keyOf(entry), shownStatusOf(entry)]));
+  const listed = new Map<string, PointStatus>();
+  for (const entry of directory.value?.entries ?? []) {
+    const status = shownStatusOf(entry);
+    if (status !== "replaced") listed.set(keyOf(entry), status);
+  }
   if (network.value === undefined) return listed;
   return new Map(
     network.value.peers.map((peer) => {
@@ -203,7 +230,7 @@ const statuses = computed<ReadonlyMap<string, PointStatus>>(() => {
 
 /** The graph. */
 export const picture = computed<Picture>(() => {
-  const { value: drawn } = answeredPicture;
+  const drawn = withoutReplaced(answeredPicture.value);
   const points = drawn.points.map((point) => {
     const status = point.status === "joining" ? point.status : (statuses.value.get(point.key) ?? point.status);
     if (status === point.status) return point;
@@ -212,6 +239,13 @@ export const picture = computed<Picture>(() => {
   });
   return points.every((point, at) => point === drawn.points[at]) ? drawn : { ...drawn, points };
 });
+
+function withoutReplaced(drawn: Picture): Picture {
+  const { value: replaced } = successors;
+  if (replaced.size === 0) return drawn;
+  const points = drawn.points.filter(({ key }) => !replaced.has(key));
+  return { ...drawn, points, lines: drawn.lines.filter(({ a, b }) => !replaced.has(a) && !replaced.has(b)) };
+}
 
 const answeredPicture = computed<Picture>(() => {
   if (network.value !== undefined) return pictureOfNetwork(network.value);

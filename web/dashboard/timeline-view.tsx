@@ -5,7 +5,7 @@ import { KindChips } from "./kind-chips.tsx";
 import { read } from "./reader.tsx";
 import { Rows } from "./rows.tsx";
 import { self, timeline } from "./state.ts";
-import type { TimelineKind, TimelineLine } from "./timeline.ts";
+import { countsByKind, type TimelineKind, type TimelineLine } from "./timeline.ts";
 
 const kinds: readonly (readonly [kind: TimelineKind, words: string])[] = [
   ["join", "joins"],
@@ -32,8 +32,7 @@ const namedMax = 3;
 /** The timeline, newest first, and a filter for its kinds of lines. */
 export function TimelineView() {
   const rows = timeline.value.filter(({ kind }) => shown.value.has(kind));
-  const counts = new Map<TimelineKind, number>();
-  for (const { kind } of timeline.value) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  const counts = countsByKind(timeline.value);
   return (
     <section class="timeline" aria-label="Timeline">
       <div class="filter">

@@ -1,4 +1,4 @@
-import type { PeerRef, StreamEvent } from "../../src/operate/http/schemas.ts";
+import type { DirectoryEntryAnswer, PeerRef, StreamEvent } from "../../src/operate/http/schemas.ts";
 import { keyOf, missesMax, titleOf } from "../graph/picture.ts";
 
 /** The kinds of lines in the timeline. */
@@ -21,14 +21,14 @@ interface Description {
   readonly subject: string | null;
   readonly render: LineText;
   readonly observer: string | null;
+  /** For a death: the peer that was declared dead, which may turn out to be alive. */
+  readonly accused?: PeerRef & { readonly epoch?: number };
 }
 
 /** The text of a line. It is made when the line is shown, because the name of a peer may come after its events. */
 type LineText = (nameOf: (one: PeerRef) => string) => string;
 
-interface Line extends Omit<TimelineLine, "text"> {
-  readonly render: LineText;
-}
+type Line = Omit<TimelineLine, "text"> & Pick<Description, "render" | "accused">;
 
 /** How many lines are kept. */
 export const linesMax = 1_000;
@@ -37,25 +37,27 @@ const sameMs = 5_000;
 /** Longest time until others know of a new process. On a busy machine it takes seconds. */
 const joiningMaxMs = 15_000;
 
-/** Why a seed considers a peer dead. */
-const evidenceTexts: Readonly<Record<string, string>> = {
-  refused: "it refuses connections",
-  replaced: "another peer answers at its address",
-  silent: "it does not answer",
-  unresponsive: "it does not answer",
+/** Why a seed has removed a peer. Only a refusal shows a death: a silent peer may just be cut off from that seed. */
+const removalReasons: Readonly<Record<string, readonly [kind: TimelineKind, text: string]>> = {
+  refused: ["death", "it refuses connections"],
+  silent: ["suspicion", "it does not answer"],
+  expired: ["notice", "its lease has ended"],
 };
 
 /** Turns events into lines. Reports of several peers about the same thing become one line. */
 export class Timeline {
   readonly #nameOf: (one: PeerRef) => string;
+  readonly #wasRunning: (one: PeerRef, at: number) => boolean;
   readonly #lines: Line[] = [];
   /** The number of the latest line with the same text. An index would change when old lines are dropped. */
   readonly #open = new Map<string, number>();
   #number = 0;
   #recalled: readonly Line[] = [];
 
-  constructor(nameOf = titleOf) {
+  /** @param wasRunning - whether the process of a peer is known to have run at some time, as in a local network */
+  constructor(nameOf = titleOf, wasRunning = (_one: PeerRef, _at: number) => false) {
     this.#nameOf = nameOf;
+    this.#wasRunning = wasRunning;
   }
 
   /** All lines, newest first. */
@@ -63,7 +65,11 @@ export class Timeline {
     const described = new Set(this.#lines.map(({ kind, subject }) => `${kind} ${subject}`));
     const recalled = this.#recalled.filter(({ kind, subject }) => !described.has(`${kind} ${subject}`));
     const lines = [...[...this.#lines].reverse(), ...recalled].sort((a, b) => b.at - a.at);
-    return lines.map(({ render, ...line }) => ({ ...line, text: render(this.#nameOf) }));
+    return lines.map((line) => {
+      const isWrong = line.accused !== undefined && this.#wasRunning(line.accused, line.at);
+      const { render, accused: _accused, ...shown } = isWrong ? refuted(line) : line;
+      return { ...shown, text: render(this.#nameOf) };
+    });
   }
 
   /** Sets the lines for the time before the first event, for example from the member list. Replaces earlier ones. */
@@ -81,7 +87,9 @@ export class Timeline {
   onEvent(event: StreamEvent): boolean {
     const described = describeEvent(event);
     if (described === undefined) return false;
-    const { kind, subject, render, observer } = described;
+    if (event.type === "alive") this.#refuteDeaths(event.peer);
+    const { observer, ...content } = described;
+    const { kind, subject, render } = content;
     // The text alone is not enough: two peers may have the same address, one after the other.
     const key = `${kind} ${subject} ${render(titleOf)}`;
     const open = this.#open.get(key);
@@ -94,11 +102,37 @@ export class Timeline {
     }
     this.#open.set(key, this.#number);
     const observers = observer === null ? [] : [observer];
-    this.#lines.push({ number: this.#number++, at: event.at, kind, subject, render, observers });
+    this.#lines.push({ number: this.#number++, at: event.at, ...content, observers });
     if (this.#lines.length > linesMax) this.#lines.shift();
     if (this.#open.size > 4 * linesMax) this.#open.clear();
     return true;
   }
+
+  /** A process that is back has never died. A restarted peer may have the same id, but has another epoch. */
+  #refuteDeaths(peer: DirectoryEntryAnswer): void {
+    for (const [index, line] of this.#lines.entries()) {
+      if (line.accused?.epoch === peer.epoch && line.subject === keyOf(peer)) this.#lines[index] = refuted(line);
+    }
+  }
+}
+
+/** The number of lines of each kind. One death has a line from each that notices it, but counts once. */
+export function countsByKind(newestFirst: readonly TimelineLine[]): ReadonlyMap<TimelineKind, number> {
+  const counts = new Map<TimelineKind, number>();
+  const dead = new Set<string | null>();
+  for (const { kind, subject } of newestFirst) {
+    if (kind !== "death" || !dead.has(subject)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+    if (kind === "death") dead.add(subject);
+    if (kind === "join") dead.delete(subject);
+  }
+  return counts;
+}
+
+/** The line of a death that has not happened. */
+function refuted({ accused, ...line }: Line): Line {
+  // A classic report has no epoch, and its line says only that it was sent.
+  if (accused!.epoch === undefined) return { ...line, kind: "suspicion" };
+  return { ...line, kind: "suspicion", render: (nameOf) => `${nameOf(accused!)} was declared dead, but was alive` };
 }
 
 function describeEvent(event: StreamEvent): Description | undefined {
@@ -155,10 +189,10 @@ function describeEvent(event: StreamEvent): Description | undefined {
       const { change, peer, seed, reason } = event;
       if (change === "added") return about("join", peer, "is registered", seed);
       if (change === "kept") return about("suspicion", peer, "was reported dead, and answered", seed);
-      const evidence = reason === null ? undefined : evidenceTexts[reason];
-      return evidence === undefined
+      const [kind, why] = removalReasons[reason ?? ""] ?? [];
+      return kind === undefined
         ? about("leave", peer, "has left", seed)
-        : about("death", peer, `is no longer registered: ${evidence}`, seed);
+        : about(kind, peer, `is no longer registered: ${why}`, seed);
     }
     case "started":
       return about("action", event.peer, "was started", null);
@@ -182,7 +216,7 @@ function describeEvent(event: StreamEvent): Description | undefined {
         observer: null,
       };
     case "partitioned": {
-      const text = `partitioned into groups of ${event.groups.map((group) => group.length).join(" and ")}`;
+      const text = `partitioned into groups of ${event.peerCounts.join(" and ")} peers`;
       return { kind: "action", subject: null, render: () => text, observer: null };
     }
     case "healed":
@@ -201,5 +235,6 @@ function describeEvent(event: StreamEvent): Description | undefined {
 
 function about(kind: TimelineKind, one: PeerRef, says: string, observer: PeerRef | null): Description {
   const by = observer === null ? null : titleOf(observer);
-  return { kind, subject: keyOf(one), render: (nameOf) => `${nameOf(one)} ${says}`, observer: by };
+  const render: LineText = (nameOf) => `${nameOf(one)} ${says}`;
+  return { kind, subject: keyOf(one), render, observer: by, ...(kind === "death" && { accused: one }) };
 }

@@ -6,7 +6,6 @@ import { open } from "./action-client.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { counted, formatBytes, formatNumber, formatRate } from "./format.ts";
 import { Poller } from "./poller.ts";
-import { shardsPrefix } from "./shard-sets.ts";
 import { ShardsView } from "./shards-view.tsx";
 import { connection, followedTopic, nameOf, show } from "./state.ts";
 
@@ -43,9 +42,7 @@ export function TopicsView({ endpoint }: { readonly endpoint: Endpoint }) {
         <span class="whose">{summary(matching.length)}</span>
       </div>
       <div class="topic-rows">
-        {isLive && matching.some(({ topic }) => topic.startsWith(shardsPrefix)) ? (
-          <ShardsView endpoint={endpoint} wanted={wanted} />
-        ) : null}
+        <ShardsView endpoint={endpoint} wanted={wanted} />
         {matching.length === 0 ? (
           <p class="empty">{emptyText()}</p>
         ) : (

@@ -15,6 +15,7 @@ import { queues, useQueues } from "./queues/queue-state.ts";
 import { Troubles } from "./queues/queue-troubles.tsx";
 import { useSurvey } from "./queues/surveyed.ts";
 import { saveFile } from "./save-file.ts";
+import { areShardsFine, ShardIncidents } from "./shards-view.tsx";
 import { conditions, incidents, labels, overview, overviewBefore, self } from "./state.ts";
 import { areStoresFine, stores } from "./stores/store-state.ts";
 
@@ -67,6 +68,7 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
         </p>
       )}
       <Troubles among={stores.troubles.value} />
+      <ShardIncidents endpoint={endpoint} />
       <Incidents />
       <Disagreements />
       <Peers />
@@ -122,8 +124,8 @@ function lateness({ report }: OverviewPeer): string {
 }
 
 function Incidents() {
-  if (incidents.value.length === 0)
-    return areQueuesFine.value && areStoresFine.value ? <p class="calm">No recent incidents.</p> : null;
+  const isCalm = areQueuesFine.value && areStoresFine.value && areShardsFine.value;
+  if (incidents.value.length === 0) return isCalm ? <p class="calm">No recent incidents.</p> : null;
   return (
     <ol class="incidents">
       {incidents.value.map((incident) => (
@@ -295,7 +297,7 @@ function NetworkTotals() {
 
 function save(): void {
   const lines = incidents.value.map(
-    (incident) => `${clockMs(incident.at)} ${describeIncident(incident, nameOf).join(" → ")}`,
+    (incident) => `${new Date(incident.at).toISOString()} ${describeIncident(incident, nameOf).join(" → ")}`,
   );
   const text = JSON.stringify(
     { incidents: lines, queues: queues.troubles.value, stores: stores.troubles.value, overview: overview.value },

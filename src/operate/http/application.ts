@@ -27,6 +27,7 @@ import { RequestFailure } from "./request-failure.ts";
 import type { Route, RouteServices, StatusAnswer } from "./route.ts";
 import { routesFor } from "./routes.ts";
 import type { eventsQuerySchema } from "./schemas.ts";
+import { ShardSurvey } from "./shards.ts";
 import { storeStatusAnswerOf } from "./store-routes.ts";
 import { StreamedResponse } from "./streamed-response.ts";
 import type { Subject } from "./subject.ts";
@@ -104,6 +105,7 @@ export function createApplication(subject: Subject, access: Access, options: App
   const askers = {
     overview: new Overview(subject),
     topics: new Topics(),
+    shards: new ShardSurvey(subject),
     queues: new Queues(),
     stores: new LeaderSurvey("stores", () => storeStatusAnswerOf),
   };

@@ -25,13 +25,13 @@ export function mergeChanges(seen: readonly SeenChange[]): Change[] {
   const merged: Change[] = [];
   const latest = new Map<string, Change>();
   for (const { type, peer, by, at, isGone, forMs } of [...seen].sort((a, b) => a.at - b.at)) {
-    const key = `${type} ${peer}`;
+    // A peer can be killed soon after it was cut off, and the kill must not get the time of the silence.
+    const key = `${type} ${peer} ${isGone}`;
     const known = latest.get(key);
     if (known !== undefined && at - known.lastAt < sameMs && type !== "late") {
       known.lastAt = at;
       known.count++;
       if (known.by.length < namedMax) known.by.push(by);
-      known.isGone ||= isGone;
     } else {
       const change = { type, peer, at, by: [by], lastAt: at, count: 1, isGone, forMs };
       latest.set(key, change);

@@ -7,6 +7,11 @@ import type { PeerId } from "../../protocol/core/model/identity.ts";
 import type { Entry } from "../../protocol/core/model/message.ts";
 import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, PeerRef } from "./schemas.ts";
 
+/** A presence entry, with whether its writer was declared dead. Such an entry is no longer valid, but says what was lost. */
+export interface Presence extends Pick<EntryAnswer, "map" | "text" | "writer"> {
+  readonly isDead: boolean;
+}
+
 /** The shared maps of a peer. */
 export interface MapPages {
   /** Number of stored entries, with deleted ones. */
@@ -14,6 +19,8 @@ export interface MapPages {
   /** Maps with entries, sorted by {@link mapKeyOf}. */
   maps(): MapAnswer[];
   entries(query: EntriesQuery): Omit<EntriesAnswer, "observer">;
+  /** At most `limit` entries with this key, of the presence lists whose names begin with `prefix`. */
+  presences(prefix: string, key: string, limit: number): Presence[];
 }
 
 /** Limit for the values on one page. */
@@ -39,6 +46,20 @@ export function mapPagesOf(
         maps.set(key, map);
       }
       return [...maps.values()].sort((a, b) => (mapKeyOf(a) < mapKeyOf(b) ? -1 : 1));
+    },
+    presences(prefix, key, limit) {
+      const writers = new Map(peer.peers().map((state) => [state.id, state]));
+      const find = finder();
+      const found: Presence[] = [];
+      for (const entry of inspection.entries()) {
+        const { kind, map, value, origin, epoch } = entry;
+        if (kind !== "presence" || entry.key !== key || value === undefined || !map.startsWith(prefix)) continue;
+        const writer = writers.get(origin);
+        if (writer?.epoch !== epoch || writer.status === "left") continue;
+        found.push({ map, text: fieldsOf(value).text, writer: find(origin), isDead: writer.status === "dead" });
+        if (found.length === limit) break;
+      }
+      return found;
     },
     entries(query) {
       const counts = { latest: 0, presence: 0 };

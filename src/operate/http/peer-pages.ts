@@ -129,6 +129,7 @@ export function entryOf(state: PeerState, nameOf = nameless): DirectoryEntryAnsw
     isSelf,
     isObserver,
     ...(state.zone !== undefined && { zone: state.zone }),
+    ...(state.stableName !== undefined && { stableName: state.stableName }),
   };
 }
 

@@ -8,6 +8,7 @@ import type { Overview } from "./overview.ts";
 import type { Queues } from "./queues.ts";
 import type { SelfAnswer, StoreStatusAnswer } from "./schemas.ts";
 import { noQuerySchema } from "./schemas.ts";
+import type { ShardSurvey } from "./shards.ts";
 import type { Subject } from "./subject.ts";
 import type { Topics } from "./topics.ts";
 
@@ -23,6 +24,7 @@ export interface RouteServices {
   readonly stream: EventStream;
   readonly overview: Overview;
   readonly topics: Topics;
+  readonly shards: ShardSurvey;
   readonly queues: Queues;
   readonly stores: LeaderSurvey<StoreStatusAnswer>;
 }

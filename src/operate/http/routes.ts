@@ -196,6 +196,13 @@ const readings: readonly Route[] = [
     answer: schemas.topicsSchema,
     run: ({ services }) => services.topics.read(peerOf(services.subject, undefined)),
   }),
+  get("/api/v1/shards", {
+    kinds: peers,
+    summary: "The sets of shards of the whole network: their hosts, how many shards run, and why others don't.",
+    description: "It asks each host whether it still answers, and is cached for about 2 s.",
+    answer: schemas.shardsSchema,
+    run: ({ services }) => services.shards.read(peerOf(services.subject, undefined)),
+  }),
   get("/api/v1/events", {
     kinds: everybody,
     summary: "The event stream, as server-sent events. With Last-Event-ID, it continues an earlier connection.",

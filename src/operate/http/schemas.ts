@@ -18,5 +18,6 @@ export * from "./schemas/peer-answers.ts";
 export * from "./schemas/queries.ts";
 export * from "./schemas/queues.ts";
 export * from "./schemas/requests.ts";
+export * from "./schemas/shards.ts";
 export * from "./schemas/stores.ts";
 export * from "./schemas/topics.ts";

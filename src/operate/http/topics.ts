@@ -1,5 +1,6 @@
 /** The topics of the whole network: one peer asks all others for theirs, but only while somebody reads this. */
 import { setTimeout as pause } from "node:timers/promises";
+import { isInternal } from "../../peer/api/topics/topic.ts";
 import type { TopicState } from "../../peer/api/topics/topic-counts.ts";
 import { now } from "../../peer/net/platform/clock.ts";
 import { mergeTopics, reportedTopicsMax, type TopicReporter } from "./merge-topics.ts";
@@ -33,7 +34,7 @@ export class Topics {
       const [topics, last] = [topicsByPeer.get(id), earlier.get(id)];
       const ageMs = at - (last?.report.at ?? 0);
       if (topics !== undefined) {
-        const report = { at, topics: topics.slice(0, reportedTopicsMax).filter(isPlausible) };
+        const report = { at, topics: topics.slice(0, reportedTopicsMax).filter(isShown) };
         const before = ageMs > 0 && ageMs <= rateMaxMs ? last?.report : undefined;
         this.#reporters.set(id, { peer: { id, name, address }, report, before });
       } else if (last !== undefined && ageMs < freshMs) {
@@ -47,8 +48,9 @@ export class Topics {
   }
 }
 
-/** Validates a reported topic, because other peers may run another version or be malicious. */
-function isPlausible(state: TopicState): boolean {
+/** Other peers may be malicious, or run another version, which also reports the topics of Hearsay's own protocols. */
+function isShown(state: TopicState): boolean {
+  if (isInternal(state.topic)) return false;
   const numbers = Object.values(state).filter((value) => typeof value === "number");
   return state.topic.length <= 255 && numbers.every((value) => Number.isSafeInteger(value) && value >= 0);
 }

@@ -101,7 +101,7 @@ export type NetworkEvent =
   | { readonly type: "frozen" | "thawed" | "left"; readonly peer: string }
   /** The path between two peers or seeds was cut. */
   | { readonly type: "cut"; readonly a: string; readonly b: string }
-  /** All paths between these groups were cut. */
+  /** All paths between these groups were cut. They have only the peers and seeds that were running. */
   | { readonly type: "partitioned"; readonly groups: readonly (readonly string[])[] }
   /** All paths work again. */
   | { readonly type: "healed" }
@@ -134,6 +134,7 @@ export function eventLine(event: NetworkEvent): string | undefined {
     case "reported":
       return `${event.observer} reports ${event.peer} dead`;
     case "removed": {
+      if (event.evidence === "expired") return `${event.seed} removed ${event.peer} from its list: its lease has ended`;
       const why = event.evidence === "refused" ? "it refuses connections" : "it does not answer";
       return `${event.seed} removed ${event.peer} from its list: ${why}`;
     }

@@ -13,6 +13,7 @@ export class Faults {
   /** The connection filter that all peers and seeds share. It drops the connections of cut paths. */
   readonly wires = new Wires();
   readonly #names = new Map<number, string>();
+  readonly #ended = new Set<string>();
   readonly #cuts = new Map<string, Cut>();
   readonly #emit: (event: NetworkEvent) => void;
   #groups: readonly (readonly string[])[] = [];
@@ -26,6 +27,11 @@ export class Faults {
   /** Registers the port that a peer or seed listens on. */
   add(name: string, port: number): void {
     this.#names.set(port, name);
+  }
+
+  /** Records that a peer has ended. Its port stays behind any cut, but a new partition does not list it. */
+  end(name: string): void {
+    this.#ended.add(name);
   }
 
   /** Paths that were cut by {@link cut}. */
@@ -66,7 +72,8 @@ export class Faults {
     this.#groupOf = new Map(groups.flatMap((names, group) => names.map((name) => [name, group] as const)));
     this.#changed();
     const rest = [...this.#names.values()].filter((name) => !this.#groupOf.has(name));
-    this.#emit({ type: "partitioned", groups: rest.length === 0 ? groups : [...groups, rest] });
+    const running = [...groups, rest].map((names) => names.filter((name) => !this.#ended.has(name)));
+    this.#emit({ type: "partitioned", groups: running.filter((names) => names.length > 0) });
   }
 
   /** Restores all paths. Returns false if none was cut. */

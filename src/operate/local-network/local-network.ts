@@ -464,6 +464,8 @@ export class LocalNetwork {
     running.isFrozen = false;
     this.#redisPorts.delete(running.name);
     this.#deliveries.ended(running.name);
+    this.#statusViews.forget(running.name);
+    this.faults.end(running.name);
   }
 
   #peerEvent(running: RunningPeer, event: LocalPeerEvent): void {

@@ -28,6 +28,11 @@ export class StatusViews {
     return isFirst;
   }
 
+  /** Drops the views of a peer that has ended. It can never correct them, so they would hide every later change. */
+  forget(observer: string): void {
+    for (const about of this.#byPeer.keys()) this.record(observer, about, "alive");
+  }
+
   /** Counts the statuses that `observers` see for one peer. Undefined if all peers consider it alive. */
   of(about: string, observers: () => readonly string[]): StatusTally | undefined {
     const views = this.#byPeer.get(about);

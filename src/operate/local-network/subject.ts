@@ -304,8 +304,11 @@ export class EventStream {
         return { type: event.type, at, peer: this.#who(event.peer) };
       case "cut":
         return { type: "cut", at, a: event.a, b: event.b };
-      case "partitioned":
-        return { type: "partitioned", at, groups: event.groups.map((names) => [...names]) };
+      case "partitioned": {
+        const groups = event.groups.map((names) => [...names]);
+        const peerCounts = groups.map((names) => names.filter((name) => this.#network.peerNamed(name)).length);
+        return { type: "partitioned", at, groups, peerCounts };
+      }
       case "healed":
         return { type: "healed", at };
       case "silent":

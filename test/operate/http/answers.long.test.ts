@@ -106,7 +106,7 @@ describe("responses match the API description", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 42, seed: 8, network: 53 }[kind]);
+      expect(called).toHaveLength({ peer: 43, seed: 8, network: 54 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

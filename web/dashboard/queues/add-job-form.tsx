@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { faultOf, type NumberField } from "./job-numbers.ts";
+import { jsonQuestion } from "./payload-checks.ts";
 import type { QueueProps } from "./queue-state.ts";
 
 /** The form for a new job. It keeps its values unless the job is known to have been added. */
@@ -18,6 +19,8 @@ export function AddJobForm({ queue, actionClient, close }: QueueProps & { close(
     const found = (["delay", "priority", "attempts"] as const).map((field) => [field, faultOf(field, digits(field))]);
     setFaults(Object.fromEntries(found));
     if (found.some(([, fault]) => fault !== undefined)) return;
+    const question = jsonQuestion(text("payload") ?? "");
+    if (question !== undefined && !confirm(question)) return;
     setBusy(true);
     const isAdded = await actionClient.addJob({
       queue,

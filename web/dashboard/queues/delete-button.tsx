@@ -1,7 +1,7 @@
-import { useState } from "preact/hooks";
 import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
 import { printableText } from "../escapes.ts";
 import { counted } from "../format.ts";
+import { GuardedButton } from "../guarded-button.tsx";
 import { inQueues } from "../state.ts";
 import type { QueueProps } from "./queue-state.ts";
 
@@ -11,30 +11,24 @@ export function DeleteButton({
   actionClient,
   status,
 }: QueueProps & { readonly status: QueueStatusAnswer | undefined }) {
-  const [isBusy, setBusy] = useState(false);
   const isInUse = status !== undefined && status.workers + status.counts.running > 0;
-  const onClick = async (): Promise<void> => {
-    const { counts, completedJobs, doubtfulJobs } = status!;
-    const jobs = counted(counts.waiting + counts.delayed + counts.failed + completedJobs + doubtfulJobs, "job");
-    if (
-      !confirm(
-        `Delete the queue ${printableText(queue)} with ${jobs}, its schedules and its settings? This can’t be undone.`,
-      )
-    )
-      return;
-    setBusy(true);
-    const isDeleted = await actionClient.deleteQueue(queue);
-    setBusy(false);
-    if (isDeleted && inQueues.value.queue === queue) inQueues.value = {};
+  const jobs = counted(status === undefined ? 0 : jobCountOf(status), "job");
+  const run = async (): Promise<void> => {
+    if ((await actionClient.deleteQueue(queue)) && inQueues.value.queue === queue) inQueues.value = {};
   };
   return (
-    <button
-      type="button"
-      disabled={status === undefined || isInUse || isBusy}
+    <GuardedButton
+      disabled={status === undefined || isInUse}
       title={isInUse ? "Stop its workers first" : undefined}
-      onClick={onClick}
+      question={`Delete the queue ${printableText(queue)} with ${jobs}, its schedules and its settings? This can’t be undone.`}
+      busyLabel="Deleting …"
+      run={run}
     >
-      {isBusy ? "Deleting …" : "Delete queue"}
-    </button>
+      Delete queue
+    </GuardedButton>
   );
+}
+
+function jobCountOf({ counts, completedJobs, doubtfulJobs }: QueueStatusAnswer): number {
+  return counts.waiting + counts.delayed + counts.failed + completedJobs + doubtfulJobs;
 }

@@ -3,6 +3,7 @@ import type { JobAnswer, QueueStatusAnswer } from "../../../src/operate/http/sch
 import { purgeRemark } from "../action-client.ts";
 import { printableText } from "../escapes.ts";
 import { counted, formatNumber } from "../format.ts";
+import { GuardedButton } from "../guarded-button.tsx";
 import { type Listing, listings, queueLink } from "../place.ts";
 import { inQueues } from "../state.ts";
 import { JobRow } from "./job-row.tsx";
@@ -63,42 +64,32 @@ function Jobs({ state, status, ...props }: ListProps & { readonly state: State }
   const isMoving = state === "failed" ? status.failedPerS : status.completedPerS || status.retriedPerS;
   useEffect(() => poller.soon(), [poller, total, isMoving ? status : undefined]);
   const jobs = answer?.jobs ?? [];
-  const purge = (): void => {
-    if (
-      confirm(
-        `Remove all ${state} jobs of ${printableText(queue)}, on every page?${purgeRemark(state)} This can’t be undone.`,
-      )
-    )
-      void actionClient.purge(queue, state);
-  };
-  const [isRetrying, setRetrying] = useState(false);
-  const retryAll = async (): Promise<void> => {
-    if (!confirm(`Retry ${counted(total, "failed job")} of ${printableText(queue)}?`)) return;
-    setRetrying(true);
-    await actionClient.retryAll(queue);
-    setRetrying(false);
-  };
+  const name = printableText(queue);
   const order = isNewestFirst ? "newest" : state === "waiting" || state === "delayed" ? "next" : "oldest";
   return (
     <>
       <Pager list={state} offset={offset} total={total} order={`${order} first`}>
         {state === "failed" ? (
-          <button type="button" disabled={isRetrying} onClick={retryAll}>
-            {isRetrying ? "Retrying …" : "Retry all"}
-          </button>
+          <>
+            <GuardedButton
+              question={`Retry ${counted(total, "failed job")} of ${name}?`}
+              busyLabel="Retrying …"
+              run={() => actionClient.retryAll(queue)}
+            >
+              Retry all
+            </GuardedButton>
+            <GuardedButton disabled={jobs.length === 0} run={() => actionClient.jobs("retry", queue, jobs)}>
+              Retry this page
+            </GuardedButton>
+          </>
         ) : null}
-        {state === "failed" ? (
-          <button
-            type="button"
-            disabled={jobs.length === 0}
-            onClick={() => void actionClient.jobs("retry", queue, jobs)}
-          >
-            Retry this page
-          </button>
-        ) : null}
-        <button type="button" onClick={purge}>
+        <GuardedButton
+          question={`Remove all ${state} jobs of ${name}, on every page?${purgeRemark(state)} This can’t be undone.`}
+          busyLabel="Purging …"
+          run={() => actionClient.purge(queue, state)}
+        >
           Purge
-        </button>
+        </GuardedButton>
       </Pager>
       <ListNotice what={`${state} jobs`} count={answer?.jobs.length} failure={failure} />
       <ol>

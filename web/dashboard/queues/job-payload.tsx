@@ -1,7 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
 import type { JobAnswer, JobPayloadAnswer } from "../../../src/operate/http/schemas.ts";
+import type { Endpoint, RequestError } from "../endpoint.ts";
 import { printableText } from "../escapes.ts";
 import { formOf, shownValue } from "../reader.tsx";
+import { showNote } from "../state.ts";
+import { conflictQuestion, jsonQuestion } from "./payload-checks.ts";
 import type { QueueProps } from "./queue-state.ts";
 import { useAnswer } from "./use-answer.ts";
 
@@ -22,7 +25,7 @@ export function JobPayload({
     restMs,
   );
   useEffect(() => poller.soon(), [poller, job.text, job.bytes]);
-  const [draft, setDraft] = useState<string>();
+  const [draft, setDraft] = useState<{ readonly original: string; readonly text: string }>();
   const [isBusy, setBusy] = useState(false);
   // The job comes with only the start of its payload, and saving that would cut off the rest.
   const whole = job.isCut ? answer : job;
@@ -30,8 +33,12 @@ export function JobPayload({
   const obstacle = whyNotEditable(whole);
   const onSubmit = async (event: Event): Promise<void> => {
     event.preventDefault();
+    const question = jsonQuestion(draft!.text, draft!.original);
+    if (question !== undefined && !confirm(question)) return;
     setBusy(true);
-    if (await actionClient.updateJob(queue, job.id, draft!)) setDraft(undefined);
+    const isWanted = await mayReplace(endpoint, { queue, job: job.id }, draft!.original);
+    if (isWanted && (await actionClient.updateJob(queue, job.id, draft!.text))) setDraft(undefined);
+    poller.soon();
     setBusy(false);
   };
   if (isGone && draft === undefined) return null;
@@ -42,7 +49,12 @@ export function JobPayload({
         <span class="why">{formOf({ text, bytes: job.bytes })}</span>
         {draft === undefined && job.state !== "completed" && job.state !== "running" ? (
           <div class="queue-buttons">
-            <button type="button" disabled={obstacle !== undefined} title={obstacle} onClick={() => setDraft(text!)}>
+            <button
+              type="button"
+              disabled={obstacle !== undefined}
+              title={obstacle}
+              onClick={() => setDraft({ original: text!, text: text! })}
+            >
               Edit
             </button>
           </div>
@@ -65,8 +77,8 @@ export function JobPayload({
             aria-label="New payload"
             rows={8}
             spellcheck={false}
-            value={draft}
-            onInput={({ currentTarget }) => setDraft(currentTarget.value)}
+            value={draft.text}
+            onInput={({ currentTarget }) => setDraft({ ...draft, text: currentTarget.value })}
           />
           <div class="queue-buttons whole">
             <button type="button" onClick={() => setDraft(undefined)}>
@@ -80,6 +92,32 @@ export function JobPayload({
       )}
     </section>
   );
+}
+
+/**
+ * Whether the payload is still the one that was edited, or the user agrees to replace the new one. A question can stay
+ * open for minutes, so the payload is read again after each.
+ */
+async function mayReplace(
+  endpoint: Endpoint,
+  query: Record<"queue" | "job", string>,
+  original: string,
+): Promise<boolean> {
+  let agreed: JobPayloadAnswer = { text: original, base64: null };
+  try {
+    for (;;) {
+      const current = await endpoint.readExact<JobPayloadAnswer>("queues/payload", query);
+      if (current.text === agreed.text && current.base64 === agreed.base64) return true;
+      if (!confirm(conflictQuestion(current))) return false;
+      agreed = current;
+    }
+  } catch (error) {
+    const { code, message } = error as RequestError;
+    // There is nothing to overwrite, and the refusal of the update says what has happened.
+    if (code === "no-job") return true;
+    showNote("bad", `Nothing was saved, because the current payload can’t be read: ${printableText(message)}`);
+    return false;
+  }
 }
 
 function whyNotEditable(payload: JobPayloadAnswer | undefined): string | undefined {

@@ -2,7 +2,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { JobDetailsAnswer } from "../../../src/operate/http/schemas.ts";
 import { printableText } from "../escapes.ts";
-import { counted } from "../format.ts";
+import { counted, formatDateTime } from "../format.ts";
 import { queueLink } from "../place.ts";
 import { inQueues } from "../state.ts";
 import { indentedJson } from "./indented-json.ts";
@@ -72,7 +72,7 @@ function Facts({ job }: { readonly job: JobDetailsAnswer }) {
   const time = (at: number | null | undefined): ComponentChildren =>
     at ? (
       <>
-        {relativeTime(at)} <span class="why">{new Date(at).toLocaleString()}</span>
+        {relativeTime(at)} <span class="why">{formatDateTime(at)}</span>
       </>
     ) : null;
   const facts: readonly (readonly [label: string, value: ComponentChildren])[] = [

@@ -3,6 +3,7 @@ import type { QueueStatusAnswer } from "../../../src/operate/http/schemas.ts";
 import { ActionButton } from "../actions-view.tsx";
 import { printableText } from "../escapes.ts";
 import { formatDuration, formatNumber, formatRate } from "../format.ts";
+import { GuardedButton } from "../guarded-button.tsx";
 import { queueLink } from "../place.ts";
 import { inQueues } from "../state.ts";
 import { AddJobForm } from "./add-job-form.tsx";
@@ -37,13 +38,12 @@ export function QueuePage(props: QueueProps) {
             <button type="button" aria-expanded={isAdding} onClick={() => setAdding(!isAdding)}>
               Add a job
             </button>
-            <button
-              type="button"
+            <GuardedButton
               disabled={status === undefined}
-              onClick={() => void actionClient.queue(status?.isPaused ? "resume" : "pause", name)}
+              run={() => actionClient.queue(status?.isPaused ? "resume" : "pause", name)}
             >
               {lastStatus.current?.isPaused ? "Resume" : "Pause"}
-            </button>
+            </GuardedButton>
             <DeleteButton {...props} status={status} />
           </div>
         ) : null}

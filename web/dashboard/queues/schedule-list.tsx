@@ -1,6 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 import type { SchedulesAnswer } from "../../../src/operate/http/schemas.ts";
 import { printableText } from "../escapes.ts";
+import { formatDateTime } from "../format.ts";
+import { GuardedButton } from "../guarded-button.tsx";
 import { relativeTime } from "./job-text.ts";
 import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.tsx";
 import type { QueueProps } from "./queue-state.ts";
@@ -24,10 +26,6 @@ export function ScheduleList({ queue, endpoint, actionClient }: QueueProps) {
     restMs,
   );
   useEffect(() => answer && setTotal(answer.total), [answer]);
-  const remove = (name: string): void => {
-    if (confirm(`Remove the schedule ${printableText(name)}? An application that sets it at its start brings it back.`))
-      void actionClient.schedule("remove", queue, name);
-  };
   return (
     <>
       <Pager list="schedules" offset={offset} total={answer?.total ?? 0} order="by name" />
@@ -39,26 +37,34 @@ export function ScheduleList({ queue, endpoint, actionClient }: QueueProps) {
               <strong>{printableText(schedule.name)}</strong>
               <span>{printableText(timingText(schedule))}</span>
               <span class="why">
-                next run {relativeTime(schedule.nextAt)}, at {new Date(schedule.nextAt).toLocaleString()}
+                next run {relativeTime(schedule.nextAt)}, at {nextRunText(schedule)}
               </span>
             </p>
             <div class="queue-buttons">
-              <button
-                type="button"
+              <GuardedButton
                 title="Add an extra run. The next one keeps its time"
-                onClick={() => void actionClient.schedule("run", queue, schedule.name)}
+                run={() => actionClient.schedule("run", queue, schedule.name)}
               >
                 Run now
-              </button>
-              <button type="button" onClick={() => remove(schedule.name)}>
+              </GuardedButton>
+              <GuardedButton
+                question={`Remove the schedule ${printableText(schedule.name)}? An application that sets it at its start brings it back.`}
+                run={() => actionClient.schedule("remove", queue, schedule.name)}
+              >
                 Remove
-              </button>
+              </GuardedButton>
             </div>
           </li>
         ))}
       </ol>
     </>
   );
+}
+
+/** The time in the schedule's zone, in which it matches the cron pattern, and in the user's if that differs. */
+function nextRunText({ nextAt, timeZone }: SchedulesAnswer["schedules"][number]): string {
+  const [own, local] = [formatDateTime(nextAt, timeZone ?? undefined), formatDateTime(nextAt)];
+  return own === local ? own : `${own} (${local} here)`;
 }
 
 function timingText({ everyMs, cron, timeZone }: SchedulesAnswer["schedules"][number]): string {

@@ -105,7 +105,10 @@ export const streamEventSchema = z
         seed: peerRefSchema,
         peer: peerRefSchema,
         change: z.enum(["added", "removed", "kept"]).describe("kept: it was reported dead, but it answers"),
-        reason: z.string().nullable(),
+        reason: z
+          .string()
+          .nullable()
+          .describe("why it was removed: `refused` or `silent` after a test, `expired` without one, or `it left`"),
       })
       .describe("A seed has added, removed or kept a peer."),
     peerAction("started"),
@@ -122,7 +125,12 @@ export const streamEventSchema = z
       .object({ type: z.literal("cut"), at: time, a: z.string(), b: z.string() })
       .describe("In `hearsay up`, the path between `a` and `b` was cut."),
     z
-      .object({ type: z.literal("partitioned"), at: time, groups: z.array(z.array(z.string())) })
+      .object({
+        type: z.literal("partitioned"),
+        at: time,
+        groups: z.array(z.array(z.string())).describe("the names of the running peers and seeds on each side"),
+        peerCounts: z.array(count).describe("the number of peers in each group, without its seeds"),
+      })
       .describe("In `hearsay up`, the paths between `groups` were cut."),
     z.object({ type: z.literal("healed"), at: time }).describe("In `hearsay up`, all paths were restored."),
   ])

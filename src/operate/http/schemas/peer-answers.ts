@@ -69,6 +69,7 @@ export const directoryEntrySchema = z
     isSelf: z.boolean(),
     isObserver: z.boolean().describe("a tool that owns no keys, and is `alive` or has `left`"),
     zone: z.string().optional().describe("its availability zone; missing if it has none"),
+    stableName: z.string().optional().describe("its option `stableName`; missing if it has none"),
     tasks: z
       .array(z.string())
       .optional()

@@ -1,4 +1,5 @@
 /** What one peer does with each topic, for dashboards and metrics. */
+import { isInternal } from "./topic.ts";
 
 /** What the counts need of a subscription or listener. */
 interface Reader {
@@ -78,7 +79,7 @@ export class TopicCounts {
 
   /**
    * Combines the totals with the current state of handlers and subscriptions. Topics with a backlog come first, then
-   * the most used.
+   * the most used. The topics of Hearsay's own protocols are left out.
    */
   list(readers: Iterable<Reader>, present: Iterable<Pick<TopicState, "topic"> & Partial<TopicState>>): TopicState[] {
     const all = new Map(Array.from(this.#counts, ([topic, counts]) => [topic, { ...counts }]));
@@ -92,7 +93,8 @@ export class TopicCounts {
         row.dropped += dropped;
       }
     }
-    return [...all.values()].sort((a, b) => backlogOf(b) - backlogOf(a) || byUse(a, b)).slice(0, topicsMax);
+    const listed = [...all.values()].filter(({ topic }) => !isInternal(topic));
+    return listed.sort((a, b) => backlogOf(b) - backlogOf(a) || byUse(a, b)).slice(0, topicsMax);
   }
 }
 
