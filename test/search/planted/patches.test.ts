@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
 import { applyEdits } from "../../../tools/checker/edits.ts";
+import { jobMachineBugs } from "../../../tools/checker/job-machine/bugs.ts";
 import { keyMachineBugs } from "../../../tools/checker/key-machine/bugs.ts";
 import { plantedBugs } from "../../../tools/checker/planted-bugs.ts";
 import { raftBugs } from "../../../tools/checker/raft/bugs.ts";
@@ -16,6 +17,9 @@ test.each([
   ...Object.entries(raftBugs).map(([name, { edits }]) => [`${name}, in Raft`, edits] as const),
   ...Object.entries(keyMachineBugs).map(
     ([name, { edits }]) => [`${name}, in the state machine of stores`, edits] as const,
+  ),
+  ...Object.entries(jobMachineBugs).map(
+    ([name, { edits }]) => [`${name}, in the state machine of queues`, edits] as const,
   ),
   ...[...swarmBugs, ...silentChanges].map((bug) => [bug.name, [bug]] as const),
 ])("a planted bug still applies, and leaves valid syntax: %s", (_name, edits) => {

@@ -1,8 +1,8 @@
-/** A replica that applies a given log to the state machine of stores, on a database in memory. */
+/** A replica that applies a given log to one state machine, on a database in memory. */
 import { ReplicatedState } from "../../../src/durable/deployment/replicated-state.ts";
+import type { Service, StateMachine } from "../../../src/durable/deployment/service.ts";
 import type { KeyMachine } from "../../../src/durable/keys/machine/key-machine.ts";
 import { keyService } from "../../../src/durable/keys/server/key-server.ts";
-import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
 import type { Base } from "../../../src/durable/raft/types.ts";
 import { MemoryVolume } from "../../../src/durable/storage/memory-volume.ts";
 import type { Storage } from "../../../src/durable/storage/types.ts";
@@ -10,28 +10,33 @@ import type { Storage } from "../../../src/durable/storage/types.ts";
 const baseAt = (index: number): Base => ({ index, term: 1, members: { voters: ["a"], learners: [] } });
 
 /** It saves, restarts and takes snapshots only when it is told to. */
-export class Replica {
+export class Replica<Machine extends StateMachine = KeyMachine> {
   /** What the changes of the last applied entry have given. */
   outcomes: readonly unknown[] = [];
   storage: Storage;
   state: ReplicatedState;
+  /** The errors of the commands that have thrown. */
+  readonly faults: unknown[] = [];
   readonly #volume: MemoryVolume;
+  readonly #service: Service;
 
-  static async open(): Promise<Replica> {
+  /** @param service - default: that of stores */
+  static async open<Machine extends StateMachine = KeyMachine>(service?: Service<Machine>): Promise<Replica<Machine>> {
     const volume = new MemoryVolume();
     const storage = await volume.open();
     storage.begin(baseAt(0));
-    return new Replica(volume, storage);
+    return new Replica(volume, storage, { ...((service ?? keyService) as Service), owns: () => true });
   }
 
-  private constructor(volume: MemoryVolume, storage: Storage) {
+  private constructor(volume: MemoryVolume, storage: Storage, service: Service) {
+    this.#service = service;
     this.#volume = volume;
     this.storage = storage;
     this.state = this.#newState();
   }
 
-  get machine(): KeyMachine {
-    return this.state.serviceOf(queueOfStore(""))[1] as KeyMachine;
+  get machine(): Machine {
+    return this.state.serviceOf("")[1] as Machine;
   }
 
   /** Applies entries up to this index. @param log - the data of the entry with index 1 comes first */
@@ -56,7 +61,7 @@ export class Replica {
   }
 
   /** Replaces the database with that of the other, which saves first. */
-  install(other: Replica): void {
+  install(other: Replica<Machine>): void {
     other.save();
     const snapshot = other.storage.openSnapshot();
     const draft = this.storage.draftSnapshot();
@@ -70,11 +75,12 @@ export class Replica {
     this.state = this.#newState();
   }
 
-  /** All rows of the stores' tables, and the deployment's own. It saves first. */
+  /** All rows of all tables, in the order of their first columns. It saves first. */
   dump(): Record<string, unknown[]> {
+    const { sql } = this.storage;
     this.save();
-    const tables = ["key_stores", "keys", "key_values", "locks", "resources", "sessions"];
-    return Object.fromEntries(tables.map((name) => [name, this.storage.sql.prepare(`select * from ${name}`).all()]));
+    const tables = sql.prepare("select name from sqlite_schema where type = 'table' and name != 'applied_entry'").all();
+    return Object.fromEntries(tables.map(({ name }) => [name, sql.prepare(`select * from ${name} order by 1, 2, 3`).all()]));
   }
 
   close(): void {
@@ -83,7 +89,8 @@ export class Replica {
   }
 
   #newState(): ReplicatedState {
-    return new ReplicatedState(this.storage, [keyService], {
+    return new ReplicatedState(this.storage, [this.#service], {
+      onFault: (error) => void this.faults.push(error),
       onApplied: (_index, _entry, outcomes) => {
         this.outcomes = outcomes;
       },
