@@ -149,6 +149,8 @@ export type Output =
 
 /** The event loop on which a replica runs: a thread's, or that of a real or simulated peer. */
 export interface Runtime extends MachineClocks {
+  /** Set in a test network, whose two clocks never move apart. A timer that compared them would keep it from skipping months. */
+  readonly hasOneClock?: boolean;
   /** @returns a function that cancels the timer */
   after(delayMs: number, code: () => void): () => void;
   /** Runs code when the inputs that are waiting have been handled. */

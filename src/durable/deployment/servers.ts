@@ -189,6 +189,7 @@ export class Servers {
       resource,
       isLeader,
       term: driver.raft.term,
+      mayClockStep: parts.runtime.hasOneClock !== true,
       get self(): string {
         return clients().self;
       },

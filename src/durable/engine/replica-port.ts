@@ -26,6 +26,7 @@ export function localPort(schedule: Schedule, volume: Volume): PortOpener {
     const runtime: Runtime = {
       monotonicMs: runner.monotonicMs ?? (() => schedule.now),
       wallMs: schedule.clockMs,
+      hasOneClock: runner.monotonicMs === undefined,
       after: (delayMs, code) => schedule.after(delayMs, code),
       nextTurn: (code) => void runner.nextTurn().then(() => schedule.isEnded || code()),
       post(outputs) {

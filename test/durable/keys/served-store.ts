@@ -85,6 +85,7 @@ export class ServedStore {
         return store.now;
       },
       wallMs: 0,
+      mayClockStep: true,
       get monotonicMs() {
         return store.#monotonicMs;
       },

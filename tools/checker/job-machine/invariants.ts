@@ -4,10 +4,10 @@ import type { Resource } from "../../../src/durable/deployment/service.ts";
 import { diskBytesOf } from "../../../src/durable/queue/machine/capacity.ts";
 import { eventsAfter } from "../../../src/durable/queue/machine/events.ts";
 import { type Job, lists, listStates } from "../../../src/durable/queue/machine/job.ts";
-import { valueNames } from "../../../src/durable/queue/machine/parts.ts";
+import { lineBytes, valueNames } from "../../../src/durable/queue/machine/parts.ts";
 import { Queue, tablesOf } from "../../../src/durable/queue/machine/queue.ts";
 import { countOf, jobsOf } from "../../../src/durable/queue/machine/selections.ts";
-import { attributeBytes } from "../../../src/durable/queue/model/attributes.ts";
+
 import { idOf, recordBytes } from "../../../src/durable/queue/model/records.ts";
 import { isCronSchedule, type ScheduleEntry } from "../../../src/durable/queue/model/schedule-entry.ts";
 import type { Sql } from "../../../src/durable/storage/types.ts";
@@ -91,7 +91,7 @@ function checkEntries(queue: Queue): void {
 /** @returns the number of rows that the job has besides its own */
 function checkParts({ tables: { parts } }: Queue, job: Job): number {
   const lines = parts.lines(job, {}, all);
-  assert.deepEqual([lines.length, sum(lines.map(attributeBytes))], [job.logLines, job.logBytes], "a log's counts are wrong");
+  assert.deepEqual([lines.length, sum(lines.map(lineBytes))], [job.logLines, job.logBytes], "a log's counts are wrong");
   for (const name of ["payload", ...valueNames] as const) parts.value(job, name);
   return lines.length + [job.payload, ...Object.values(job.values ?? {})].filter((part) => typeof part === "number").length;
 }

@@ -12,37 +12,61 @@
  *
  * A process numbers its jobs, so two numbers describe all siblings, and the process keeps no IDs for them.
  */
-import { idOf } from "../model/records.ts";
+import { idOf, keyOf } from "../model/records.ts";
 import type { AwaitedNames } from "../protocol/awaited.ts";
 import { blockNumberOf, blockSize, rowIdOf } from "./blocks.ts";
 import { compareStarts, type Job, lists } from "./job.ts";
 import type { Queue } from "./queue.ts";
 
 /**
- * A search ends after this many due siblings of each kind, so that it does not cost more with each. A later sibling with
+ * A search ends after this many due jobs of each kind, so that it does not cost more with each. A later one with
  * a higher priority then starts too late.
  */
-const comparedMax = 64;
+const comparedMax = 16;
 /** Millions of numbers may lie between an old awaited job and the latest one, so a search tries only this many. */
 const triedMax = 2_048;
+
+/** A list of awaited jobs, as the numbers of the worker's own in rising order, and the other names. */
+interface Names {
+  readonly all: ReadonlySet<string>;
+  readonly seqs: readonly number[];
+  readonly others: readonly string[];
+}
+
+/** A list stays the same for many searches. */
+const parsedNames = new WeakMap<AwaitedNames, Names>();
+
+function namesOf(awaited: AwaitedNames, worker: string): Names {
+  if (!parsedNames.has(awaited)) {
+    const isOwn = (name: string): boolean => keyOf(name).producer === worker;
+    const seqs = awaited.names.filter(isOwn).map((name) => keyOf(name).seq);
+    const others = awaited.names.filter((name) => !isOwn(name));
+    parsedNames.set(awaited, { all: new Set(awaited.names), seqs: seqs.sort((one, other) => one - other), others });
+  }
+  return parsedNames.get(awaited)!;
+}
 
 /** The jobs for one draining worker. It is valid while jobs only start. */
 export class AwaitedSearch {
   readonly #queue: Queue;
   readonly #producer: string;
-  readonly #awaited: AwaitedNames;
-  #named: Job[] | undefined;
+  readonly #added: AwaitedNames["added"];
+  readonly #names: Names;
+  #others: Job[] | undefined;
+  #bounds: { readonly laterFrom: number; readonly earlierUntil: number } | null | undefined;
 
   constructor(queue: Queue, worker: string, awaited: AwaitedNames) {
     this.#queue = queue;
     this.#producer = worker;
-    this.#awaited = awaited;
+    this.#added = awaited.added;
+    this.#names = namesOf(awaited, worker);
   }
 
   /** Whether an awaited job is due, but counts as delayed until a worker asks for a job. */
   hasOverdue(now: number): boolean {
     if (this.#queue.firstTime(lists.held) > now) return false;
-    return this.#namedJobs.some(({ list, at }) => list === lists.held && at <= now);
+    const isOverdue = (job: Job | undefined): boolean => job?.list === lists.held && job.at <= now;
+    return this.#otherJobs.some(isOverdue) || this.#names.seqs.some((seq) => isOverdue(this.#own(seq)));
   }
 
   /**
@@ -52,17 +76,23 @@ export class AwaitedSearch {
    */
   next(first: Job | undefined, canStart: (job: Job) => boolean): Job | undefined {
     if (first === undefined) return undefined;
-    const { names } = this.#awaited;
-    if ((names.includes(idOf(first)) || names.includes(first.name)) && canStart(first)) return first;
+    const { all } = this.#names;
+    if ((all.has(idOf(first)) || all.has(first.name) || this.#isSibling(first)) && canStart(first)) return first;
+    const own = Iterator.from(this.#names.seqs).map((seq) => this.#own(seq));
+    const due = own.filter((job): job is Job => job?.isWaiting === true).take(comparedMax);
     let best: Job | undefined;
-    for (const job of [...this.#namedJobs, ...this.#siblings(first)])
+    for (const job of [...due, ...this.#otherJobs, ...this.#siblings()])
       if (job.isWaiting && (best === undefined || compareStarts(job, best) < 0) && canStart(job)) best = job;
     return best;
   }
 
-  get #namedJobs(): Job[] {
-    this.#named ??= this.#awaited.names.flatMap((name) => this.#queue.find(name) ?? []);
-    return this.#named;
+  get #otherJobs(): Job[] {
+    this.#others ??= this.#names.others.flatMap((name) => this.#queue.find(name) ?? []);
+    return this.#others;
+  }
+
+  #own(seq: number): Job | undefined {
+    return this.#queue.get({ producer: this.#producer, seq });
   }
 
   #canBeAwaited(job: Job | undefined): boolean {
@@ -70,24 +100,41 @@ export class AwaitedSearch {
     return this.#queue.entries.settings.keepCompleted !== undefined || job.isOfBullmq || job.keepResultMs !== undefined;
   }
 
-  #siblings(first: Job): Job[] {
-    const { added } = this.#awaited;
-    const producer = this.#producer;
-    const seqs = this.#namedJobs.filter((job) => job.producer === producer && !job.hasEnded).map(({ seq }) => seq);
-    if (added === undefined || seqs.length === 0) return [];
-    const [lowest, highest] = [Math.min(...seqs), Math.max(...seqs)];
-    const canBeAwaited = (seq: number): boolean => this.#canBeAwaited(this.#queue.get({ producer, seq }));
-    let last = added.last;
-    while (last > highest && last > added.last - triedMax && !canBeAwaited(last)) last--;
-    const earlierUntil = last > highest && canBeAwaited(last) ? last : highest;
-    const isSibling = (job: Job): boolean => {
-      if (job.producer !== producer || job.seq > added.last) return false;
-      return (job.seq > lowest && this.#canBeAwaited(job)) || (job.seq >= added.first && job.seq < earlierUntil);
-    };
-    const older = this.#dueJobs(lowest + 1, Math.min(added.first - 1, added.last, lowest + triedMax));
-    const fromDrain = this.#dueJobs(added.first, Math.min(added.last, earlierUntil));
-    return [[first], older, fromDrain].flatMap((jobs) =>
-      Iterator.from(jobs).filter(isSibling).take(comparedMax).toArray(),
+  /**
+   * Siblings of the first kind follow the first unfinished awaited job of the worker's process. Those of the second kind
+   * precede the last job that is awaited or can be. Null if there are none.
+   */
+  get #siblingBounds(): { readonly laterFrom: number; readonly earlierUntil: number } | null {
+    if (this.#bounds !== undefined) return this.#bounds;
+    const isOpen = (seq: number): boolean => this.#own(seq)?.hasEnded === false;
+    const byKey = this.#otherJobs.filter((job) => job.producer === this.#producer && !job.hasEnded);
+    const { seqs } = this.#names;
+    const open = [seqs.find(isOpen), seqs.findLast(isOpen), ...byKey.map(({ seq }) => seq)].filter((seq) => seq !== undefined);
+    this.#bounds = null;
+    if (this.#added === undefined || open.length === 0) return null;
+    const highest = Math.max(...open);
+    let last = this.#added.last;
+    while (last > highest && last > this.#added.last - triedMax && !this.#canBeAwaited(this.#own(last))) last--;
+    const earlierUntil = last > highest && this.#canBeAwaited(this.#own(last)) ? last : highest;
+    this.#bounds = { laterFrom: Math.min(...open), earlierUntil };
+    return this.#bounds;
+  }
+
+  #isSibling(job: Job): boolean {
+    const added = this.#added;
+    const bounds = added && job.producer === this.#producer && job.seq <= added.last ? this.#siblingBounds : null;
+    if (bounds === null) return false;
+    return (job.seq > bounds.laterFrom && this.#canBeAwaited(job)) || (job.seq >= added!.first && job.seq < bounds.earlierUntil);
+  }
+
+  /** The first due siblings from before the drain, and the first that were added during it. */
+  #siblings(): Job[] {
+    const bounds = this.#siblingBounds;
+    if (bounds === null) return [];
+    const { first, last } = this.#added!;
+    const older = this.#dueJobs(bounds.laterFrom + 1, Math.min(first - 1, last, bounds.laterFrom + triedMax));
+    return [older, this.#dueJobs(first, Math.min(last, bounds.earlierUntil))].flatMap((jobs) =>
+      Iterator.from(jobs).filter((job) => this.#isSibling(job)).take(comparedMax).toArray(),
     );
   }
 

@@ -1,12 +1,12 @@
 /** The commands that change and delete stored jobs. */
-import { type AttributeName, attributeBytes, cutLogLine, logMaxBytes, logPrefix } from "../model/attributes.ts";
+import { type AttributeName,  cutLogLine, logMaxBytes, logPrefix } from "../model/attributes.ts";
 import type { AttributeRecord, QueueRecord } from "../model/records.ts";
 import type { ArgsOf, CommandContext, CommandResult, ResultOf } from "../protocol/commands.ts";
 import { failureDeletions, forgetFailure } from "./attempts.ts";
 import { fits, makeSpace, runningReserve, textOf, whyFull } from "./capacity.ts";
 import { isLeased } from "./claims.ts";
 import { bytesOfPart, type Job, lists, type ValueName } from "./job.ts";
-import { attributeOf, valueNames, whyViewTooLarge } from "./parts.ts";
+import { attributeOf, lineBytes, valueNames, whyViewTooLarge } from "./parts.ts";
 import { scheduleOfNextRun, whyNeeded } from "./schedules.ts";
 import { jobsOf, nameBytes, visit } from "./selections.ts";
 import type { Step } from "./step.ts";
@@ -59,7 +59,7 @@ export function log(step: Step, { job: name, by, keep }: ArgsOf<"log">, { record
   const text = (records[0] as AttributeRecord | undefined)?.value;
   const line =
     text === undefined ? undefined : attributeOf(job, logPrefix + (job.lastLine + 1), text, job.lastLine + 1);
-  const bytes = line === undefined ? 0 : attributeBytes(line);
+  const bytes = line === undefined ? 0 : lineBytes(line);
   const refusal = refusalToGrow(step, job, Math.min(bytes, Math.max(bytes, maxBytes) - job.logBytes));
   if (refusal !== undefined) return refusal;
   step.amend(job, () => {

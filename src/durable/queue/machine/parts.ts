@@ -39,6 +39,9 @@ export function attributeOf({ producer, seq }: Job, name: string, value: string,
   return { type: "attribute", producer, seq, name, version, value };
 }
 
+/** What a line counts toward `maxBytes`. It has a row and an index entry of its own. */
+export const lineBytes = (line: AttributeRecord): number => attributeBytes(line) + 48;
+
 /** The position of a line. */
 export const linePositionOf = ({ version, name }: Pick<AttributeRecord, "version" | "name">): LinePosition => [
   version,
@@ -143,14 +146,14 @@ export class Parts {
     // Some runtimes bind an empty array as null, so a line begins with a space.
     this.#put(job, ...linePositionOf(line), Buffer.from(` ${line.value}`));
     job.logLines++;
-    job.logBytes += attributeBytes(line);
+    job.logBytes += lineBytes(line);
     job.lastLine = Math.max(job.lastLine, line.version);
   }
 
   dropLine(job: Job, line: AttributeRecord): void {
     this.#statements.dropPart.run(job.id, ...linePositionOf(line));
     job.logLines--;
-    job.logBytes -= attributeBytes(line);
+    job.logBytes -= lineBytes(line);
   }
 
   /** Deletes the rows of a job that is deleted. */

@@ -171,7 +171,7 @@ export class Step implements View {
     if (this.queue.named(nameKinds.holder, dedupeKey).some((holder) => holder !== ending)) return;
     const { isFirst, label } = job.options;
     const place = isFirst && job.delayMs === 0 ? "first" : "last";
-    this.requeue(job, { at: this.now + job.delayMs, place, isSilent: true });
+    this.move(job, job.delayMs, { place, isSilent: true });
     this.emit({ type: "added", label }, job);
     this.#emitWait(job, undefined);
   }

@@ -20,6 +20,8 @@ import type { Host } from "./host.ts";
 const driftMaxMs = 500;
 /** Computing a time takes up to a millisecond, so one change covers only this many schedules. */
 const schedulesPerChange = 32;
+/** The resolution of a cron expression. */
+const checkIntervalMs = 1_000;
 
 function whyNotComputable(timing: CronTiming, error: unknown): string {
   return `the leader cannot compute the times of ${JSON.stringify(timing)}: ${(error as Error).message}. Run the same versions of the runtime and of Hearsay on all replicas, or use another time zone or expression`;
@@ -32,6 +34,8 @@ export class Crons {
   readonly #stopped = new Map<string, string>();
   /** While the runs are being moved: the skew for which that is done, and the last schedule so far. */
   #alignment: { readonly skewMs: number; after: string | undefined } | undefined;
+
+  #isWatching = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -53,6 +57,7 @@ export class Crons {
   takePlans(): { plans: CronPlan[]; cronSkewMs?: number } | undefined {
     const { queue, now, context } = this.#host;
     const { state, entries } = queue;
+    this.#watchClock();
     if (state.crons === 0) return undefined;
     const plans: CronPlan[] = [];
     for (const name of state.unplanned) {
@@ -71,6 +76,17 @@ export class Crons {
     for (const entry of page) plans.push(...this.#align(shortNameOf(entry), JSON.parse(entry.value)));
     this.#alignment = page.length < schedulesPerChange ? undefined : { skewMs, after: shortNameOf(page.at(-1)!) };
     return this.#alignment === undefined ? { plans, cronSkewMs: skewMs } : { plans };
+  }
+
+  /** An idle leader would miss the times of a clock that was set back, so it looks as long as it has cron schedules. */
+  #watchClock(): void {
+    const { context, queue } = this.#host;
+    if (this.#isWatching || queue.state.crons === 0 || !context.mayClockStep) return;
+    this.#isWatching = true;
+    context.after(checkIntervalMs, () => {
+      this.#isWatching = false;
+      this.#watchClock();
+    });
   }
 
   get #wallMs(): number {

@@ -135,8 +135,9 @@ export class Leader {
     tries = 0,
   ): void {
     const host = this.#host;
-    // A new machine that has yet to meet the others would answer as if the queue were empty.
-    if (host.context.missingCopies > 0) {
+    // A new machine that has yet to meet the others would answer as if the queue were empty. Replicas in memory continue
+    // from whatever they have anyway.
+    if (host.context.missingCopies > 0 && host.context.replication().replicas[0]?.hasFile !== false) {
       reply(this.#shortage(false));
       return;
     }
