@@ -143,6 +143,7 @@ export class AwaitedSearch {
     if (first > last) return;
     const queue = this.#queue;
     const producer = this.#producer;
+    queue.flush();
     const codes = [queue.codeOf(lists.ready), queue.codeOf(lists.suspect)];
     for (const block of queue.tables.blocks.from(queue.id, { producer, seq: first })) {
       if (block.producer !== producer || block.number > blockNumberOf(last)) return;

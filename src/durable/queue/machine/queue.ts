@@ -3,14 +3,14 @@
  * change to its fields, and {@link Queue.enter} or {@link Queue.delete}.
  *
  * Most attempts end before the database's next commit. So running jobs live on the heap, and get a row only if they
- * still run at that commit.
+ * still run at that commit. Likewise, while no job waits, new ones get a row only if their change does not start them.
  */
 import { checksumOf, DamageError } from "../../storage/damage.ts";
 import type { Sql } from "../../storage/types.ts";
 import { type JobKey, keyOf } from "../model/records.ts";
 import { Blocks, isUsed, rowIdOf, seqOf, unlessDamaged } from "./blocks.ts";
 import { Entries } from "./entries.ts";
-import { decodeJob, encodeJob, type Job, type List, lists } from "./job.ts";
+import { compareStarts, decodeJob, encodeJob, type Job, type List, lists } from "./job.ts";
 import { Parts } from "./parts.ts";
 import { emptyState, type QueueState } from "./queue-state.ts";
 import { mustMatch, prepareStatements, type Statements, unbounded } from "./tables.ts";
@@ -64,6 +64,8 @@ export class Queue {
   /** By the names of the workers that have running jobs. */
   readonly loads = new Map<string, Load>();
   readonly #unsaved = new Set<Job>();
+  /** During a change: the ready jobs without a row. Unless it is empty, it has all ready jobs. */
+  readonly #unwritten = new Set<Job>();
   /** During a change: the jobs that it has read, so that it never has two objects for one job. */
   #read: Map<number, Job> | undefined;
   /** By list: the result of {@link firstTime}, if it is known. */
@@ -177,6 +179,7 @@ export class Queue {
   /** The first jobs of a list. */
   first(list: List, limit: number): Job[] {
     if (this.count(list) === 0 || limit <= 0) return [];
+    if (list === lists.ready && this.#unwritten.size > 0) return [...this.#unwritten].sort(compareStarts).slice(0, limit);
     return this.#jobsIn(list, this.tables.statements.firstJobs.all(this.codeOf(list), limit));
   }
 
@@ -206,7 +209,15 @@ export class Queue {
 
   /** Ends a change. */
   end(): void {
+    this.flush();
     this.#read = undefined;
+  }
+
+  /** Gives all waiting jobs their rows, which any search of the index must do first. */
+  flush(): void {
+    if (this.#unwritten.size === 0) return;
+    for (const job of this.#unwritten) this.#write(job);
+    this.#unwritten.clear();
   }
 
   /** A turn behind those of all jobs, or ahead of them. */
@@ -223,6 +234,7 @@ export class Queue {
   }
 
   leave(job: Job): void {
+    if (job.rowList === lists.gone) this.#unwritten.delete(job);
     this.#count(job, -1);
     if (this.#firstTimes[job.list] === timeOf(job)) this.#firstTimes[job.list] = undefined;
   }
@@ -234,10 +246,14 @@ export class Queue {
     const firstTime = this.#firstTimes[list];
     if (firstTime !== undefined) this.#firstTimes[list] = Math.min(firstTime, timeOf(job));
     if (job.key || job.dedupeKey !== "") this.#index(job);
-    if (list !== lists.running) this.#write(job);
-    else {
+    if (list === lists.running) {
       if (job.rowList !== lists.running) this.#dropRow(job);
       this.#unsaved.add(job);
+    } else if (list === lists.ready && job.rowList === lists.gone && this.count(list) === this.#unwritten.size + 1)
+      this.#unwritten.add(job);
+    else {
+      if (list === lists.ready) this.flush();
+      this.#write(job);
     }
   }
 

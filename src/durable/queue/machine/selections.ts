@@ -60,6 +60,7 @@ export function jobsIn(
   return ({ from = lowest, to = highest, isReversed }, limit, offset = 0) => {
     if (queue.count(one) + queue.count(other) === 0) return [];
     const { placed, placedBack } = queue.tables.statements;
+    queue.flush();
     const values = [queue.codeOf(one), ...from, ...to, queue.codeOf(other), ...from, ...to, limit, offset];
     const rows = (isReversed ? placedBack : placed).all(...values) as Record<
       "major" | "minor" | "turn" | "id",

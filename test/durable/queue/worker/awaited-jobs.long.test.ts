@@ -39,7 +39,8 @@ test.each(["answer", "listen"] as const)("a drain finishes a handler of %s that 
 
 test("a drain starts the jobs that were added before the awaited one, but no later one, although a slot is free", async () => {
   const { network, app, orders, parcels, done, work, drain } = await shop();
-  work(parcels, () => sleep(app, 100), 2);
+  const starts: string[] = [];
+  work(parcels, (text) => sleep(app, 100 * starts.push(text)), 2);
   work(orders, async () => {
     await sleep(app, 1_000);
     await parcels.add("earlier");
