@@ -45,7 +45,13 @@ export class Commands {
   job(now: number): JobRecord {
     const dice = this.#dice;
     const maybe = <Value>(count: number, value: Value): Value | undefined => (dice.oneIn(count) ? value : undefined);
-    const dedupe = { windowMs: maybe(2, 300), extends: dice.oneIn(3), replaces: dice.oneIn(3), reschedules: dice.oneIn(3), follows: dice.oneIn(2) };
+    const dedupe = {
+      windowMs: maybe(2, 300),
+      extends: dice.oneIn(3),
+      replaces: dice.oneIn(3),
+      reschedules: dice.oneIn(3),
+      follows: dice.oneIn(2),
+    };
     const dedupeKey = maybe(4, dice.pick(keys)) ?? "";
     const settings: JobSettings = {
       attempts: maybe(2, dice.between(1, 3)),
@@ -57,7 +63,13 @@ export class Commands {
       dueAt: maybe(10, now + dice.between(-100, 100)),
       adapter: maybe(3, {}),
     };
-    const head = { type: "job", producer: this.name, seq: ++this.#lastSeq, addedAt: 0, dueAt: maybe(4, dice.between(1, 500)) ?? 0 } as const;
+    const head = {
+      type: "job",
+      producer: this.name,
+      seq: ++this.#lastSeq,
+      addedAt: 0,
+      dueAt: maybe(4, dice.between(1, 500)) ?? 0,
+    } as const;
     const content = { priority: maybe(3, dice.between(-1, 2)) ?? 0, dedupeKey, payload: maybe(10, "") ?? this.text() };
     if (dice.oneIn(3)) return { ...head, ...content, settings: "" };
     return { ...head, ...content, settings: JSON.stringify(settings), key: maybe(3, dice.pick(keys)) ?? "" };
@@ -69,7 +81,9 @@ export class Commands {
     const job = this.#nameIn(jobs);
     const name = dice.pick(scheduleNames);
     const retention = (): unknown => dice.pick([null, { count: 0 }, { count: 3 }, { ageMs: 400 }, {}]);
-    const template = (): JobRecord[] => [{ ...this.job(now), dedupeKey: "", settings: JSON.stringify({ schedule: name, attempts: 1 }) }];
+    const template = (): JobRecord[] => [
+      { ...this.job(now), dedupeKey: "", settings: JSON.stringify({ schedule: name, attempts: 1 }) },
+    ];
     const schedule = queue.entries.schedule(name);
     return dice.pick([
       () => call("retry", { job }),
@@ -79,17 +93,48 @@ export class Commands {
       () => call("update", { job, delayMs: dice.pick([0, 200]), staysDelayed: dice.oneIn(2) }),
       () => call("update", { job, priority: dice.between(-1, 2), place: dice.pick(["first", "last"]) }),
       () => call("update", { job }, attributeRecords({ payload: this.text() })),
-      () => call("rerun", { job, from: dice.pick(["completed", "failed"]), isFirst: dice.oneIn(2), resetsAttempts: true, resetsClaims: false }),
-      () => call("sweep", { selection: { state: dice.pick(states) }, action: dice.pick(["remove", "removeIdle"]), limit: 3 }),
+      () =>
+        call("rerun", {
+          job,
+          from: dice.pick(["completed", "failed"]),
+          isFirst: dice.oneIn(2),
+          resetsAttempts: true,
+          resetsClaims: false,
+        }),
+      () =>
+        call("sweep", {
+          selection: { state: dice.pick(states) },
+          action: dice.pick(["remove", "removeIdle"]),
+          limit: 3,
+        }),
       () => call("sweep", { selection: { state: "delayed" }, action: "promote", limit: 3 }),
       () => call("sweep", { selection: { state: "failed" }, action: "rerun" }),
-      () => call("configure", { settings: { keepCompleted: retention(), keepFailed: retention() }, labels: { [name]: dice.pick(["x", null]) } }),
-      () => call("configure", { settings: { concurrency: dice.pick([null, null, 2]), rateLimit: dice.pick([null, null, { max: 3, perMs: 200 }]) } }),
-      () => call("setSchedule", { name, timing: dice.oneIn(2) ? { everyMs: 300 } : { cron: "* * * * * *", timeZone: "UTC" } }, template()),
+      () =>
+        call("configure", {
+          settings: { keepCompleted: retention(), keepFailed: retention() },
+          labels: { [name]: dice.pick(["x", null]) },
+        }),
+      () =>
+        call("configure", {
+          settings: {
+            concurrency: dice.pick([null, null, 2]),
+            rateLimit: dice.pick([null, null, { max: 3, perMs: 200 }]),
+          },
+        }),
+      () =>
+        call(
+          "setSchedule",
+          { name, timing: dice.oneIn(2) ? { everyMs: 300 } : { cron: "* * * * * *", timeZone: "UTC" } },
+          template(),
+        ),
       () => {
         const ifPending = schedule !== undefined && queue.get(schedule.run)?.isPending === true;
         const args = { name, ifRun: schedule && idOf(schedule.run), ifPending, nextAt: now + 100, adapter: {} };
-        return call("planRun", { ...args, isAdvance: schedule !== undefined && !schedule.timing && !ifPending }, template());
+        return call(
+          "planRun",
+          { ...args, isAdvance: schedule !== undefined && !schedule.timing && !ifPending },
+          template(),
+        );
       },
       () => call("removeSchedule", { name }),
       () => call("releaseDedupeKey", { dedupeKey: dice.pick(keys) }),
@@ -102,7 +147,13 @@ export class Commands {
     const dice = this.#dice;
     const job = this.#nameIn(jobs);
     const terms = { token: `t${dice.between(1, 3)}`, claimer: "c", leaseMs: 1_000, at: now, maxCrashes: 1 };
-    const claim = (): Call => call("claim", { session: "", terms, only: dice.oneIn(8) ? [job] : undefined, added: { first: 1, last: this.#lastSeq } });
+    const claim = (): Call =>
+      call("claim", {
+        session: "",
+        terms,
+        only: dice.oneIn(8) ? [job] : undefined,
+        added: { first: 1, last: this.#lastSeq },
+      });
     const finish = (): Call => this.#finish(jobs, now) ?? claim();
     return dice.pick([
       claim,
@@ -112,7 +163,12 @@ export class Commands {
       finish,
       () => call("reclaim", {}),
       () => call("annotate", { job }, attributeRecords({ progress: dice.pick(["", this.text()]) })),
-      () => call("log", { job, keep: dice.pick([undefined, undefined, 0, 2]) }, attributeRecords({ log: dice.pick(["", this.text()]) })),
+      () =>
+        call(
+          "log",
+          { job, keep: dice.pick([undefined, undefined, 0, 2]) },
+          attributeRecords({ log: dice.pick(["", this.text()]) }),
+        ),
       () => call("throttle", { forMs: dice.pick([0, 100]) }),
       () => call("trimEvents", { keep: dice.pick([0, 3, 40]) }),
     ])();
@@ -125,7 +181,13 @@ export class Commands {
     const job = dice.pick(claimed);
     const keep = dice.pick([{}, { count: 0 }, { count: 2 }, { ageMs: 300 }]);
     const destination: Destination = dice.oneIn(3)
-      ? { to: "waiting", delayMs: dice.pick([0, 100]), isFirst: dice.oneIn(2), usesAttempt: dice.oneIn(2), staysDelayed: dice.oneIn(3) }
+      ? {
+          to: "waiting",
+          delayMs: dice.pick([0, 100]),
+          isFirst: dice.oneIn(2),
+          usesAttempt: dice.oneIn(2),
+          staysDelayed: dice.oneIn(3),
+        }
       : { to: dice.pick(["completed", "failed"]), at: now, keep, historyMinutes: dice.pick([undefined, 3]) };
     const claim = dice.oneIn(4) ? undefined : { version: job.version, attempts: job.attempts };
     const values = destination.to === "completed" ? { result: this.text() } : { error: this.text(), trace: "[]" };

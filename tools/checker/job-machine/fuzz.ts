@@ -10,13 +10,27 @@ import { encodeDeploymentChange } from "../../../src/durable/deployment/replicat
 import type { Resource } from "../../../src/durable/deployment/service.ts";
 import { type Batch, replyLimitsOf } from "../../../src/durable/queue/machine/batches.ts";
 import { isAddingBulk } from "../../../src/durable/queue/machine/bulks.ts";
-import { type CommandsHead, encodedRecords, type Head, type JobOutcome, type Order, proposalOf, restoreProposal } from "../../../src/durable/queue/machine/changes.ts";
+import {
+  type CommandsHead,
+  encodedRecords,
+  type Head,
+  type JobOutcome,
+  type Order,
+  proposalOf,
+  restoreProposal,
+} from "../../../src/durable/queue/machine/changes.ts";
 import { exportPages } from "../../../src/durable/queue/machine/export.ts";
 import { compareStarts, type Job, type List, lists } from "../../../src/durable/queue/machine/job.ts";
 import { type JobMachine, nextWorkAt } from "../../../src/durable/queue/machine/job-machine.ts";
 import type { Queue } from "../../../src/durable/queue/machine/queue.ts";
 import type { Worker } from "../../../src/durable/queue/machine/queue-state.ts";
-import { idOf, type JobRecord, type Outcome, type QueueRecord, resultOf } from "../../../src/durable/queue/model/records.ts";
+import {
+  idOf,
+  type JobRecord,
+  type Outcome,
+  type QueueRecord,
+  resultOf,
+} from "../../../src/durable/queue/model/records.ts";
 import { pack } from "../../../src/durable/queue/protocol/batch.ts";
 import type { Command, CommandResult, LaneName } from "../../../src/durable/queue/protocol/commands.ts";
 import { encodeMessage } from "../../../src/durable/queue/protocol/messages.ts";
@@ -69,7 +83,11 @@ class Run {
       this.#now += dice.pick([0, 0, 0, 1, 20, 150]) + (dice.oneIn(300) ? 90_000_000 : 0);
       if (dice.oneIn(100)) this.#skewMs = dice.between(-2_000, 2_000);
       this.#act(dice.pick(this.#users));
-      assert.equal(this.#first.faults.length, this.#faults, `a command has thrown: ${(this.#first.faults.at(-1) as Error)?.stack}`);
+      assert.equal(
+        this.#first.faults.length,
+        this.#faults,
+        `a command has thrown: ${(this.#first.faults.at(-1) as Error)?.stack}`,
+      );
       if (dice.oneIn(25)) this.#check();
       const other = dice.pick(this.#others);
       if (dice.oneIn(3)) other.applyUpTo(this.#log, dice.between(other.state.appliedIndex, this.#log.length));
@@ -94,7 +112,9 @@ class Run {
   /** It must not save, or the first replica would never have much to roll back. */
   #jobsOf(name: string): Job[] {
     const queue = this.#queueOf(name);
-    return queue.state.counts.flatMap((_, list) => (list === lists.running ? queue.runningAt() : queue.first(list as List, 1_000)));
+    return queue.state.counts.flatMap((_, list) =>
+      list === lists.running ? queue.runningAt() : queue.first(list as List, 1_000),
+    );
   }
 
   #append(change: EncodedChange): unknown {
@@ -134,12 +154,20 @@ class Run {
     return outcome;
   }
 
-  #send(users: Users, sender: Commands, lane: LaneName, calls: readonly Call[], facts: Partial<CommandsHead> = {}): readonly CommandResult[] {
+  #send(
+    users: Users,
+    sender: Commands,
+    lane: LaneName,
+    calls: readonly Call[],
+    facts: Partial<CommandsHead> = {},
+  ): readonly CommandResult[] {
     const numbered: Command[] = calls.map((call) => ({ ...call, number: ++this.#lastNumber }));
     const [commands, records] = pack(numbered);
     const batch: Batch = { op: "commands", lane, member: sender.name, commands, records };
     const first = Math.floor((this.#now - this.#skewMs) / 1_000 + 1) * 1_000;
-    const crons = Object.fromEntries(numbered.filter(({ name }) => name === "setSchedule").map(({ number }) => [number, { first }]));
+    const crons = Object.fromEntries(
+      numbered.filter(({ name }) => name === "setSchedule").map(({ number }) => [number, { first }]),
+    );
     const head = { ...facts, op: "commands", crons, maxPayloadBytes } as const;
     const { bytes } = proposalOf(head, { bytes: encodeMessage(batch), message: batch });
     const { results } = this.#apply(users, bytes);
@@ -155,11 +183,23 @@ class Run {
     const [queue, jobs] = [this.#queueOf(name), this.#jobsOf(name)];
     const kind = dice.between(0, 99);
     if (kind < 22) this.#add(users, sender);
-    else if (kind < 40) this.#send(users, sender, "change", dice.repeat(1, 3, () => sender.change(queue, jobs, now)));
+    else if (kind < 40)
+      this.#send(
+        users,
+        sender,
+        "change",
+        dice.repeat(1, 3, () => sender.change(queue, jobs, now)),
+      );
     else if (kind < 58) {
       const expired = queue.runningAt().filter((job) => job.isClaimed && dice.oneIn(2));
       const facts = { expired: expired.map(({ id, version }) => [id, version] as const) };
-      this.#send(users, sender, "work", dice.repeat(1, 3, () => sender.work(jobs, now)), facts);
+      this.#send(
+        users,
+        sender,
+        "work",
+        dice.repeat(1, 3, () => sender.work(jobs, now)),
+        facts,
+      );
     } else if (kind < 78) this.#report(users, sender);
     else if (kind < 84) this.#keepUp(users);
     else if (kind < 89) this.#changeWorkers(users, sender, jobs);
@@ -173,9 +213,12 @@ class Run {
 
   #add(users: Users, sender: Commands): void {
     const { maxJobs = Number.POSITIVE_INFINITY } = this.#resourceOf(users.name).limits;
-    const pinned = (): number => this.#jobsOf(users.name).filter((job) => job.state !== "completed" && job.schedule === undefined).length;
+    const pinned = (): number =>
+      this.#jobsOf(users.name).filter((job) => job.state !== "completed" && job.schedule === undefined).length;
     const before = pinned();
-    this.#send(users, sender, "add", [{ name: "add", args: {}, records: this.#dice.repeat(1, 5, () => sender.job(this.#now)) }]);
+    this.#send(users, sender, "add", [
+      { name: "add", args: {}, records: this.#dice.repeat(1, 5, () => sender.job(this.#now)) },
+    ]);
     assert(pinned() <= Math.max(before, maxJobs), "a queue exceeds maxJobs");
   }
 
@@ -192,7 +235,9 @@ class Run {
     for (; result === undefined; result = page("addBulk", 6))
       if (dice.oneIn(3)) this.#report(users, sender);
       else this.#propose(users, { op: "upkeep" });
-    const duplicates = new Set((result as CommandResult<{ duplicates: [number][] }>).value?.duplicates.map(([seq]) => seq));
+    const duplicates = new Set(
+      (result as CommandResult<{ duplicates: [number][] }>).value?.duplicates.map(([seq]) => seq),
+    );
     const known = jobs.filter((job) => this.#queueOf(users.name).knows(job));
     const isWhole = (job: JobRecord): boolean => known.includes(job) || duplicates.has(job.seq);
     assert(result.refusal === undefined ? jobs.every(isWhole) : known.length === 0, "a bulk is added in part");
@@ -241,7 +286,8 @@ class Run {
     const names = jobs.filter(() => dice.oneIn(6)).map(({ name }) => name);
     const workers = users.senders.map(({ name }): Worker => {
       const slots = dice.between(0, 3);
-      const awaited = name === sender.name && dice.oneIn(4) ? { names, slots, added: { first: 9, last: 5_000 } } : undefined;
+      const awaited =
+        name === sender.name && dice.oneIn(4) ? { names, slots, added: { first: 9, last: 5_000 } } : undefined;
       return { name, address: "", slots, awaited };
     });
     this.#propose(users, { op: "upkeep", workers, isListened: !dice.oneIn(4) });
@@ -275,10 +321,16 @@ class Run {
 
   /** A command that stores a job, and then throws. */
   #throw(users: Users, sender: Commands): void {
-    const [stored, broken] = [{ ...sender.job(this.#now), dedupeKey: "", key: "" }, { ...sender.job(this.#now), settings: "{", key: "" }];
+    const [stored, broken] = [
+      { ...sender.job(this.#now), dedupeKey: "", key: "" },
+      { ...sender.job(this.#now), settings: "{", key: "" },
+    ];
     const [result] = this.#send(users, sender, "add", [{ name: "add", args: {}, records: [stored, broken] }]);
     this.#faults++;
-    assert(result?.refusal === "failed" && !this.#queueOf(users.name).knows(stored), "a command that throws has an effect");
+    assert(
+      result?.refusal === "failed" && !this.#queueOf(users.name).knows(stored),
+      "a command that throws has an effect",
+    );
   }
 
   #export(name: string): QueueRecord[][] {
@@ -305,7 +357,11 @@ class Run {
     };
     this.#configure(name, {});
     const restore = (): number =>
-      pages.reduce((added, page) => added + this.#apply({ ...users, name }, restoreProposal(page, maxPayloadBytes).bytes).imported!.added, 0);
+      pages.reduce(
+        (added, page) =>
+          added + this.#apply({ ...users, name }, restoreProposal(page, maxPayloadBytes).bytes).imported!.added,
+        0,
+      );
     restore();
     assert.equal(restore(), 0, "an import adds a job twice");
     const [queue, copy] = [this.#queueOf(users.name), this.#queueOf(name)];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Resource } from "../../../src/durable/deployment/service.ts";
 import { diskBytesOf } from "../../../src/durable/queue/machine/capacity.ts";
 import { eventsAfter } from "../../../src/durable/queue/machine/events.ts";
-import { type Job, lists, listStates } from "../../../src/durable/queue/machine/job.ts";
+import { type Job, listStates, lists } from "../../../src/durable/queue/machine/job.ts";
 import { lineBytes, valueNames } from "../../../src/durable/queue/machine/parts.ts";
 import { Queue, tablesOf } from "../../../src/durable/queue/machine/queue.ts";
 import { countOf, jobsOf } from "../../../src/durable/queue/machine/selections.ts";
@@ -17,7 +17,9 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 
 /** The jobs of a queue, from a database that has just been saved. */
 export function storedJobsOf(sql: Sql, queue: Queue): Job[] {
-  const rows = sql.prepare("select id, data from jobs where list between ? and ?").all(queue.id * 16, queue.id * 16 + 15);
+  const rows = sql
+    .prepare("select id, data from jobs where list between ? and ?")
+    .all(queue.id * 16, queue.id * 16 + 15);
   return rows.map(({ id, data }) => queue.decode(id as number, data));
 }
 
@@ -32,18 +34,36 @@ export function checkQueues(sql: Sql, resources: readonly Resource[]): void {
     checkEntries(queue);
     parts += sum(jobs.map((job) => checkParts(queue, job)));
     const names = sum(jobs.map(({ nameKinds }) => nameKinds.toString(2).replaceAll("0", "").length));
-    assert.equal(count("select count(*) as count from job_names where queue = ?", queue.id), names, "the index of names is wrong");
+    assert.equal(
+      count("select count(*) as count from job_names where queue = ?", queue.id),
+      names,
+      "the index of names is wrong",
+    );
     for (const job of jobs)
       if (job.key && job.list !== lists.parked && job.list !== lists.doubtful)
         assert(queue.find(job.key, "key"), "the index of names is wrong");
     const blocks = [...queue.tables.blocks.from(queue.id, { producer: "", seq: 1 })];
     assert.equal(sum(blocks.map((block) => block.jobs)), jobs.length, "the blocks' counts are wrong");
-    assert.equal(blocks.filter((block) => block.jobs === 0).length, queue.state.idleBlocks, "the blocks' counts are wrong");
+    assert.equal(
+      blocks.filter((block) => block.jobs === 0).length,
+      queue.state.idleBlocks,
+      "the blocks' counts are wrong",
+    );
     const events = eventsAfter(queue, 0, all);
-    assert.deepEqual([events.length, sum(events.map(recordBytes))], [queue.state.events, queue.state.eventBytes], "the events' counts are wrong");
-    assert(events.every((event, at) => at === 0 || event.previousId === events[at - 1]!.id), "the events have a gap");
+    assert.deepEqual(
+      [events.length, sum(events.map(recordBytes))],
+      [queue.state.events, queue.state.eventBytes],
+      "the events' counts are wrong",
+    );
+    assert(
+      events.every((event, at) => at === 0 || event.previousId === events[at - 1]!.id),
+      "the events have a gap",
+    );
     const bulks = sql.prepare("select distinct bulk from job_bulks where queue = ?").all(queue.id);
-    assert(bulks.every(({ bulk }) => queue.state.bulks.some(({ id }) => id === bulk)), "a page has outlived its bulk");
+    assert(
+      bulks.every(({ bulk }) => queue.state.bulks.some(({ id }) => id === bulk)),
+      "a page has outlived its bulk",
+    );
   }
   assert.equal(count("select count(*) as count from job_parts"), parts, "a part has outlived its job");
 }
@@ -51,8 +71,16 @@ export function checkQueues(sql: Sql, resources: readonly Resource[]): void {
 function checkCounts(queue: Queue, resource: Resource, jobs: readonly Job[]): void {
   const { state } = queue;
   const byList = state.counts.map((_, list) => jobs.filter((job) => job.list === list));
-  assert.deepEqual(state.counts, byList.map(({ length }) => length), "the counts are wrong");
-  assert.deepEqual(state.bytes, byList.map((some) => sum(some.map(({ bytes }) => bytes))), "the bytes are wrong");
+  assert.deepEqual(
+    state.counts,
+    byList.map(({ length }) => length),
+    "the counts are wrong",
+  );
+  assert.deepEqual(
+    state.bytes,
+    byList.map((some) => sum(some.map(({ bytes }) => bytes))),
+    "the bytes are wrong",
+  );
   assert.equal(resource.diskBytes, diskBytesOf(queue), "the bytes are wrong");
   assert.equal(new Set(jobs.map(({ turn }) => Math.abs(turn))).size, jobs.length, "two jobs have one turn");
   const view = { queue, resource, now: state.now };
@@ -61,9 +89,20 @@ function checkCounts(queue: Queue, resource: Resource, jobs: readonly Job[]): vo
     const listed = jobsOf(view, { state: name })({}, all).map(({ read }) => idOf(read()));
     assert.deepEqual(listed.sort(), expected.map(idOf).sort(), "a listing differs from the rows");
   }
-  for (const priorities of [[-(2 ** 31), 0], [1, 2 ** 31], [2, 2], [-1, 1]] as const) {
-    const expected = jobs.filter((job) => job.isWaiting && job.priority >= priorities[0] && job.priority <= priorities[1]);
-    assert.equal(countOf(view, { state: "waiting", priorities }), expected.length, "the counts of priorities are wrong");
+  for (const priorities of [
+    [-(2 ** 31), 0],
+    [1, 2 ** 31],
+    [2, 2],
+    [-1, 1],
+  ] as const) {
+    const expected = jobs.filter(
+      (job) => job.isWaiting && job.priority >= priorities[0] && job.priority <= priorities[1],
+    );
+    assert.equal(
+      countOf(view, { state: "waiting", priorities }),
+      expected.length,
+      "the counts of priorities are wrong",
+    );
   }
 }
 
@@ -93,5 +132,7 @@ function checkParts({ tables: { parts } }: Queue, job: Job): number {
   const lines = parts.lines(job, {}, all);
   assert.deepEqual([lines.length, sum(lines.map(lineBytes))], [job.logLines, job.logBytes], "a log's counts are wrong");
   for (const name of ["payload", ...valueNames] as const) parts.value(job, name);
-  return lines.length + [job.payload, ...Object.values(job.values ?? {})].filter((part) => typeof part === "number").length;
+  return (
+    lines.length + [job.payload, ...Object.values(job.values ?? {})].filter((part) => typeof part === "number").length
+  );
 }

@@ -80,7 +80,9 @@ export class Replica<Machine extends StateMachine = KeyMachine> {
     const { sql } = this.storage;
     this.save();
     const tables = sql.prepare("select name from sqlite_schema where type = 'table' and name != 'applied_entry'").all();
-    return Object.fromEntries(tables.map(({ name }) => [name, sql.prepare(`select * from ${name} order by 1, 2, 3`).all()]));
+    return Object.fromEntries(
+      tables.map(({ name }) => [name, sql.prepare(`select * from ${name} order by 1, 2, 3`).all()]),
+    );
   }
 
   close(): void {

@@ -109,7 +109,9 @@ export class AwaitedSearch {
     const isOpen = (seq: number): boolean => this.#own(seq)?.hasEnded === false;
     const byKey = this.#otherJobs.filter((job) => job.producer === this.#producer && !job.hasEnded);
     const { seqs } = this.#names;
-    const open = [seqs.find(isOpen), seqs.findLast(isOpen), ...byKey.map(({ seq }) => seq)].filter((seq) => seq !== undefined);
+    const open = [seqs.find(isOpen), seqs.findLast(isOpen), ...byKey.map(({ seq }) => seq)].filter(
+      (seq) => seq !== undefined,
+    );
     this.#bounds = null;
     if (this.#added === undefined || open.length === 0) return null;
     const highest = Math.max(...open);
@@ -124,7 +126,10 @@ export class AwaitedSearch {
     const added = this.#added;
     const bounds = added && job.producer === this.#producer && job.seq <= added.last ? this.#siblingBounds : null;
     if (bounds === null) return false;
-    return (job.seq > bounds.laterFrom && this.#canBeAwaited(job)) || (job.seq >= added!.first && job.seq < bounds.earlierUntil);
+    return (
+      (job.seq > bounds.laterFrom && this.#canBeAwaited(job)) ||
+      (job.seq >= added!.first && job.seq < bounds.earlierUntil)
+    );
   }
 
   /** The first due siblings from before the drain, and the first that were added during it. */
@@ -134,7 +139,10 @@ export class AwaitedSearch {
     const { first, last } = this.#added!;
     const older = this.#dueJobs(bounds.laterFrom + 1, Math.min(first - 1, last, bounds.laterFrom + triedMax));
     return [older, this.#dueJobs(first, Math.min(last, bounds.earlierUntil))].flatMap((jobs) =>
-      Iterator.from(jobs).filter((job) => this.#isSibling(job)).take(comparedMax).toArray(),
+      Iterator.from(jobs)
+        .filter((job) => this.#isSibling(job))
+        .take(comparedMax)
+        .toArray(),
     );
   }
 

@@ -1,5 +1,5 @@
 /** The commands that change and delete stored jobs. */
-import { type AttributeName,  cutLogLine, logMaxBytes, logPrefix } from "../model/attributes.ts";
+import { type AttributeName, cutLogLine, logMaxBytes, logPrefix } from "../model/attributes.ts";
 import type { AttributeRecord, QueueRecord } from "../model/records.ts";
 import type { ArgsOf, CommandContext, CommandResult, ResultOf } from "../protocol/commands.ts";
 import { failureDeletions, forgetFailure } from "./attempts.ts";

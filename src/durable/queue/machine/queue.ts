@@ -179,7 +179,8 @@ export class Queue {
   /** The first jobs of a list. */
   first(list: List, limit: number): Job[] {
     if (this.count(list) === 0 || limit <= 0) return [];
-    if (list === lists.ready && this.#unwritten.size > 0) return [...this.#unwritten].sort(compareStarts).slice(0, limit);
+    if (list === lists.ready && this.#unwritten.size > 0)
+      return [...this.#unwritten].sort(compareStarts).slice(0, limit);
     return this.#jobsIn(list, this.tables.statements.firstJobs.all(this.codeOf(list), limit));
   }
 

@@ -39,11 +39,14 @@ async function openQueue(limits = {}) {
   return {
     replica,
     queue: () => replica.machine.queueOf({ id }),
-    restore: (records: QueueRecord[]) => append({ resource: id, bytes: restoreProposal(records, maxPayloadBytes).bytes }).imported,
+    restore: (records: QueueRecord[]) =>
+      append({ resource: id, bytes: restoreProposal(records, maxPayloadBytes).bytes }).imported,
     keepUp: (now: number) => append({ resource: id, bytes: proposalOf({ op: "upkeep", maxPayloadBytes }).bytes }, now),
     exported(onDamage?: (error: Error) => void) {
       replica.save();
-      return [...exportPages(replica.storage.sql, id, { ...replyLimitsOf(maxPayloadBytes), now: start, onDamage })].flat();
+      return [
+        ...exportPages(replica.storage.sql, id, { ...replyLimitsOf(maxPayloadBytes), now: start, onDamage }),
+      ].flat();
     },
   };
 }
@@ -86,7 +89,9 @@ test("a restored job whose key is taken becomes doubtful", async () => {
 test("a damaged job is never served, and an export can leave it out", async () => {
   const { replica, restore, queue, exported } = await openQueue();
   restore([job(1), job(2), job(3)]);
-  replica.storage.sql.exec("update jobs set data = cast(replace(cast(data as text), 'job 2', 'job 7') as blob) where turn = 2");
+  replica.storage.sql.exec(
+    "update jobs set data = cast(replace(cast(data as text), 'job 2', 'job 7') as blob) where turn = 2",
+  );
   expect(() => queue().get(job(2))).toThrow(DamageError);
   expect(() => exported()).toThrow(DamageError);
   const errors: Error[] = [];
