@@ -75,14 +75,16 @@ export class Replica<Machine extends StateMachine = KeyMachine> {
     this.state = this.#newState();
   }
 
-  /** All rows of all tables, in the order of their first columns. It saves first. */
+  /** All rows of all tables, sorted. It saves first. */
   dump(): Record<string, unknown[]> {
     const { sql } = this.storage;
     this.save();
     const tables = sql.prepare("select name from sqlite_schema where type = 'table' and name != 'applied_entry'").all();
-    return Object.fromEntries(
-      tables.map(({ name }) => [name, sql.prepare(`select * from ${name} order by 1, 2, 3`).all()]),
-    );
+    const rowsOf = (table: unknown): unknown[] => {
+      const columns = sql.prepare(`pragma table_info(${table})`).all();
+      return sql.prepare(`select * from ${table} order by ${columns.map((_, at) => at + 1).join()}`).all();
+    };
+    return Object.fromEntries(tables.map(({ name }) => [name, rowsOf(name)]));
   }
 
   close(): void {
