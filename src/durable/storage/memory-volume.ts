@@ -64,7 +64,8 @@ const prefixOf = (path: string): string => `${path.split("/").slice(-2).join("/"
 
 const sourceOfFile = ({ bytes, size }: MemoryFile): Source => sourceOf(bytes, size);
 
-function databaseOf(file: MemoryFile): DatabaseSync {
+/** The database in a file. All that ask share one connection. */
+export function databaseOf(file: MemoryFile): DatabaseSync {
   let database = databases.get(file);
   if (database !== undefined) return database;
   database = new DatabaseSync(":memory:");

@@ -163,7 +163,7 @@ export type Entry =
   /** The process begins to end. `poison` means that the handler of a job has killed it. */
   | { readonly event: "ending"; readonly how: Ending | "poison"; readonly disk?: DiskFault }
   /** The peer's `storage` event, with the ids of the jobs that it could not save. */
-  | { readonly event: "storage"; readonly text: string; readonly unsaved: readonly string[] }
+  | { readonly event: "storage"; readonly code?: string; readonly text: string; readonly unsaved: readonly string[] }
   /** The jobs that a replica has stored and deleted since its last such line, and all bytes that the queue has sent it. */
   | {
       readonly event: "holds";
@@ -173,8 +173,8 @@ export type Entry =
     }
   /** The caller of `lock` finds its signal unaborted, or hears of its abort with the code of the reason. */
   | { readonly event: "lock"; readonly call: string; readonly step: "held" | "aborted"; readonly code?: string }
-  /** The keys of a replica of a store: the term and version of their last write, and a hash of all of them. */
-  | { readonly event: "copy"; readonly position: string; readonly hash: string; readonly keys: number }
+  /** The database of a voter: the ID of its log's history, its last applied entry, and a hash of all its rows. */
+  | { readonly event: "copy"; readonly log: string; readonly position?: string; readonly hash?: string }
   | ({ readonly event: "disk" } & DiskEvent)
   /** A bystander has opened the queue with the file of another network. */
   | { readonly event: "adopted" }

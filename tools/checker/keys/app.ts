@@ -1,19 +1,16 @@
 /** The application of the workloads `keys` and `locks`. It gives its store no options. */
-
-import { createHash } from "node:crypto";
-import { usesRaft } from "../../../src/durable/engine/switch.ts";
 import { KeysHandle } from "../../../src/durable/keys/handle.ts";
 import { openStore } from "../../../src/durable/keys/open-store.ts";
 import type { KeyEntry, Keys, Lock } from "../../../src/durable/keys/types.ts";
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
 import { registryOf } from "../../../src/durable/queue/local-queues.ts";
-import type { KeyTable } from "../../../src/durable/queue/model/key-table.ts";
 import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
 import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
 import type { KeySighting, Result } from "../common/lines.ts";
-import { defaultLockTtlMs, lockTtlsMs } from "./load.ts";
+import { copyOf } from "../common/databases.ts";
+import { isOldEngine, oldCopyOf } from "../old-engine.ts";
+import { lockTtlsMs } from "./load.ts";
 import type { KeyCall } from "./plan.ts";
 
 /** The name of the only store. */
@@ -27,13 +24,6 @@ type Value = number | [number, string];
 /** What a peer knows of the store. This sends nothing. */
 export function localStoreOf(peer: Peer): LocalQueue | undefined {
   return registryOf(peer).byName.get(queueOfStore(storeName))?.snapshot();
-}
-
-/** The keys of a peer's replica, unless it has none or is a standby. */
-export function tableOf(peer: Peer): KeyTable | undefined {
-  if (usesRaft()) return undefined;
-  const replica = DirectoryStorage.of(peer)?.queues.get(queueOfStore(storeName))?.replica;
-  return replica === undefined || replica.role === "standby" ? undefined : replica.copy.store.keys;
 }
 
 function sightingOf({ key, value, version, ttlMs }: KeyEntry<Value>): KeySighting {
@@ -65,8 +55,8 @@ export class KeysApp implements Application {
     this.#peer = peer;
     this.#host = host;
     host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
-    for (const event of ["storage", "queue-trouble"] as const)
-      peer.on(event, ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
+    peer.on("storage", ({ code, message }) => host.record({ event: "storage", code, text: message, unsaved: [] }));
+    peer.on("queue-trouble", ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
     this.#keys = openStore(peer, storeName).then((client) => {
       opened?.(client.queue);
       host.record({ event: "ready" });
@@ -132,7 +122,7 @@ export class KeysApp implements Application {
     const impatience = new AbortController();
     if (abortsAfterMs !== undefined) void this.#host.sleep(abortsAfterMs).then(() => impatience.abort());
     const signal = AbortSignal.any([impatience.signal, this.#shutdown.signal]);
-    const lock = await keys.lock(key, { waitMs, signal, ttlMs: lockTtlsMs[key] ?? defaultLockTtlMs });
+    const lock = await keys.lock(key, { waitMs, signal, ttlMs: lockTtlsMs[key] });
     void this.#hold(lock, call, holdMs);
     return lock.token;
   }
@@ -169,14 +159,8 @@ export class KeysApp implements Application {
 
   /** Reads only local state, because a request could wake a store that has stalled, and so hide the bug. */
   #report(): void {
-    const table = tableOf(this.#peer);
-    if (table !== undefined) {
-      const hash = createHash("sha1");
-      for (const { key, version, expiresAt, value } of table.index.from(""))
-        hash.update(`${key} ${version} ${expiresAt} ${value}\n`);
-      const position = `${table.head.writer} ${table.version}`;
-      this.#host.record({ event: "copy", position, hash: hash.digest("hex"), keys: table.index.size });
-    }
+    const copy = isOldEngine() ? oldCopyOf(this.#peer, storeName) : copyOf(this.#peer);
+    if (copy !== undefined) this.#host.record(copy);
     const unused = { members: [], owner: undefined, latest: {}, presence: [], presenceByChanges: [], inUse: {} };
     this.#host.record({ event: "state", ...unused, queue: localStoreOf(this.#peer) });
   }

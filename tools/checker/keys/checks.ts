@@ -1,15 +1,21 @@
 /** The checks of a finished run with a store. */
 import { type Violation, violation } from "../common/checks/violation.ts";
-import { type History, isBefore, type LineOf } from "../common/history.ts";
+import { isBefore, type LineOf } from "../common/history.ts";
+import { databasesAreIdentical } from "../common/databases.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
 import { callsOf, resultOf, type StoreRun } from "./conditions.ts";
 import { leasesHold, locksBecomeFree, oneHolderAtATime } from "./lock-checks.ts";
 import { keySubjects, readsAreWellFormed } from "./model.ts";
 import { valuesHaveOneVersion, versionsRise } from "./versions.ts";
 
+/** Whether a line reports that a copied or restored disk is filled again. Its files had nothing that the voters lack. */
+const isRefill = ({ text }: LineOf<"storage">): boolean => /the other voters fill it again/.test(text);
+
 /** Whether a line reports that a copy of the store has lost to another, or was taken for a deleted one. */
 export function isSetAside(line: LineOf): line is LineOf<"storage"> {
-  return line.event === "storage" && /^the store .* was set aside as /.test(line.text);
+  if (line.event !== "storage") return false;
+  return isOldEngine() ? /^the store .* was set aside as /.test(line.text) : line.code === "file-set-aside" && !isRefill(line);
 }
 
 /** A copy of the store is set aside only after a split. */
@@ -40,20 +46,11 @@ export function* violationsOf(run: StoreRun): Iterable<Violation> {
   }
   const checks = [readsAreWellFormed, valuesHaveOneVersion, versionsRise, errorsAreStated, nothingIsSetAside];
   for (const check of [...checks, oneHolderAtATime, locksBecomeFree, leasesHold]) yield* check(run);
+  yield* databasesAreIdentical(run.history);
 }
 
 /** Counts the confirmed calls, and those that no split has excused. */
 export function coverageOf(run: StoreRun): Coverage {
   const confirmed = [...run.history.calls.values()].filter(({ settled }) => settled?.code === "resolved");
   return { confirmed: confirmed.length, checked: confirmed.filter((call) => resultOf(run, call)).length };
-}
-
-/** The replicas that the last reports of the processes show have the same keys. */
-export function* copiesAreEqual({ survivors, lines }: History): Iterable<Violation> {
-  const [first, ...others] = survivors.flatMap(({ state }) => {
-    const line = state && lines[state.index - 1];
-    return line?.event === "copy" ? [line] : [];
-  });
-  const other = others.find(({ position, hash }) => position !== first!.position || hash !== first!.hash);
-  if (other) yield violation("copies are equal", `peers ${first!.peer} and ${other.peer} differ`, first!, other);
 }

@@ -1,4 +1,5 @@
 /** The operations that only a store needs. The others are those of the workload `machines`. */
+import { isDeepStrictEqual } from "node:util";
 import { openKeys } from "../../../src/durable/keys/index.ts";
 import type { Guarantee } from "../common/checks/violation.ts";
 import type { CallRecord } from "../common/history.ts";
@@ -9,7 +10,8 @@ import { playFaults, strike } from "../machines/faults.ts";
 import { aloneMs, expectHealth, expectService } from "../machines/health.ts";
 import type { Machine } from "../machines/machine.ts";
 import type { OperationOf } from "../machines/plan.ts";
-import { storeName, tableOf } from "./app.ts";
+import { isOldEngine, oldTableOf } from "../old-engine.ts";
+import { storeName } from "./app.ts";
 import { isSetAside } from "./checks.ts";
 import { defaultLockTtlMs } from "./load.ts";
 import { lineMs } from "./lock-checks.ts";
@@ -84,10 +86,12 @@ export async function interrupt(deployment: Deployment, operation: OperationOf<"
     ...Array.from({ length: ballast.keys }, () => ({ ...load.uncontended(0), bytes: ballast.bytes })),
   ]);
   if (floods) await flood(deployment, leader);
+  const before = new Map(machines.map((machine) => [machine, machine.storedBytes]));
   await end();
   const isStaging = ({ isUp, process }: Machine): boolean =>
-    isUp && !process!.host.virtual.process.frozen && (tableOf(process!.host.virtual.peer)?.stagedBytes ?? 0) > 0;
-  await deployment.wait(2 * aloneMs, () => machines.some(isStaging));
+    isUp && !process!.host.virtual.process.frozen && (oldTableOf(process!.host.virtual.peer, storeName)?.stagedBytes ?? 0) > 0;
+  const isFilling = (machine: Machine): boolean => machine.storedBytes > (before.get(machine) ?? 0) + ballast.bytes;
+  await deployment.wait(2 * aloneMs, () => machines.some(isOldEngine() ? isStaging : isFilling));
   await playFaults(deployment, faults);
 }
 
@@ -134,7 +138,7 @@ async function splitByFounding(deployment: Deployment): Promise<Sides> {
 
 /**
  * Both sides of a split confirm writes. Afterwards the store must have exactly the keys of one side, and the other
- * side's must be in a file that was set aside and reported.
+ * side's must be in a file that was set aside and reported. Of an unrelated store, the keys that only it has are added.
  */
 export async function diverge(deployment: Deployment, { by, role }: OperationOf<"diverge">): Promise<void> {
   const { cluster, load } = deployment;
@@ -151,16 +155,21 @@ export async function diverge(deployment: Deployment, { by, role }: OperationOf<
     const [list] = await make(deployment, machine, [{ kind: "list", prefix: "" }]);
     return list!.settled!.found!.filter(({ ttlMs }) => ttlMs === undefined);
   };
-  const [wanted, earlierKeys] = [await lastingAt(winners[0]!), new Set(load.keys)];
+  const [wanted, lost] = [await lastingAt(winners[0]!), await lastingAt(losers[0]!)];
+  const earlierKeys = new Set(load.keys);
   const fromMs = cluster.now;
   await join();
   await expectHealth(deployment);
   const found = (await lastingAt(losers[0]!)).filter(({ key }) => earlierKeys.has(key));
   deployment.hasLoad = true;
   const report = (text: string): void => deployment.report("keys are never merged", text);
-  if (JSON.stringify(found) !== JSON.stringify(wanted))
-    report(`the store has ${found.length} keys that are not the ${wanted.length} of the side that must win`);
-  const files = losers.flatMap(({ volume }) => [...volume.aside.values()]);
-  if (!files.some((content) => Buffer.from(content).includes(mark.key!))) report(`no file has kept ${mark.key}`);
+  const isKept = (one: KeySighting): boolean => found.some((other) => isDeepStrictEqual(one, other));
+  const isWinners = ({ key }: KeySighting): boolean => wanted.some((one) => one.key === key);
+  const imported = by === "founding" && !isOldEngine() ? lost.filter((one) => !isWinners(one)) : [];
+  const pairsOf = (keys: readonly KeySighting[]): string => keys.map(({ key, value }) => `${key} = ${value}`).join(", ");
+  const others = found.filter((one) => !isWinners(one));
+  if (!wanted.every(isKept)) report(`the side that must win has lost ${pairsOf(wanted.filter((one) => !isKept(one)))}`);
+  if (pairsOf(others) !== pairsOf(imported)) report(`the store has got [${pairsOf(others)}], and not [${pairsOf(imported)}]`);
+  if (!losers.some((machine) => machine.hasSetAside(mark.key!))) report(`no file has kept ${mark.key}`);
   if (!cluster.history.lines.some((line) => line.at >= fromMs && isSetAside(line))) report("the loss is not reported");
 }

@@ -2,6 +2,7 @@
 import { callsSettle } from "../common/checks/calls.ts";
 import { recordedFailures } from "../common/checks/processes.ts";
 import { type Violation, violation } from "../common/checks/violation.ts";
+import { copiesAreEqual } from "../common/databases.ts";
 import type { History } from "../common/history.ts";
 import type { CheckReport } from "../common/run.ts";
 import { runCluster } from "../common/virtual-cluster.ts";
@@ -18,7 +19,7 @@ import { perform } from "../machines/simulate.ts";
 import type { Software } from "../machines/software.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
 import { KeysApp, localStoreOf } from "./app.ts";
-import { copiesAreEqual, coverageOf, violationsOf } from "./checks.ts";
+import { coverageOf, violationsOf } from "./checks.ts";
 import { callsOf, type StoreRun } from "./conditions.ts";
 import { loadOf, lockTtlsMs } from "./load.ts";
 import type { KeyCall, StorePlan } from "./plan.ts";

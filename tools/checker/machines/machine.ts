@@ -4,6 +4,10 @@ import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
 import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
+import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
+import { damageReplica } from "../common/databases.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { Dice } from "../common/dice.ts";
 import type { ProcessRecord } from "../common/history.ts";
 import { addressOf } from "../common/virtual-cluster.ts";
@@ -62,7 +66,18 @@ export class Machine {
 
   /** The size of the files in its directory. */
   get storedBytes(): number {
-    return [...this.volume.files.values()].flatMap(({ chunks }) => chunks).reduce((sum, { length }) => sum + length, 0);
+    const { files, replicaFiles } = this.volume;
+    if (!isOldEngine()) return replicaFiles.values().reduce((sum, { size }) => sum + size, 0);
+    return [...files.values()].flatMap(({ chunks }) => chunks).reduce((sum, { length }) => sum + length, 0);
+  }
+
+  /** Whether a database that was set aside has this text. */
+  hasSetAside(text: string): boolean {
+    const { aside, replicaFiles } = this.volume;
+    if (isOldEngine()) return aside.values().some((content) => Buffer.from(content).includes(text));
+    return replicaFiles
+      .entries()
+      .some(([name, file]) => /\/.*\.db$/.test(name) && Buffer.from(databaseOf(file).serialize()).includes(text));
   }
 
   /** Notes that a queue's file has been synced. */
@@ -73,6 +88,8 @@ export class Machine {
 
   /** Drops all unsynced data, or only its tail. */
   losePower(dice: Dice): void {
+    if (!isOldEngine())
+      return new VirtualDisk(this.volume).losePower((rest) => rest.subarray(0, dice.oneIn(2) ? dice.between(0, rest.length) : 0));
     for (const [queue, file] of this.volume.files) {
       const unsynced = Buffer.concat(file.chunks.splice(this.#synced.get(file) ?? file.chunks.length));
       if (dice.oneIn(2)) file.chunks.push(unsynced.subarray(0, dice.between(0, unsynced.length)));
@@ -84,8 +101,9 @@ export class Machine {
     this.volume = new VirtualVolume(this.volume.path, this.volume.syncMs);
   }
 
-  /** Flips a bit in the first half of each file. In the last write, that would look like a power loss. */
+  /** Flips a bit in the first half of one file. In the last write, that would look like a power loss. */
   damageDisk(dice: Dice): void {
+    if (!isOldEngine()) return damageReplica(new VirtualDisk(this.volume), dice);
     for (const [queue, { chunks }] of this.volume.files) {
       const content = Buffer.concat(chunks);
       content[dice.between(0, content.length >> 1)]! ^= 1 << dice.between(0, 7);
@@ -97,5 +115,6 @@ export class Machine {
   copyFrom(other: Machine): void {
     const { processes: _processes, sockets: _sockets, fileLocks: _fileLocks, ...stored } = other.volume;
     Object.assign(this.volume, structuredClone(stored));
+    for (const file of this.volume.replicaFiles.values()) file.syncedSize = file.size;
   }
 }

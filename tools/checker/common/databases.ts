@@ -1,0 +1,95 @@
+/** Compares and damages the files of the replicas in simulated data directories. */
+import { createHash } from "node:crypto";
+import type { DatabaseSync } from "node:sqlite";
+import { idOfHistory } from "../../../src/durable/deployment/history.ts";
+import type { Host } from "../../../src/durable/deployment/survey.ts";
+import { Directory } from "../../../src/durable/engine/directory.ts";
+import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
+import { databaseName, databasesAmong } from "../../../src/durable/storage/files.ts";
+import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
+import type { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
+import type { Dice } from "./dice.ts";
+import { type Violation, violation } from "./checks/violation.ts";
+import type { History, LineOf } from "./history.ts";
+import type { Entry } from "./lines.ts";
+
+function directoryOf(peer: Peer): Directory | undefined {
+  const directory: unknown = DirectoryStorage.of(peer);
+  return directory instanceof Directory ? directory : undefined;
+}
+
+/** What a peer has announced about its replica. */
+export function announcementOf(peer: Peer): Host | undefined {
+  return directoryOf(peer)?.announcements.own;
+}
+
+/** A hash of all rows. It depends neither on their order, nor on where SQLite has put them. */
+function hashOf(database: DatabaseSync): string {
+  const hash = createHash("sha1");
+  const tables = database.prepare("select name from sqlite_schema where type = 'table' order by name").all();
+  for (const { name } of tables) {
+    const rows = database.prepare(`select * from "${name}"`, { readBigInts: true, returnArrays: true }).all();
+    const hashes = (rows as unknown as unknown[][]).map((row) => {
+      const own = createHash("sha1");
+      for (const value of row) own.update(value instanceof Uint8Array ? value : String(value)).update("\0");
+      return own.digest("hex");
+    });
+    hash.update(`${name} ${hashes.sort()}`);
+  }
+  return hash.digest("hex");
+}
+
+/**
+ * The database of a peer that runs a voter, as a line of the history. It has no hash while it has changes that are not
+ * committed. This sends nothing.
+ */
+export function copyOf(peer: Peer): Entry | undefined {
+  const directory = directoryOf(peer);
+  const own = directory?.announcements.own;
+  if (own?.history === undefined || !own.hasData || !directory!.survey.isVoter(own.id)) return undefined;
+  const log = idOfHistory(own.history);
+  const { files } = (directory!.hooks.dataDirectory as VirtualDirectory).simulatedDisk;
+  const number = databasesAmong([...files.keys()]).at(-1);
+  const database = number === undefined || own.error ? undefined : databaseOf(files.get(databaseName(number))!);
+  if (database === undefined || database.isTransaction) return { event: "copy", log };
+  const { entry_index: index, term } = database.prepare("select entry_index, term from applied_entry").get()!;
+  return { event: "copy", log, position: `entry ${index} of term ${term}`, hash: hashOf(database) };
+}
+
+/** Databases that have applied one log up to the same entry have the same rows, whenever they were looked at. */
+export function* databasesAreIdentical({ lines }: History): Iterable<Violation> {
+  const firsts = new Map<string, LineOf<"copy">>();
+  for (const line of lines) {
+    if (line.event !== "copy" || line.hash === undefined) continue;
+    const first = firsts.getOrInsert(`${line.log} ${line.position}`, line);
+    if (first.hash !== line.hash)
+      yield violation("copies are equal", `peers ${first.peer} and ${line.peer} differ at ${line.position}`, first, line);
+  }
+}
+
+/** In the last reports of the processes, the voters of each deployment have come equally far. */
+export function* copiesAreEqual({ survivors, lines }: History): Iterable<Violation> {
+  const copies = survivors.flatMap(({ state }) => {
+    const line = state && lines[state.index - 1];
+    return line?.event === "copy" ? [line] : [];
+  });
+  for (const [first, ...others] of Map.groupBy(copies, ({ log }) => log).values()) {
+    const other = others.find(({ position, hash }) => !hash || position !== first!.position || hash !== first!.hash);
+    if (other) yield violation("copies are equal", `peers ${first!.peer} and ${other.peer} differ`, first!, other);
+  }
+}
+
+/** Flips a bit in the first half of the database, or of a segment of the log. Only bytes in use are hit. */
+export function damageReplica(disk: VirtualDisk, dice: Dice): void {
+  const names = disk.replicaFiles.filter((name) => !name.includes("/"));
+  if (names.length === 0) return;
+  const name = dice.pick(names);
+  const content = disk.readReplicaFile(name);
+  let at = dice.between(0, content.length >> 1);
+  // Most of a small database is zeros.
+  while (at < content.length >> 1 && content[at] === 0) at++;
+  content[at]! ^= 1 << dice.between(0, 7);
+  disk.writeReplicaFile(name, content);
+}
