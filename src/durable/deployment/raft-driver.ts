@@ -86,6 +86,8 @@ export class RaftDriver {
   #isCommitDue = false;
   /** Whether deleted rows may have left space that the disk has not got back. */
   #isUntidy = false;
+  /** Whether the names or the settings have changed since the last commit. */
+  #hasDeploymentChanged = false;
   #hasYielded = false;
   #leadingTerm = 0;
   #cancelTick: (() => void) | undefined;
@@ -203,7 +205,10 @@ export class RaftDriver {
         this.#unappliedBytes -= data!.length;
         for (let at = 0; at < changes.length; at++) changes[at]!.done(outcomes[at]);
       },
-      onDeploymentChanged: changed,
+      onDeploymentChanged: () => {
+        this.#hasDeploymentChanged = true;
+        changed();
+      },
       onFault,
     });
   }
@@ -372,7 +377,9 @@ export class RaftDriver {
     if (wasDirty) {
       state.commit();
       this.#parts.committed();
-      raft.compact(storage.checkpoint());
+      // Without a leader, a restart can replay nothing. The replica must still know its names, and whom it waits for.
+      raft.compact(storage.checkpoint(this.#hasDeploymentChanged));
+      this.#hasDeploymentChanged = false;
     }
     this.#isUntidy = wasDirty || storage.tidy();
   }

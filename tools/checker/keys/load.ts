@@ -1,4 +1,7 @@
 /** Draws the calls of the workloads `keys` and `locks`. */
+import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.ts";
+import type { ProcessRecord } from "../common/history.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { Dice } from "../common/dice.ts";
 import type { Load } from "../machines/load.ts";
 import type { KeyCall, StoreWorkload } from "./plan.ts";
@@ -7,8 +10,12 @@ import type { KeyCall, StoreWorkload } from "./plan.ts";
 const writesPerPair = 8;
 const callTimeoutMs = 6_000;
 
-/** The documented default of a lock's `ttlMs`. */
-export const defaultLockTtlMs = 8_000;
+/** The documented default of a lock's `ttlMs`: the holder's `maxPauseMs`, and at least 8 s. */
+export function defaultLockTtlMsOf({ slot }: ProcessRecord): number {
+  const hasDirectory = slot.store === "directory" || "directory" in slot;
+  return isOldEngine() ? 8_000 : Math.max(8_000, slot.maxPauseMs ?? (hasDirectory ? defaultMaxPauseMs : 0));
+}
+
 /** The locks for which all processes compete, with their option `ttlMs`. */
 export const lockTtlsMs: Readonly<Record<string, number | undefined>> = { usual: undefined, short: 1_500 };
 

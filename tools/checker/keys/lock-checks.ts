@@ -4,12 +4,12 @@ import { type Violation, violation } from "../common/checks/violation.ts";
 import { type History, isBefore, type LineOf } from "../common/history.ts";
 import { freezesOf, longestCalmMs, overlaps, type Span } from "../directories/conditions.ts";
 import { callsOf, disturbancesOf, type KeyCallRecord, type StoreRun } from "./conditions.ts";
-import { defaultLockTtlMs, lockTtlsMs } from "./load.ts";
+import { defaultLockTtlMsOf, lockTtlsMs } from "./load.ts";
 
 /** A waiter that has died keeps its place for three polls, and the next one notices that with its own. */
 export const lineMs: number = 4 * lockPollMs;
 
-const ttlMsOf = (name: string): number => lockTtlsMs[name] ?? defaultLockTtlMs;
+const ttlMsOf = ({ plan, caller }: KeyCallRecord): number => lockTtlsMs[plan.key!] ?? defaultLockTtlMsOf(caller);
 
 /** The time in which one caller has had a lock. */
 interface Holding {
@@ -59,8 +59,11 @@ export function* locksBecomeFree({ history }: StoreRun): Iterable<Violation> {
   const holdings = holdingsOf(history);
   const disturbances = disturbancesOf(history);
   const writes = callsOf(history, "set", "increment", "delete").filter(({ settled }) => settled?.code === "resolved");
-  for (const { name, plan, caller, called, settled = caller.ending ?? history.last } of callsOf(history, "lock")) {
-    const boundMs = ttlMsOf(plan.key!) + lineMs;
+  const calls = callsOf(history, "lock");
+  for (const { name, plan, caller, called, settled = caller.ending ?? history.last } of calls) {
+    // A caller may have been granted the lock without learning of it.
+    const rivals = calls.filter((one) => one.plan.key === plan.key && isBefore(one.called, settled));
+    const boundMs = Math.max(...rivals.map(ttlMsOf)) + lineMs;
     if (settled.at - called.at <= boundMs) continue;
     const held = (holdings.get(plan.key!) ?? []).map(({ first, last }): Span => [first.at, last.at]);
     const own = writes.filter((write) => write.caller === caller);
@@ -76,8 +79,8 @@ export function* locksBecomeFree({ history }: StoreRun): Iterable<Violation> {
 /** A holder loses its lock only if something has happened within a lease before. */
 export function* leasesHold({ history, splits }: StoreRun): Iterable<Violation> {
   const disturbances = [...disturbancesOf(history), ...splits];
-  for (const [name, holdings] of holdingsOf(history))
+  for (const holdings of holdingsOf(history).values())
     for (const { call, first, aborted } of holdings)
-      if (aborted?.code === "expired" && !overlaps(disturbances, [aborted.at - 2 * ttlMsOf(name), aborted.at]))
+      if (aborted?.code === "expired" && !overlaps(disturbances, [aborted.at - 2 * ttlMsOf(call), aborted.at]))
         yield violation("leases hold", `${call.name} is lost without a cause`, first, aborted);
 }

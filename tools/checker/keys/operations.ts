@@ -13,7 +13,7 @@ import type { OperationOf } from "../machines/plan.ts";
 import { isOldEngine, oldTableOf } from "../old-engine.ts";
 import { storeName } from "./app.ts";
 import { isSetAside } from "./checks.ts";
-import { defaultLockTtlMs } from "./load.ts";
+import { defaultLockTtlMsOf } from "./load.ts";
 import { lineMs } from "./lock-checks.ts";
 import type { KeyCall } from "./plan.ts";
 
@@ -51,6 +51,7 @@ export async function failover(deployment: Deployment, { how }: OperationOf<"fai
   const leader = deployment.find("leader");
   const others = [...machines, ...clients].filter((one) => one !== leader);
   const hold = (key: string): KeyCall => ({ kind: "lock", key, waitMs: 30_000 });
+  const ttlMs = defaultLockTtlMsOf(leader.process!.record);
   await make(deployment, leader, [hold("orphaned")]);
   const [kept] = await make(deployment, dice.pick(others), [hold("kept")]);
   await deployment.wait(dice.between(0, 2_000));
@@ -63,7 +64,7 @@ export async function failover(deployment: Deployment, { how }: OperationOf<"fai
   const writes = others.map((machine) => begin(deployment, machine, load.uncontended(0)));
   const waiter = begin(deployment, dice.pick(others), { kind: "lock", key: "orphaned" });
   for (const write of writes) await expectWithin("a majority is enough", write, failoverMs);
-  await expectWithin("a lock becomes free", waiter, failoverMs + defaultLockTtlMs + lineMs);
+  await expectWithin("a lock becomes free", waiter, failoverMs + ttlMs + lineMs);
   const { call } = kept!.called;
   if (cluster.history.lines.some((line) => line.event === "lock" && line.call === call && line.code === "expired"))
     deployment.report("leases hold", `${kept!.name} is lost in a failover`);

@@ -1,4 +1,5 @@
 /** The return of machines that were removed gracefully, and so have kept their jobs. */
+import { isStorePlan } from "../keys/plan.ts";
 import { inTurn, recover, weekendMs } from "./changes.ts";
 import type { Deployment } from "./deployment.ts";
 import { playFaults } from "./faults.ts";
@@ -44,6 +45,7 @@ async function passDays(deployment: Deployment): Promise<void> {
 
 /** The keys of the doubtful jobs. A contended key is left out, because an `add` that has timed out may duplicate it. */
 async function listDoubtful(deployment: Deployment): Promise<string[]> {
+  if (isStorePlan(deployment.cluster.history.plan)) return [];
   const keys = await deployment.ask(deployment.machines[0]!, async (queue) => {
     const all: string[] = [];
     for await (const { key } of queue.list("doubtful")) all.push(key!);

@@ -63,8 +63,8 @@ class KeyServer implements Server {
     if (batch?.op !== "commands" || !Array.isArray(batch.commands)) reply(refusalOf(undefined));
     else if (batch.lane === "status") reply(encodeResults(this.#run(batch, this.#statusReads())));
     else if (!this.#context.isLeader) reply(refusalOf(undefined));
-    else if (batch.lane === "read") this.#context.read(() => this.#read(batch, reply, true));
-    else this.#change(batch, request, reply);
+    else if (batch.lane !== "read") this.#change(batch, request, reply);
+    else if (!this.#refuseForCopies(reply)) this.#context.read(() => this.#read(batch, reply, true));
   }
 
   changed(): void {
@@ -147,12 +147,22 @@ class KeyServer implements Server {
       if (exited !== undefined && this.#leases.silentHolderOf(name, directory) === exited)
         this.#leases.endThoseOf(exited, directory);
     }
-    // A shortage can last long, and a change that waited here would take effect after its caller has given up.
-    if (context.missingCopies > 0) {
-      const { copies, missingCopies } = context.replication();
-      reply(refusalOf(`it needs ${copies} copies, and lacks ${missingCopies}`));
-    } else if (this.#isOnlyWaiting(batch)) context.read(() => this.#poll(batch, request, reply));
+    if (this.#refuseForCopies(reply)) return;
+    if (this.#isOnlyWaiting(batch)) context.read(() => this.#poll(batch, request, reply));
     else this.#propose(batch, request, reply);
+  }
+
+  /**
+   * A shortage can last long, and a change that waited here would take effect after its caller has given up. Reads wait
+   * too, or a new machine that has yet to meet the others would answer as if the store were empty.
+   *
+   * @returns whether it has replied
+   */
+  #refuseForCopies(reply: Reply): boolean {
+    if (this.#context.missingCopies === 0) return false;
+    const { copies, missingCopies } = this.#context.replication();
+    reply(refusalOf(`it needs ${copies} copies, and lacks ${missingCopies}`));
+    return true;
   }
 
   /** Tells callers that their locks are held, unless one has become free while the read was being confirmed. */
