@@ -320,7 +320,8 @@ export class Replica {
     const stored = members?.voters.map((voter) => ({ id: voter, address: addressOf(voter) }));
     const upkeep = this.#upkeep;
     if (running !== undefined && before?.openedAt !== openedAt) this.#listDamagedFiles();
-    if (running !== undefined) this.#spaceBytes ??= spaceOf(running);
+    // The files may have failed because the disk was full, and work again because it no longer is.
+    this.#spaceBytes = running && (this.#spaceBytes ?? spaceOf(running));
     return {
       id,
       version: machineVersion,

@@ -4,6 +4,7 @@ import type { Peer } from "../../../src/peer/api/peer.ts";
 import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualNetwork } from "../../../src/sim/network.ts";
 import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../../../src/sim/virtual-peer.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { Application, Command, Host } from "./host.ts";
 import type { Library } from "./library.ts";
 import type { Entry } from "./lines.ts";
@@ -69,7 +70,11 @@ export class VirtualHost implements Host {
       clockMs: () => network.now + this.#seenAheadMs,
       eventLoop: {
         monotonicMs: () => this.#clockMs,
-        nextTurn: () => this.#sleepUntil(Math.max(network.now + 1, this.#busyUntil)),
+        nextTurn: () => {
+          // An alarm of the core waits for a turn. The network must stop for that, or an idle one would run past it.
+          if (!isOldEngine()) options.onActivity();
+          return this.#sleepUntil(Math.max(network.now + 1, this.#busyUntil));
+        },
       },
       settle: async (isSettled, limitMs) => {
         const start = this.#clockMs;

@@ -18,10 +18,10 @@ export function isSetAside(line: LineOf): line is LineOf<"storage"> {
   return isOldEngine() ? /^the store .* was set aside as /.test(line.text) : line.code === "file-set-aside" && !isRefill(line);
 }
 
-/** A copy of the store is set aside only after a split. */
-function* nothingIsSetAside({ history, splits }: StoreRun): Iterable<Violation> {
+/** A copy of the store is set aside only after a split, or a second first start. */
+function* nothingIsSetAside({ history, splits, secondStartMs = Number.POSITIVE_INFINITY }: StoreRun): Iterable<Violation> {
   for (const line of history.lines.filter(isSetAside))
-    if (!splits.some(([fromMs]) => fromMs <= line.at))
+    if (line.at < secondStartMs && !splits.some(([fromMs]) => fromMs <= line.at))
       yield violation("keys are never merged", `a file is set aside without a split: ${line.text}`, line, line);
 }
 

@@ -12,6 +12,8 @@ export interface StoreRun {
    * excuse from the safety checks. `machines/excuses.ts` lists their causes, and the other is a deleted directory.
    */
   readonly splits: readonly Span[];
+  /** See `Deployment.secondStartMs`. */
+  readonly secondStartMs?: number | undefined;
 }
 
 /** A call of a store. */

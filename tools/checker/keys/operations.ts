@@ -1,5 +1,4 @@
 /** The operations that only a store needs. The others are those of the workload `machines`. */
-import { isDeepStrictEqual } from "node:util";
 import { openKeys } from "../../../src/durable/keys/index.ts";
 import type { Guarantee } from "../common/checks/violation.ts";
 import type { CallRecord } from "../common/history.ts";
@@ -164,7 +163,9 @@ export async function diverge(deployment: Deployment, { by, role }: OperationOf<
   const found = (await lastingAt(losers[0]!)).filter(({ key }) => earlierKeys.has(key));
   deployment.hasLoad = true;
   const report = (text: string): void => deployment.report("keys are never merged", text);
-  const isKept = (one: KeySighting): boolean => found.some((other) => isDeepStrictEqual(one, other));
+  // A key that both sides have gets a version above both, so that no caller of the losing side sees it go back.
+  const isKept = ({ key, value, version }: KeySighting): boolean =>
+    found.some((one) => one.key === key && one.value === value && one.version >= version);
   const isWinners = ({ key }: KeySighting): boolean => wanted.some((one) => one.key === key);
   const imported = by === "founding" && !isOldEngine() ? lost.filter((one) => !isWinners(one)) : [];
   const pairsOf = (keys: readonly KeySighting[]): string => keys.map(({ key, value }) => `${key} = ${value}`).join(", ");

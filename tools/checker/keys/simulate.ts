@@ -94,7 +94,8 @@ async function onMachines(plan: StorePlan & MachinePlan): Promise<Omit<StoreRepo
   } catch (error) {
     if (!(error instanceof Stalled)) throw error;
   }
-  return { violations: deployment.violations, history: cluster.history, splits: excuses.spansOf("order", "loss") };
+  const { violations, secondStartMs } = deployment;
+  return { violations, history: cluster.history, splits: excuses.spansOf("order", "loss"), secondStartMs };
 }
 
 /** Clients must work too. They get the addresses of new machines at a restart. */

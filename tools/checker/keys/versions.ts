@@ -33,7 +33,10 @@ export function* valuesHaveOneVersion(run: StoreRun): Iterable<Violation> {
     if (line === undefined) continue;
     for (const { key, value, version } of sightingsOf(call)) {
       const other = first.getOrInsert(`${key} ${value}`, { version, line });
-      if (other.version !== version)
+      // An import gives a key that both sides of a split have a version above both.
+      const isRaised = version > other.version && overlaps(run.splits, [other.line.at, line.at]);
+      if (isRaised) first.set(`${key} ${value}`, { version, line });
+      else if (other.version !== version)
         yield violation("like a single server", `${key} = ${value} has two versions`, other.line, line);
     }
   }

@@ -44,6 +44,7 @@ export async function grow(deployment: Deployment, { to, first, gapMs, faults }:
     }
   } else {
     if (added.length > 1) deployment.excuse("order", "new machines found the queue a second time");
+    deployment.secondStartMs ??= deployment.cluster.now;
     await deployment.boot(added, gapMs, { peers: added });
     await deployment.wait(8_000);
     if (first === "weekend") await passWeekend(deployment, added);

@@ -47,6 +47,8 @@ export class Deployment {
   /** How many voters the queue had to have when it was last healthy, and when that was. */
   healthy = { voters: 0, atMs: 0 };
   hasLoad = true;
+  /** When a new machine was first started without the addresses of the old ones. Alone, it can confirm no call. */
+  secondStartMs: number | undefined;
   readonly #syncMaxMs: number;
   #nextCallMs = 0;
   /** The calls that follow each other within milliseconds, so that some are under way during a change. */
