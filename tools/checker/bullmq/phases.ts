@@ -1,7 +1,9 @@
 /** What the checker does with BullMQ's queue after the last fault. */
+
 import { callsSettle } from "../common/checks/calls.ts";
 import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.ts";
 import type { Cluster } from "../common/cluster.ts";
+import { databasesAreIdentical } from "../common/databases.ts";
 import type { History } from "../common/history.ts";
 import type { WorkloadChecks } from "../common/run.ts";
 import { errorsHaveCauses, jobsFollowTheModel, noJobLost } from "./job-checks.ts";
@@ -81,6 +83,7 @@ export const bullChecks: WorkloadChecks = {
     runsKeepTheirInterval,
     removedSchedulersStop,
     errorsHaveCauses,
+    databasesAreIdentical,
   ],
   recovery,
   tally: () => ({}),

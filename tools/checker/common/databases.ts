@@ -10,8 +10,8 @@ import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import type { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
-import type { Dice } from "./dice.ts";
 import { type Violation, violation } from "./checks/violation.ts";
+import type { Dice } from "./dice.ts";
 import type { History, LineOf } from "./history.ts";
 import type { Entry } from "./lines.ts";
 
@@ -65,7 +65,12 @@ export function* databasesAreIdentical({ lines }: History): Iterable<Violation> 
     if (line.event !== "copy" || line.hash === undefined) continue;
     const first = firsts.getOrInsert(`${line.log} ${line.position}`, line);
     if (first.hash !== line.hash)
-      yield violation("copies are equal", `peers ${first.peer} and ${line.peer} differ at ${line.position}`, first, line);
+      yield violation(
+        "copies are equal",
+        `peers ${first.peer} and ${line.peer} differ at ${line.position}`,
+        first,
+        line,
+      );
   }
 }
 

@@ -1,10 +1,12 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
+
 import type { AnswerError } from "../../../src/peer/api/errors.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualNetwork } from "../../../src/sim/network.ts";
 import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../../../src/sim/virtual-peer.ts";
 import { isOldEngine } from "../old-engine.ts";
+import { copyOf } from "./databases.ts";
 import type { Application, Command, Host } from "./host.ts";
 import type { Library } from "./library.ts";
 import type { Entry } from "./lines.ts";
@@ -169,7 +171,10 @@ export class VirtualHost implements Host {
     }
     while (this.#app !== undefined && this.#commands.length > 0) {
       this.#options.onActivity();
-      this.#app.execute(this.#commands.shift()!);
+      const command = this.#commands.shift()!;
+      const copy = command.do === "report" ? copyOf(peer) : undefined;
+      if (copy !== undefined) this.record(copy);
+      this.#app.execute(command);
     }
   }
 

@@ -1,7 +1,9 @@
 /** Runs the plans of the workload `directories`, and says what is checked after the last fault. */
+
 import { callsSettle } from "../common/checks/calls.ts";
 import type { Eventually, Phase } from "../common/checks/violation.ts";
 import type { Cluster } from "../common/cluster.ts";
+import { copiesAreEqual, databasesAreIdentical } from "../common/databases.ts";
 import type { Call } from "../common/plan.ts";
 import type { WorkloadChecks } from "../common/run.ts";
 import { runCluster, type SimulatedReport } from "../common/virtual-cluster.ts";
@@ -45,7 +47,7 @@ function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
       const worker = survivors.find(({ slot }) => slot.concurrency > 0) ?? survivors[0];
       cluster.record(0, { event: "phase", phase: "probe" });
       if (worker !== undefined) cluster.sendCommand(worker.number, { do: "calls", stages: [calls] });
-      return eventually([callsSettle, filesAreHeld, noJobLost, queuesFinish, waitsEnd]);
+      return eventually([callsSettle, filesAreHeld, noJobLost, queuesFinish, waitsEnd, copiesAreEqual]);
     },
   ];
 }
@@ -61,6 +63,7 @@ const directoryChecks: WorkloadChecks = {
     callsResume,
     errorsHaveCauses,
     drainsSucceed,
+    databasesAreIdentical,
     // No plan loses a job, but the second holder of a deleted directory serves empty queues.
     waitsAreTrue((history, { called }, { at }) => overlaps(splitsOf(history), [called.at, at])),
   ],

@@ -8,7 +8,6 @@ import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
 import type { KeySighting, Result } from "../common/lines.ts";
-import { copyOf } from "../common/databases.ts";
 import { isOldEngine, oldCopyOf } from "../old-engine.ts";
 import { lockTtlsMs } from "./load.ts";
 import type { KeyCall } from "./plan.ts";
@@ -26,8 +25,9 @@ export function localStoreOf(peer: Peer): LocalQueue | undefined {
   return registryOf(peer).byName.get(queueOfStore(storeName))?.snapshot();
 }
 
+/** A value whose padding has changed counts as one that nobody has written. */
 function sightingOf({ key, value, version, ttlMs }: KeyEntry<Value>): KeySighting {
-  return { key, value: typeof value === "number" ? value : value[0], version, ttlMs };
+  return { key, value: typeof value === "number" ? value : /^x+$/.test(value[1]) ? value[0] : -1, version, ttlMs };
 }
 
 /** Makes the calls that it is told to, and records what they find. */
@@ -159,7 +159,7 @@ export class KeysApp implements Application {
 
   /** Reads only local state, because a request could wake a store that has stalled, and so hide the bug. */
   #report(): void {
-    const copy = isOldEngine() ? oldCopyOf(this.#peer, storeName) : copyOf(this.#peer);
+    const copy = isOldEngine() ? oldCopyOf(this.#peer, storeName) : undefined;
     if (copy !== undefined) this.#host.record(copy);
     const unused = { members: [], owner: undefined, latest: {}, presence: [], presenceByChanges: [], inUse: {} };
     this.#host.record({ event: "state", ...unused, queue: localStoreOf(this.#peer) });

@@ -1,7 +1,7 @@
 /** The checks of a finished run with a store. */
 import { type Violation, violation } from "../common/checks/violation.ts";
-import { isBefore, type LineOf } from "../common/history.ts";
 import { databasesAreIdentical } from "../common/databases.ts";
+import { isBefore, type LineOf } from "../common/history.ts";
 import { isOldEngine } from "../old-engine.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
 import { callsOf, resultOf, type StoreRun } from "./conditions.ts";
@@ -15,11 +15,17 @@ const isRefill = ({ text }: LineOf<"storage">): boolean => /the other voters fil
 /** Whether a line reports that a copy of the store has lost to another, or was taken for a deleted one. */
 export function isSetAside(line: LineOf): line is LineOf<"storage"> {
   if (line.event !== "storage") return false;
-  return isOldEngine() ? /^the store .* was set aside as /.test(line.text) : line.code === "file-set-aside" && !isRefill(line);
+  return isOldEngine()
+    ? /^the store .* was set aside as /.test(line.text)
+    : line.code === "file-set-aside" && !isRefill(line);
 }
 
 /** A copy of the store is set aside only after a split, or a second first start. */
-function* nothingIsSetAside({ history, splits, secondStartMs = Number.POSITIVE_INFINITY }: StoreRun): Iterable<Violation> {
+function* nothingIsSetAside({
+  history,
+  splits,
+  secondStartMs = Number.POSITIVE_INFINITY,
+}: StoreRun): Iterable<Violation> {
   for (const line of history.lines.filter(isSetAside))
     if (line.at < secondStartMs && !splits.some(([fromMs]) => fromMs <= line.at))
       yield violation("keys are never merged", `a file is set aside without a split: ${line.text}`, line, line);

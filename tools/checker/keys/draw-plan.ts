@@ -1,17 +1,21 @@
 /**
  * Draws the plans of the workloads `keys` and `locks`. A third are plans of `directories`, where several processes share
  * each of one or three directories. The others are plans of `machines`, with one to five directories and an operator.
- * Both get the calls of a store, and further faults. They have no second service, no dedicated replicas, no full store
- * and no deletion of the store.
+ * Both get the calls of a store, and further faults. They have no dedicated replicas, and no deletion of
+ * the store.
  */
+
 import { Dice } from "../common/dice.ts";
 import type { Step } from "../common/plan.ts";
 import { drawDirectoryPlan } from "../directories/draw-plan.ts";
 import { type DirectoryPlan, directoryOf } from "../directories/plan.ts";
+import { drawDiskAccidents } from "../machines/draw-disks.ts";
 import { drawCommon, drawRoutine } from "../machines/draw-faults.ts";
 import { drawMachinePlan } from "../machines/draw-plan.ts";
 import type { Load } from "../machines/load.ts";
 import type { Fault, MachinePlan, Operation, Role } from "../machines/plan.ts";
+import { drawServices } from "../machines/services.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { loadOf } from "./load.ts";
 import type { StorePlan, StoreWorkload } from "./plan.ts";
 
@@ -35,7 +39,8 @@ function drawUntil<Drawn>(dice: Dice, draw: (randomSeed: number) => Drawn, suits
 
 /** More than five machines, as with dedicated replicas beside the application, would cost too much CPU. */
 function suitsAStore({ machines, operations }: MachinePlan): boolean {
-  return machines <= 5 && operations.every((one) => one.do !== "dedicate" && !("to" in one && one.to > 5));
+  const suits = (one: Operation): boolean => !/^dedicate$|-services?$/.test(one.do) && !("to" in one && one.to > 5);
+  return machines <= 5 && operations.every(suits);
 }
 
 /** Steps that are noticed within a lease, that outlast the keys with `ttlMs`, and that are hours off. */
@@ -78,10 +83,18 @@ function drawDirectories(dice: Dice, load: Load): DirectoryPlan {
 /** Half of these plans are about the operations of `machines`, and the others about what is special in a store. */
 function drawMachines(dice: Dice): MachinePlan {
   const { neighbors: _neighbors, ...plan } = drawUntil(dice, drawMachinePlan, suitsAStore);
+  if (!isOldEngine() && dice.oneIn(5)) return { ...plan, ...drawDiskAccidents(dice) };
+  if (!isOldEngine() && dice.oneIn(10)) return { ...plan, ...drawTwoServices(dice) };
   if (dice.oneIn(2)) return { ...plan, operations: plan.operations.slice(0, plan.machines > 3 ? 1 : 2) };
   const machines = dice.pick([1, 2, 3, 3, 3, 3, 3, 5]);
   const first = drawOperation(dice, machines);
   return { ...plan, machines, operations: machines <= 3 && dice.oneIn(3) ? [first, drawRoutine(dice)] : [first] };
+}
+
+/** The other service keeps its disks. Otherwise it would forget the store's home, and could begin the store again. */
+function drawTwoServices(dice: Dice): Pick<MachinePlan, "machines" | "neighbors" | "operations"> {
+  const { operations, ...sizes } = drawServices(dice);
+  return { ...sizes, operations: operations.map((one) => ("losesDisks" in one ? { ...one, losesDisks: false } : one)) };
 }
 
 function drawOperation(dice: Dice, machines: number): Operation {

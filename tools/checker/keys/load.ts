@@ -1,9 +1,9 @@
 /** Draws the calls of the workloads `keys` and `locks`. */
 import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.ts";
-import type { ProcessRecord } from "../common/history.ts";
-import { isOldEngine } from "../old-engine.ts";
 import type { Dice } from "../common/dice.ts";
+import type { ProcessRecord } from "../common/history.ts";
 import type { Load } from "../machines/load.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { KeyCall, StoreWorkload } from "./plan.ts";
 
 /** Each write that times out doubles the orders that the model must try, and each `set` hides the loss of the last. */

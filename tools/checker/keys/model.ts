@@ -122,7 +122,8 @@ export function* readsAreWellFormed({ history }: StoreRun): Iterable<Violation> 
   const written = new Set(callsOf(history, "set", "increment").map(({ plan }) => plan.key));
   for (const { name, plan, called, settled } of callsOf(history, "get", "list")) {
     const stray = settled?.found?.find(
-      ({ key }, index, all) => !written.has(key) || !covers(plan, key) || key <= (all[index - 1]?.key ?? ""),
+      ({ key, value }, index, all) =>
+        !written.has(key) || value < 0 || !covers(plan, key) || key <= (all[index - 1]?.key ?? ""),
     );
     if (stray) yield violation("like a single server", `${name} has ${stray.key} out of place`, called, settled!);
   }

@@ -89,7 +89,9 @@ export async function interrupt(deployment: Deployment, operation: OperationOf<"
   const before = new Map(machines.map((machine) => [machine, machine.storedBytes]));
   await end();
   const isStaging = ({ isUp, process }: Machine): boolean =>
-    isUp && !process!.host.virtual.process.frozen && (oldTableOf(process!.host.virtual.peer, storeName)?.stagedBytes ?? 0) > 0;
+    isUp &&
+    !process!.host.virtual.process.frozen &&
+    (oldTableOf(process!.host.virtual.peer, storeName)?.stagedBytes ?? 0) > 0;
   const isFilling = (machine: Machine): boolean => machine.storedBytes > (before.get(machine) ?? 0) + ballast.bytes;
   await deployment.wait(2 * aloneMs, () => machines.some(isOldEngine() ? isStaging : isFilling));
   await playFaults(deployment, faults);
@@ -168,10 +170,12 @@ export async function diverge(deployment: Deployment, { by, role }: OperationOf<
     found.some((one) => one.key === key && one.value === value && one.version >= version);
   const isWinners = ({ key }: KeySighting): boolean => wanted.some((one) => one.key === key);
   const imported = by === "founding" && !isOldEngine() ? lost.filter((one) => !isWinners(one)) : [];
-  const pairsOf = (keys: readonly KeySighting[]): string => keys.map(({ key, value }) => `${key} = ${value}`).join(", ");
+  const pairsOf = (keys: readonly KeySighting[]): string =>
+    keys.map(({ key, value }) => `${key} = ${value}`).join(", ");
   const others = found.filter((one) => !isWinners(one));
   if (!wanted.every(isKept)) report(`the side that must win has lost ${pairsOf(wanted.filter((one) => !isKept(one)))}`);
-  if (pairsOf(others) !== pairsOf(imported)) report(`the store has got [${pairsOf(others)}], and not [${pairsOf(imported)}]`);
+  if (pairsOf(others) !== pairsOf(imported))
+    report(`the store has got [${pairsOf(others)}], and not [${pairsOf(imported)}]`);
   if (!losers.some((machine) => machine.hasSetAside(mark.key!))) report(`no file has kept ${mark.key}`);
   if (!cluster.history.lines.some((line) => line.at >= fromMs && isSetAside(line))) report("the loss is not reported");
 }

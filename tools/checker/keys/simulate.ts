@@ -1,4 +1,5 @@
 /** Runs the plans of the workloads `keys` and `locks`. */
+
 import { callsSettle } from "../common/checks/calls.ts";
 import { recordedFailures } from "../common/checks/processes.ts";
 import { type Violation, violation } from "../common/checks/violation.ts";
@@ -15,8 +16,10 @@ import { Deployment, Stalled } from "../machines/deployment.ts";
 import { expectHealth, expectService } from "../machines/health.ts";
 import { ownMachineLibrary } from "../machines/library.ts";
 import { isMachinePlan, type MachinePlan } from "../machines/plan.ts";
+import { expectEqualCopies, expectQuiet } from "../machines/quiet.ts";
 import { perform } from "../machines/simulate.ts";
 import type { Software } from "../machines/software.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
 import { KeysApp, localStoreOf } from "./app.ts";
 import { coverageOf, violationsOf } from "./checks.ts";
@@ -85,6 +88,13 @@ async function onMachines(plan: StorePlan & MachinePlan): Promise<Omit<StoreRepo
     await deployment.boot(deployment.add(plan.machines), dice.pick([0, 0, 50, 2_000]));
     await deployment.boot(deployment.add(plan.clients ?? 0, "client"));
     await expectHealth(deployment);
+    // The store lives where it was first opened. The other service uses it there, and has a deployment of its own.
+    for (const neighbor of deployment.add(plan.neighbors ?? 0, "neighbor")) deployment.start(neighbor);
+    await deployment.expect(
+      "calls settle",
+      () => deployment.neighbors.some(({ process }) => !process!.queue) && "openKeys hangs",
+    );
+    await checkClients(deployment, false);
     for (const operation of plan.operations) {
       const { machines } = deployment;
       await perform(deployment, operation);
@@ -100,13 +110,12 @@ async function onMachines(plan: StorePlan & MachinePlan): Promise<Omit<StoreRepo
 
 /** Clients must work too. They get the addresses of new machines at a restart. */
 async function checkClients(deployment: Deployment, needsRestart: boolean): Promise<void> {
-  const { clients } = deployment;
-  if (clients.length === 0) return;
-  if (needsRestart) {
+  const { clients, neighbors } = deployment;
+  if (needsRestart && clients.length > 0) {
     await deployment.stop(clients, "drain");
     await deployment.boot(clients);
   }
-  await expectService(deployment, clients);
+  await expectService(deployment, [...clients, ...neighbors]);
 }
 
 async function finish(deployment: Deployment, plan: StorePlan): Promise<void> {
@@ -120,10 +129,8 @@ async function finish(deployment: Deployment, plan: StorePlan): Promise<void> {
   cluster.record(0, { event: "phase", phase: "probe" });
   deployment.send(machines[0]!, lastCallsOf(plan));
   await expect(lastCallsSucceed, plan.store === "locks" ? "a lock becomes free" : "a majority is enough");
-  await deployment.expect("copies are equal", () => {
-    for (const { number } of history.survivors) cluster.sendCommand(number, { do: "report" });
-    return history.survivors.some(({ state }) => !state) ? "no report comes" : [...copiesAreEqual(history)][0]?.message;
-  });
+  if (!isOldEngine()) await expectQuiet(deployment);
+  await expectEqualCopies(deployment);
   cluster.record(0, { event: "phase", phase: "shutdown" });
-  await deployment.stop([...machines, ...clients], "drain");
+  await deployment.stop([...machines, ...clients, ...deployment.neighbors], "drain");
 }

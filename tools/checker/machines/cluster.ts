@@ -37,7 +37,13 @@ export class MachineCluster extends VirtualCluster {
   }
 
   addMachine(syncMs: number, kind: MachineKind): Machine {
-    this.machines.push(new Machine(this.#slots.push({ concurrency: 2, ...(kind !== "client" && { store: "directory" }) }) - 1, syncMs, kind));
+    this.machines.push(
+      new Machine(
+        this.#slots.push({ concurrency: 2, ...(kind !== "client" && { store: "directory" }) }) - 1,
+        syncMs,
+        kind,
+      ),
+    );
     return this.machines.at(-1)!;
   }
 

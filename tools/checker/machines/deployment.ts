@@ -1,7 +1,9 @@
 /** The machines of one run, and an operator's means to change them. Time passes only while one of its methods waits. */
+
 import type { Queue } from "../../../src/durable/queue/types.ts";
 import { type Guarantee, type Violation, violation } from "../common/checks/violation.ts";
 import { Dice } from "../common/dice.ts";
+import type { LineOf } from "../common/history.ts";
 import { rejectionOf } from "../common/host.ts";
 import type { Call } from "../common/plan.ts";
 import { MachineCluster } from "./cluster.ts";
@@ -49,6 +51,8 @@ export class Deployment {
   hasLoad = true;
   /** When a new machine was first started without the addresses of the old ones. Alone, it can confirm no call. */
   secondStartMs: number | undefined;
+  /** Whether the disk of the only machine has been damaged. */
+  hasRotted = false;
   readonly #syncMaxMs: number;
   #nextCallMs = 0;
   /** The calls that follow each other within milliseconds, so that some are under way during a change. */
@@ -202,7 +206,7 @@ export class Deployment {
     const { cluster, dice } = this;
     for (const endMs = cluster.now + forMs; cluster.now < endMs && !isDone?.();) {
       if (cluster.now >= this.#nextCallMs) {
-        const callers = [...this.machines, ...this.clients].filter(
+        const callers = [...this.machines, ...this.clients, ...this.neighbors].filter(
           ({ isUp, process }) => isUp && process!.queue && !process!.host.isStopped,
         );
         if (this.hasLoad && callers.length > 0) this.send(dice.pick(callers), [this.load.next()]);
@@ -211,7 +215,19 @@ export class Deployment {
       await cluster.advance(Math.min(endMs, this.#nextCallMs) - cluster.now, isDone);
       if (cluster.history.failures.length > 0) throw new Stalled();
       this.leaders.observe();
+      if (this.hasRotted) this.#excuseReportedLoss();
     }
+  }
+
+  /** A damaged row shows only when it is read. The only copy has then lost calls of any age, and says so. */
+  #excuseReportedLoss(): void {
+    const { processes } = this.cluster.history;
+    const isLoss = ({ code, text }: LineOf<"storage">): boolean =>
+      code === "file-damaged" && text.includes("may be missing");
+    if (!processes.some(({ storageEvents }) => storageEvents.some(isLoss))) return;
+    this.hasRotted = false;
+    for (const what of ["order", "loss", "repeats"] as const) this.excuses.begin(what, 0, this.cluster.now);
+    this.note("excused until now: all calls, because the only disk has reported a loss");
   }
 
   /** Waits until there is no problem. Ends the run if that takes too long. */

@@ -1,10 +1,13 @@
 /**
  * Draws the plans of the workload `machines`. One to seven machines compete for keys and schedules, while an operator
  * performs up to three of the operations in `plan.ts`. In a trace, the lines with the event `note` show each operation,
- * start, fault, excuse and list of voters. The plans have no `copies: 3`, old snapshots or BullMQ.
+ * start, fault, excuse and list of voters. The plans have no `copies: 3` or BullMQ.
  */
+
 import { Dice } from "../common/dice.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { drawChurn, drawDeletions, isChurnSeed, isDeletionSeed } from "./deletions.ts";
+import { drawDiskAccidents } from "./draw-disks.ts";
 import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.ts";
 import { drawSeatChanges } from "./draw-seats.ts";
 import type { MachinePlan, Operation } from "./plan.ts";
@@ -12,7 +15,7 @@ import { drawServices, isServiceSeed } from "./services.ts";
 
 /**
  * A seed that ends in 0 is a control: three well-configured machines that only restart and meet single faults. One that
- * ends in 2, 5, 7 or 8 is about who gets a seat.
+ * ends in 2, 5, 7 or 8 is about who votes, and one that ends in 9 about disks. One in twenty has two named services.
  */
 export function drawMachinePlan(randomSeed: number): MachinePlan {
   const dice = new Dice(randomSeed * 811 + 5);
@@ -30,6 +33,8 @@ function drawDeployment(dice: Dice, randomSeed: number): Pick<MachinePlan, "mach
   if (isDeletionSeed(randomSeed)) return drawDeletions(randomSeed);
   if (isChurnSeed(randomSeed)) return drawChurn(dice);
   if (isServiceSeed(randomSeed)) return drawServices(dice);
+  if (!isOldEngine() && randomSeed % 20 === 13) return drawServices(dice);
+  if (!isOldEngine() && randomSeed % 10 === 9) return drawDiskAccidents(dice);
   return [2, 5, 7, 8].includes(randomSeed % 10) ? drawSeatChanges(dice) : drawChanges(dice, randomSeed % 10 === 0);
 }
 

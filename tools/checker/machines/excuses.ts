@@ -6,6 +6,8 @@
  *   `comeback`, those are only the jobs since the last returning voter began to stop. After `refound`, they don't
  *   include the jobs that the new machines have accepted.
  * - The order is excused if voters return after a recovery.
+ * - The restore of all disks excuses the calls since their backup.
+ * - Damage to the only disk excuses all calls until its report, if that names a loss.
  * - The order is excused if new machines are given only each other's addresses, and so found a second deployment.
  */
 import type { Period } from "../queues/model/periods.ts";

@@ -1,17 +1,17 @@
 /** A machine with a data directory, and what can happen to its disk. */
 
 import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
+import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
 import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
-import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
 import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
-import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
+import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
 import { damageReplica } from "../common/databases.ts";
-import { isOldEngine } from "../old-engine.ts";
 import type { Dice } from "../common/dice.ts";
 import type { ProcessRecord } from "../common/history.ts";
 import { addressOf } from "../common/virtual-cluster.ts";
 import type { VirtualHost } from "../common/virtual-host.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { MachineLibrary } from "./library.ts";
 
 /**
@@ -89,7 +89,9 @@ export class Machine {
   /** Drops all unsynced data, or only its tail. */
   losePower(dice: Dice): void {
     if (!isOldEngine())
-      return new VirtualDisk(this.volume).losePower((rest) => rest.subarray(0, dice.oneIn(2) ? dice.between(0, rest.length) : 0));
+      return new VirtualDisk(this.volume).losePower((rest) =>
+        rest.subarray(0, dice.oneIn(2) ? dice.between(0, rest.length) : 0),
+      );
     for (const [queue, file] of this.volume.files) {
       const unsynced = Buffer.concat(file.chunks.splice(this.#synced.get(file) ?? file.chunks.length));
       if (dice.oneIn(2)) file.chunks.push(unsynced.subarray(0, dice.between(0, unsynced.length)));

@@ -69,6 +69,14 @@ type StoreOperation =
   | { readonly do: "interrupt"; readonly how: Fault["do"]; readonly floods: boolean }
   | { readonly do: "diverge"; readonly by: "recovery" | "founding" };
 
+/** The operations of `disks.ts`. */
+type DiskOperation =
+  /** With `isCopy`, the old state starts on a new machine, while the original is down. */
+  | { readonly do: "restore"; readonly ageMs: number; readonly isCopy: boolean }
+  | { readonly do: "restore-all"; readonly ageMs: number }
+  | { readonly do: "rot"; readonly how: "power-loss" | "drain" }
+  | { readonly do: "fill"; readonly isEveryDisk: boolean };
+
 /** What an operator does or suffers. It is skipped if the number of machines does not allow it, so any subset is valid. */
 export type Operation = {
   /** The time between two of its steps. */
@@ -83,6 +91,7 @@ export type Operation = {
   | { readonly do: "faults" | "restart" | "blue-green" | "move" | "clone" | "script" | "needless-recovery" }
   | ServiceOperation
   | StoreOperation
+  | DiskOperation
   | { readonly do: "stall" | "dedicate" }
   /** `first` says how a lone machine joins: before the new ones, after them, two days later, or without `peers`. */
   | { readonly do: "grow"; readonly to: number; readonly first: "before" | "after" | "weekend" | "unchanged" }

@@ -1,5 +1,7 @@
 /** The plans in which a named service of one to three machines shares its network with another, and their operations. */
+
 import type { Dice } from "../common/dice.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { inTurn, readyMs, recover, restart } from "./changes.ts";
 import type { Deployment } from "./deployment.ts";
 import { drawCommon } from "./draw-faults.ts";
@@ -14,7 +16,8 @@ export function isServiceSeed(randomSeed: number): boolean {
 
 /** Draws a deployment and its operations. One in three begins without names. */
 export function drawServices(dice: Dice): Pick<MachinePlan, "machines" | "neighbors" | "isUnnamed" | "operations"> {
-  const [machines, neighbors, isUnnamed] = [dice.pick([1, 2, 2, 2, 3]), dice.between(2, 3), dice.oneIn(3)];
+  const sizes = isOldEngine() ? [1, 2, 2, 2, 3] : [2, 2, 3];
+  const [machines, neighbors, isUnnamed] = [dice.pick(sizes), dice.between(2, 3), isOldEngine() && dice.oneIn(3)];
   const drawHow = (): "power-loss" | "drain" => dice.pick(["power-loss", "drain"]);
   // Two machines that have once had a third are not to be stopped first within ten minutes, so each plan has one way.
   const stopsFirst = !dice.oneIn(4);

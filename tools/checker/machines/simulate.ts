@@ -1,10 +1,13 @@
 /** Runs the plans of the workload `machines`. */
+
 import { callsSettle } from "../common/checks/calls.ts";
 import { recordedFailures } from "../common/checks/processes.ts";
+import { databasesAreIdentical } from "../common/databases.ts";
 import type { Call } from "../common/plan.ts";
 import type { CheckReport } from "../common/run.ts";
 import { errorsHaveCauses } from "../directories/job-checks.ts";
 import { diverge, failover, interrupt } from "../keys/operations.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { transitMs } from "../queues/conditions.ts";
 import { isSuccess } from "../queues/jobs.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
@@ -25,12 +28,14 @@ import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats
 import { comeback } from "./comeback.ts";
 import { churn, deleteTenant } from "./deletions.ts";
 import { Deployment, Stalled } from "./deployment.ts";
+import { fill, restoreAll, restoreDisk, rot } from "./disks.ts";
 import { playFaults } from "./faults.ts";
 import { checkCopies, expectHealth } from "./health.ts";
 import { halfFill, refound, stall } from "./incomplete-copies.ts";
 import { type MachineLibrary, ownMachineLibrary } from "./library.ts";
 import { monthMs, sturdy } from "./load.ts";
 import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
+import { expectEqualCopies, expectQuiet, recordDatabases } from "./quiet.ts";
 import { nameServices, replaceService, splitServices, stopServices } from "./services.ts";
 import { weekly } from "./software.ts";
 
@@ -82,6 +87,10 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   failover: [3, failover],
   interrupt: [3, interrupt],
   diverge: [1, diverge],
+  restore: [3, restoreDisk],
+  "restore-all": [1, restoreAll],
+  rot: [1, rot],
+  fill: [1, fill],
 };
 
 /**
@@ -111,7 +120,12 @@ export async function simulateMachines(
   const violations =
     history.failures.length > 0
       ? [...recordedFailures(history)]
-      : [...checks.flatMap((check) => [...check(deployment)]), ...errorsHaveCauses(history), ...deployment.violations];
+      : [
+          ...checks.flatMap((check) => [...check(deployment)]),
+          ...errorsHaveCauses(history),
+          ...databasesAreIdentical(history),
+          ...deployment.violations,
+        ];
   const shortLists = [1, 2].filter((size) => deployment.leaders.bindingSizes.has(size));
   return { violations, history, coverage: coverageOf(deployment), shortLists };
 }
@@ -171,6 +185,7 @@ export async function perform(deployment: Deployment, operation: Operation): Pro
   await (play as Play<Operation["do"]>)(deployment, operation);
   await expectHealth(deployment);
   checkCopies(deployment);
+  recordDatabases(deployment);
 }
 
 async function nextWeeklyRun(deployment: Deployment): Promise<number> {
@@ -198,6 +213,10 @@ async function finish(deployment: Deployment, weeklyAt: number): Promise<void> {
   else if (Math.abs(movedMs) > transitMs(history))
     deployment.report("dates are kept", `the weekly schedule has moved by ${movedMs} ms`);
   await deployment.expect("calls settle", () => [...callsSettle(history)][0]?.message);
+  if (!isOldEngine()) {
+    await expectQuiet(deployment);
+    await expectEqualCopies(deployment);
+  }
   cluster.record(0, { event: "phase", phase: "shutdown" });
   await deployment.stop([...machines, ...deployment.neighbors], "drain");
 }

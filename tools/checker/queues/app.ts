@@ -68,8 +68,8 @@ export class QueueApp implements Application {
       peer.on(event, (change) => host.record({ event, subject: nameOf(change.peer) }));
     const open = async (): Promise<QueueClient | undefined> => {
       if (slot.isBystander) return this.#strayFrom(slot, () => library.openQueue(peer, "jobs", { copies: 1 }));
-      peer.on("storage", ({ message, lost }) =>
-        host.record({ event: "storage", text: message, unsaved: lost?.keys ?? [] }),
+      peer.on("storage", ({ code, message, lost }) =>
+        host.record({ event: "storage", code, text: message, unsaved: lost?.keys ?? [] }),
       );
       // The script's errors are expected, and are in the history already.
       peer.on("handler-error", () => {});

@@ -9,7 +9,7 @@ import {
   VirtualDirectory,
   type VirtualDirectoryUser,
 } from "../../../src/sim/data-directory/virtual-directory.ts";
-import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { type Backup, VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
 import type { DiskFaults } from "../common/cluster.ts";
 import type { Application } from "../common/host.ts";
@@ -17,7 +17,8 @@ import { ownLibrary } from "../common/library.ts";
 import type { Outage, Plan, Slot } from "../common/plan.ts";
 import { addressOf, VirtualCluster } from "../common/virtual-cluster.ts";
 import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.ts";
-import { diskFaultsOf } from "./disk.ts";
+import { isOldEngine } from "../old-engine.ts";
+import { type Disk, diskFaultsOf } from "./disk.ts";
 import { mountsDirectory } from "./volumes.ts";
 
 /** A process that is alone listens on a port above this, which no other machine knows. */
@@ -26,9 +27,24 @@ const unknownPortMin = 40_000;
 /** Starts the application of one process. `nowMs` counts from the start of the history. */
 export type StartQueueApp = (peer: Peer, host: VirtualHost, slot: Slot, nowMs: number) => Application;
 
+/** The files of a volume's replica, without those that were set aside. */
+function diskOf(volume: VirtualVolume): Disk<Backup> {
+  const disk = new VirtualDisk(volume);
+  if (isOldEngine()) return disk;
+  return {
+    files: disk.replicaFiles.filter((name) => !name.includes("/")),
+    read: (name) => disk.readReplicaFile(name),
+    syncedBytes: (name) => volume.replicaFiles.get(name)!.syncedSize,
+    write: (name, content) => disk.writeReplicaFile(name, content),
+    wipe: () => disk.wipe(),
+    backUp: () => disk.backUp(),
+    restore: (backup) => disk.restore(backup),
+  };
+}
+
 /** Each slot has a volume with the same number, which holds one data directory. */
 export class QueueCluster extends VirtualCluster {
-  readonly diskFaults: DiskFaults = diskFaultsOf((volume) => new VirtualDisk(this.#volumes[volume]!));
+  readonly diskFaults: DiskFaults = diskFaultsOf((volume) => diskOf(this.#volumes[volume]!));
   readonly #volumes: readonly VirtualVolume[];
 
   constructor(plan: Plan, startApp: StartQueueApp) {

@@ -7,6 +7,7 @@ import { boundedConcurrency } from "../common/checks/jobs.ts";
 import { membersConverge } from "../common/checks/members.ts";
 import { type Check, type Eventually, type Phase, type Violation, violation } from "../common/checks/violation.ts";
 import type { Cluster } from "../common/cluster.ts";
+import { copiesAreEqual, databasesAreIdentical } from "../common/databases.ts";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import type { Call } from "../common/plan.ts";
 import type { WorkloadChecks } from "../common/run.ts";
@@ -77,6 +78,7 @@ const queueSafety: readonly Check[] = [
   globalConcurrency,
   rateLimitHolds,
   waitsAreTrue(mayBeGone),
+  databasesAreIdentical,
 ];
 
 /**
@@ -146,7 +148,7 @@ function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
     () => {
       cluster.record(0, { event: "phase", phase: "probe" });
       for (const process of usersOf(history)) sendCommand(process, { kind: "add" });
-      return settle(workIsDone, waitsEnd);
+      return settle(workIsDone, waitsEnd, copiesAreEqual);
     },
     () => {
       // The delayed job is left for the last drains to save or report.

@@ -126,6 +126,7 @@ export const guarantees = [
   // `bullmq`: A scheduler's runs are at least an interval apart.
   "no run doubled",
   // `concurrency` and `rateLimit` hold across a failover.
+  // `machines`: A store is refused before it has half of the smallest disk, and can then still be emptied.
   "limits hold",
   // A job is taken from its worker only if the lock has expired, the worker's process has ended, or there was an
   // outage.
@@ -161,10 +162,12 @@ export const guarantees = [
   "one holder at a time",
   // Next to a waiter, a lock of a working store is without a holder for at most its `ttlMs` and four seconds.
   "a lock becomes free",
-  // After the faults, all replicas of a store have the same keys.
+  // Voters that have applied the same entries have the same rows. After the faults, they have all applied the same.
   "copies are equal",
+  // A deployment without work makes no calls between its processes, and changes no announcement.
+  "idle is silent",
   // Of two copies of a store that have diverged, one wins whole, and the other is set aside and reported. No other file
-  // is set aside.
+  // is set aside. If they are unrelated, the keys that only the loser has are imported.
   "keys are never merged",
   // Every promise settles.
   "calls settle",
