@@ -89,7 +89,7 @@ export class Machine {
   /** Drops all unsynced data, or only its tail. */
   losePower(dice: Dice): void {
     if (!isOldEngine())
-      return new VirtualDisk(this.volume).losePower((rest) =>
+      return void new VirtualDisk(this.volume).losePower((rest) =>
         rest.subarray(0, dice.oneIn(2) ? dice.between(0, rest.length) : 0),
       );
     for (const [queue, file] of this.volume.files) {
@@ -105,7 +105,7 @@ export class Machine {
 
   /** Flips a bit in the first half of one file. In the last write, that would look like a power loss. */
   damageDisk(dice: Dice): void {
-    if (!isOldEngine()) return damageReplica(new VirtualDisk(this.volume), dice);
+    if (!isOldEngine()) return void damageReplica(new VirtualDisk(this.volume), dice);
     for (const [queue, { chunks }] of this.volume.files) {
       const content = Buffer.concat(chunks);
       content[dice.between(0, content.length >> 1)]! ^= 1 << dice.between(0, 7);
