@@ -11,6 +11,9 @@
  * - **When it steps forward**, the machine may have slept. But the step may also be a correction or a mistake. The part
  *   that only catches up with the deployment's clock is a correction. Any further part applies at once on a lone replica,
  *   and otherwise only as far as another replica confirms it.
+ *
+ * A message may have waited for the end of a partition or a stall, and then shows an old time. So of one sender's readings,
+ * the one that is furthest ahead counts.
  */
 import type { ReplicaId } from "../raft/types.ts";
 
@@ -18,6 +21,9 @@ import type { ReplicaId } from "../raft/types.ts";
 const stepMinMs = 50;
 /** Correct clocks of different machines differ by less than this. */
 const toleranceMs = 1_000;
+
+/** The paces of two monotonic clocks differ by less than this share. */
+const driftShare = 0.001;
 
 /** What a replica tells the others of its clock. */
 export interface ClockReading {
@@ -50,6 +56,10 @@ export class DeploymentClock {
   #unconfirmedMs = 0;
   #isFinal = false;
   #isLeading = false;
+  /** The term of the leader that has last set this clock, and when it has. */
+  #followed: { readonly term: number; readonly atMs: number } | undefined;
+  /** The voter whose final clock this one has taken, until a leader sets it. */
+  #source: ReplicaId | undefined;
   /** Until the clock is final, the offsets of the other voters' clocks. */
   readonly #othersMs = new Map<ReplicaId, number>();
 
@@ -88,20 +98,27 @@ export class DeploymentClock {
     this.hasStepped = true;
   }
 
-  /** Takes the reading in a message of the leader. */
-  follow({ now, isFinal }: ClockReading): void {
+  /** Takes the reading in a message of the leader, whose clock never goes back during its term. */
+  follow(term: number, { now, isFinal }: ClockReading): void {
+    const atMs = this.#machine.monotonicMs();
+    const driftMs = this.#followed?.term === term ? driftShare * (atMs - this.#followed.atMs) : Number.POSITIVE_INFINITY;
+    this.#followed = { term, atMs };
+    this.#source = undefined;
     this.#isLeading = false;
     this.#isFinal = isFinal;
-    this.#set(now);
+    this.#set(Math.max(now, this.now - driftMs));
   }
 
   /** Takes the reading of any other voter. */
   hear(voter: ReplicaId, { now, unconfirmedMs, isFinal }: ClockReading): void {
     const confirmedAt = Math.min(this.now + this.#unconfirmedMs, now + unconfirmedMs);
     if (this.#unconfirmedMs > 0 && confirmedAt - this.now >= stepMinMs) this.#set(confirmedAt);
+    if (voter === this.#source && now - this.now >= stepMinMs) this.#set(now);
     if (this.#isFinal) return;
-    if (isFinal) this.#settle(now, true);
-    else this.#othersMs.set(voter, now - this.#machine.monotonicMs());
+    if (isFinal) {
+      this.#source = voter;
+      this.#settle(now, true);
+    } else this.#othersMs.set(voter, now - this.#machine.monotonicMs());
     if (this.#isLeading && !this.#isFinal) this.#takeMedian();
   }
 

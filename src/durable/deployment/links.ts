@@ -86,7 +86,7 @@ export class Links {
     raft.receive(message);
     const reading = { isFinal: bytes[1] === 1, now: bytes.readDoubleBE(2), unconfirmedMs: bytes.readDoubleBE(10) };
     const isOfLeader = message.type === "AppendEntries" && message.from === raft.leader;
-    if (isOfLeader) this.#parts.clock.follow(reading);
+    if (isOfLeader) this.#parts.clock.follow(message.term, reading);
     else this.#parts.clock.hear(message.from, reading);
   }
 

@@ -84,7 +84,7 @@ export class Homes {
   /** Stores the homes that the announcements show, and forgets those of deleted names. */
   review(): void {
     const { host, peer, hooks } = this.#directory;
-    if (host?.state?.leadership === undefined || hooks.schedule.isEnded) return;
+    if (host?.state?.leadership === undefined || hooks.isClosing || hooks.schedule.isEnded) return;
     const leaders = this.#strangers.filter((one) => this.#isLeading(one));
     if (leaders.length === 0) return void this.#absentSince.clear();
     this.#watch();
@@ -122,7 +122,8 @@ export class Homes {
   /** The replicas of other deployments that have a name. */
   #announcersOf(name: string): Host[] {
     const strangers = this.#strangers;
-    if (strangers.length === 0) return [];
+    // A closing peer can no longer look, so any of them may have it.
+    if (strangers.length === 0 || this.#directory.hooks.isClosing) return [...strangers];
     const entries = this.#directory.peer.presence(queuePrefix + name).list();
     const has = ({ peer }: Host): boolean =>
       entries.some((entry) => entry.peer.id === peer && memberOf(entry)?.replica?.createdAt !== undefined);
