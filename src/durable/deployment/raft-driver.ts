@@ -43,6 +43,8 @@ export interface DriverParts {
   sendSnapshot(to: ReplicaId): void;
   /** The role, the members, the settings or the resources may have changed. */
   changed(): void;
+  /** The copies, the limits or the capacity of a resource may have changed. */
+  reconfigured(): void;
   /** {@link RaftDriver.isLeading} has changed, or the state has been replaced. No earlier callback will run. */
   restarted(): void;
   onFault(error: unknown): void;
@@ -205,8 +207,9 @@ export class RaftDriver {
         this.#unappliedBytes -= data!.length;
         for (let at = 0; at < changes.length; at++) changes[at]!.done(outcomes[at]);
       },
-      onDeploymentChanged: () => {
+      onDeploymentChanged: (hasNewOptions) => {
         this.#hasDeploymentChanged = true;
+        if (hasNewOptions) this.#parts.reconfigured();
         changed();
       },
       onFault,

@@ -47,6 +47,8 @@ export interface FileParts {
   emit(output: Output): void;
   flush(): void;
   changed(): void;
+  /** See `DriverParts.reconfigured`. */
+  reconfigured(): void;
   /** The leadership has begun or ended, or the state has been replaced or closed. */
   restarted(): void;
 }

@@ -70,6 +70,7 @@ export class Replica {
       view: () => this.#view!,
       peerOf: (id) => this.#survey.hostOf(id)?.peer,
       flush: () => this.#flush(),
+      reconfigured: () => this.#servers.changed(),
       restarted: () => this.#endTerm(),
     });
     this.#runtime = runtime;

@@ -39,8 +39,8 @@ export interface StateListener {
   decodedAt?(index: number): readonly { readonly change?: unknown }[] | undefined;
   /** Called once for each entry, with an outcome or an error for each of its changes. */
   onApplied?(index: number, entry: Entry, outcomes: readonly unknown[]): void;
-  /** The settings or the resources may have changed. */
-  onDeploymentChanged?(): void;
+  /** The settings or the resources may have changed. @param hasNewOptions - whether that may concern a running server */
+  onDeploymentChanged?(hasNewOptions: boolean): void;
   /** A command has thrown, and has been refused. That is a bug. */
   onFault?(error: unknown): void;
 }
@@ -204,6 +204,7 @@ export class ReplicatedState {
 
   #applyOwn(change: DeploymentChange): undefined {
     const { resources } = this;
+    const hasNewOptions = change.type === "settings" || resources.byName.has(change.name);
     if (change.type === "settings") resources.setSettings(change.settings);
     else if (change.type === "locate") resources.locate(change.name, change.home, change.replaces);
     else if (change.type === "configure") resources.configure(change.name, change);
@@ -214,6 +215,6 @@ export class ReplicatedState {
       machine.drop(resource);
       resources.delete(resource);
     }
-    this.#listener.onDeploymentChanged?.();
+    this.#listener.onDeploymentChanged?.(hasNewOptions);
   }
 }
