@@ -220,9 +220,12 @@ export class Worker {
   async finished(isEnough = (): boolean => false): Promise<void> {
     const group = this.#group;
     const isOver = (): boolean => this.#isDismissed || this.isActive || isEnough();
-    while (await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined))) {
+    // A replica without a majority still answers `status`, but it can't dismiss a worker.
+    const isLed = ({ leader } = group): boolean =>
+      leader !== undefined && (leader.replica.term !== 0 || leader.replica.shortage === undefined);
+    while (await group.changes.until(() => isOver() || (this.running === 0 && !isLed()))) {
       if (isOver() || this.#unreported.size === 0) return;
-      const hasLeader = await group.changes.until(() => group.leader !== undefined, leaderlessMs);
+      const hasLeader = await group.changes.until(() => isLed(), leaderlessMs);
       if (!hasLeader && (group.changes.isEnded || !this.#host.expectsReplica())) return;
     }
   }
