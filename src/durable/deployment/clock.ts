@@ -101,7 +101,8 @@ export class DeploymentClock {
   /** Takes the reading in a message of the leader, whose clock never goes back during its term. */
   follow(term: number, { now, isFinal }: ClockReading): void {
     const atMs = this.#machine.monotonicMs();
-    const driftMs = this.#followed?.term === term ? driftShare * (atMs - this.#followed.atMs) : Number.POSITIVE_INFINITY;
+    const driftMs =
+      this.#followed?.term === term ? driftShare * (atMs - this.#followed.atMs) : Number.POSITIVE_INFINITY;
     this.#followed = { term, atMs };
     this.#source = undefined;
     this.#isLeading = false;
