@@ -67,6 +67,8 @@ export class ReplicaFiles {
   isBusy = false;
   /** Why the files can't be used. */
   error: string | undefined;
+  /** See `ReplicaState.otherNetwork`. */
+  otherNetwork: string | undefined;
   /** When they were last opened, by the machine's clock. */
   openedAt = 0;
   readonly #parts: FileParts;
@@ -244,7 +246,8 @@ export class ReplicaFiles {
     // Files that have vanished may have had acknowledged entries, so their ID must not come back.
     const label: Label =
       storage.label === undefined ? { ...this.#newLabel(), history, voters } : JSON.parse(storage.label);
-    if (label.network !== network && label.network !== view().adoptFrom)
+    this.otherNetwork = label.network === network || label.network === view().adoptFrom ? undefined : label.network;
+    if (this.otherNetwork !== undefined)
       throw new Error(
         `its queues and stores belong to the network ${JSON.stringify(label.network)}, and not to ${JSON.stringify(network)}. If you have renamed the network, pass adoptFrom or --adopt-from with the old name`,
       );

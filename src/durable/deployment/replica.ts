@@ -340,6 +340,7 @@ export class Replica {
       },
       spaceBytes: this.#spaceBytes ?? 0,
       error,
+      otherNetwork: this.#files.otherNetwork,
       twins: this.#twins.length > 0 ? this.#twins : undefined,
       damagedFiles: this.#damagedFiles.length > 0 ? this.#damagedFiles.slice(-4) : undefined,
     };

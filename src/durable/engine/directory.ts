@@ -249,7 +249,9 @@ export class Directory implements DirectoryView {
     await holder.changes.until(() => this.#host === undefined || this.#host.state !== undefined);
     // A process that has just lost the lock is a client, and the next holder serves its request.
     const error = this.#host?.state?.error && this.error;
-    if (error && !this.#isFenced && !this.survey.hasMajority) throw new HearsayError("storage", error);
+    // Other machines can stand in for a disk that fails. A wrong volume is a mistake that the start must show.
+    const isFatal = !this.survey.hasMajority || this.#host?.state?.otherNetwork !== undefined;
+    if (error && !this.#isFenced && isFatal) throw new HearsayError("storage", error);
   }
 
   async whenOpen(): Promise<boolean> {

@@ -212,7 +212,14 @@ function* replicasConverge(history: History): Iterable<Violation> {
     else if (state.queue.fileError !== undefined) yield wrong("does not write its file");
     else if (state.queue.status) {
       const synced = status.replicas.filter(({ isSynced }) => isSynced).length;
-      if (status.replicas.length !== replicas || synced < Math.min(replicas, status.copies + 1))
+      // The directory of a bystander is listed too, if its files are those of another network.
+      const listed = status.replicas.filter(({ address }) => users.some(({ started }) => started?.address === address));
+      const strays = history.survivors.filter(({ slot }) => slot.isBystander && slot.volume !== undefined).length;
+      if (
+        listed.length !== replicas ||
+        status.replicas.length > replicas + strays ||
+        synced < Math.min(replicas, status.copies + 1)
+      )
         yield wrong("lacks copies");
     }
   }

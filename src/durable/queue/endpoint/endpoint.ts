@@ -251,7 +251,7 @@ export class Endpoint implements GroupListener {
         name: this.group.queue,
         role: isFirst ? "leader" : hosted.role,
         leader: this.group.leader?.id,
-        storedJobs: status === undefined ? 0 : storedJobsOf(status),
+        storedJobs: status === undefined ? 0 : storedJobsOf(status) + status.completedJobs,
         runningJobs: this.worker.running,
         totals: status?.totals ?? totals,
         evicted: status?.evicted ?? { ...evicted },
