@@ -34,7 +34,7 @@ import { Retirement } from "./retirement.ts";
 import { wishFor } from "./wishes.ts";
 
 /** The presence list of the replicas of data directories, and the topic of their calls. */
-const replicasTopic = "\u0001hearsay/replicas";
+export const replicasTopic = "\u0001hearsay/replicas";
 /** A process that has run for this long is assumed to be a service, and not a short-lived script. */
 const settledMs = 5_000;
 /** How long a listing waits for the holder, which may be stalled or have another secret. It then lists what is known. */

@@ -20,6 +20,7 @@ import { encodeMessage, type Reply, refusal } from "../queue/protocol/messages.t
 import type { Announcements } from "./announcements.ts";
 import { ProcessStatuses } from "./process-status.ts";
 import type { PortOpener, ReplicaPort } from "./replica-port.ts";
+import { answerBackups } from "./rescue/backup-calls.ts";
 import { Importer } from "./rescue/importer.ts";
 import { Transport } from "./transport.ts";
 
@@ -121,6 +122,7 @@ export class ReplicaHost {
     this.#importer = new Importer({ ...owner, survey: () => this.survey, ask: (request) => this.rescue(request) });
     this.#cleanUps = [
       () => void this.#importer.end(),
+      ...(owner.hasFile ? [answerBackups(hooks, (request) => this.rescue(request))] : []),
       () => this.#statuses.end(),
       () => this.#transport.end(),
       peer.on("suspect", () => this.refresh()),

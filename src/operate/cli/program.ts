@@ -2,6 +2,7 @@
 import { Command } from "commander";
 import { version } from "../../peer/observe/version.ts";
 import { askCommand } from "./commands/ask-command.ts";
+import { backupCommand, restoreCommand } from "./commands/backup-commands.ts";
 import { dispatchCommand, requestCommand } from "./commands/call-commands.ts";
 import { doctorCommand } from "./commands/doctor-command.ts";
 import { keysCommand } from "./commands/keys-command.ts";
@@ -64,6 +65,8 @@ export function makeProgram(): Command {
       writeOut: writeNow,
     });
   for (const make of commands) program.addCommand(make());
+  // These need the Raft log, which is not the default yet.
+  for (const make of [backupCommand, restoreCommand]) program.addCommand(make(), { hidden: true });
   for (const command of program.commands.flatMap((outer) => [outer, ...outer.commands])) {
     command
       .copyInheritedSettings(program)

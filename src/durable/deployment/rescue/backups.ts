@@ -1,9 +1,8 @@
 /** Gives out snapshots for backups, and makes new storage from one. */
-import { seededRandom } from "../../../protocol/core/random.ts";
 import type { ReplicaId } from "../../raft/types.ts";
 import type { Snapshot, SnapshotDraft, Storage } from "../../storage/types.ts";
 import type { Runtime } from "../channel.ts";
-import { type EncodedChange, encodeEntry } from "../entry.ts";
+import { type EncodedChange, encodeEntry, machineVersion } from "../entry.ts";
 import { recovered } from "../history.ts";
 import type { Label } from "../label.ts";
 import type { ReplicaFiles } from "../replica-files.ts";
@@ -124,17 +123,24 @@ export function restore(
   draft.install({ index, term, members: { voters: [id], learners: [] } });
   const state = new ReplicatedState(storage, services);
   const { byId, settings } = state.resources;
-  const random = seededRandom(index);
-  const append = (change: EncodedChange): void => {
-    const data = encodeEntry({ now, wallMs, seed: random.below(2 ** 32) }, [change]);
-    log.append(log.lastIndex, [{ term: term + 1, data }]);
-    storage.write();
-  };
   const { version, spaceBytes } = settings;
   const next = { version, spaceBytes, copies: settings.copies, copiesMax: copies ?? settings.copiesMax, voters: {} };
-  append(encodeDeploymentChange({ type: "settings", settings: next }));
+  append(storage, encodeDeploymentChange({ type: "settings", settings: next }), now);
   for (const { id: resource, name } of byId.values())
-    for (const bytes of state.serviceOf(name)[0].rescuer!.releases(storage.sql, resource)) append({ resource, bytes });
+    for (const bytes of state.serviceOf(name)[0].rescuer!.releases(storage.sql, resource)) append(storage, { resource, bytes }, now);
   const label: Label = { id, network, skewMs, history: recovered(history, { id, at: wallMs, index, term, now }) };
   storage.setLabel(JSON.stringify(label));
+}
+
+/** Lets new storage serve with one copy, whatever its queues have asked for. */
+export function continueAlone(storage: Storage): void {
+  const settings = { version: machineVersion, spaceBytes: Number.MAX_SAFE_INTEGER, copies: 1, copiesMax: 1, voters: {} };
+  append(storage, encodeDeploymentChange({ type: "settings", settings }), 0);
+}
+
+/** Adds an entry to the log of a lone voter that does not run yet. */
+function append(storage: Storage, change: EncodedChange, now: number): void {
+  const { log } = storage;
+  log.append(log.lastIndex, [{ term: log.term, data: encodeEntry({ now, wallMs: now, seed: 0 }, [change]) }]);
+  storage.write();
 }

@@ -37,11 +37,3 @@ export class Stepper {
     this.#open.clear();
   }
 }
-
-/** Runs all steps at once, in a process that has nothing else to do. */
-export function runAll<Result>(steps: Steps<Result>): Result {
-  for (;;) {
-    const next = steps.next();
-    if (next.done) return next.value;
-  }
-}

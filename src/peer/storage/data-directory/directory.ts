@@ -129,7 +129,7 @@ export class DiskDirectory implements DataDirectory {
   }
 
   hasQueueFiles(): boolean {
-    return readdirSync(this.path).some((file) => /\.(?:queue|keys)$|^hearsay(?:\.\d+)?\.(?:db|raft)$/.test(file));
+    return readdirSync(this.path).some((file) => /\.(?:queue|keys)$|^hearsay(?:\.\d+)?\.(?:db|raft|aside)$/.test(file));
   }
 
   readRetiring(): boolean {

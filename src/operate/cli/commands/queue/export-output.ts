@@ -53,7 +53,7 @@ export async function beginExport(
 
 /** Writes the lines to a file, or without one to stdout. */
 export function writeExport(lines: AsyncIterable<string>, file: string | undefined, output: Output): Promise<void> {
-  if (file !== undefined) return save(lines, file);
+  if (file !== undefined) return saveFile(lines, file);
   makeOutputPrivate(output);
   return print(lines, output);
 }
@@ -92,9 +92,9 @@ async function print(lines: AsyncIterable<string>, output: Output): Promise<void
 }
 
 /** A failed export must not destroy the previous backup, so the file gets its name only when it is complete. */
-async function save(lines: AsyncIterable<string>, file: string): Promise<void> {
+export async function saveFile(content: AsyncIterable<string | Uint8Array>, file: string): Promise<void> {
   const write = async (handle: FileHandle): Promise<void> => {
-    for await (const text of lines) await handle.writeFile(text);
+    for await (const part of content) await handle.writeFile(part);
   };
   try {
     // Write directly to a pipe or a device, because a rename would replace it.

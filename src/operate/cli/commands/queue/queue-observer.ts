@@ -1,5 +1,9 @@
 /** Decides how a command reaches queues and stores: through a data directory, through the network, or in copied files. */
 
+import { hasReplicaFiles } from "../../../../durable/engine/rescue/new-directory.ts";
+import { usesRaft } from "../../../../durable/engine/switch.ts";
+import { usageFailure } from "../../failure.ts";
+import { isSetAside, withCopyOf } from "./aside-folder.ts";
 import { DiskFolder, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
@@ -39,6 +43,20 @@ export async function withQueueObserver(
     storeDirectory(peer);
     return work(peer, output);
   };
+  if (usesRaft() && !isDataDirectory(dataDir) && hasReplicaFiles(dataDir)) {
+    if (access === "read") return withCopyOf(dataDir, alone, (copy) => observe(copy, alone, asHolder));
+    if (isSetAside(dataDir)) throw usageFailure(`${dataDir} was set aside, and can only be read and exported`);
+  }
+  // After all disks are lost, no other machine can start before the import, or its application would begin empty.
+  if (usesRaft() && access === "import" && hasAddresses(addresses) && folder.readCopies() !== 2) {
+    const network = isDataDirectory(dataDir) ? undefined : await networkFor(folder, options);
+    const ifInCompany = async (peer: Peer, output: Output): Promise<number | undefined> =>
+      peer.neighbors().length > 0 ? asHolder(peer, output) : undefined;
+    const exitCode = await observe({ ...contacts, network }, alone, ifInCompany);
+    if (exitCode !== undefined) return exitCode;
+    run.output.note(`No other machine answers, so the import goes into ${dataDir} alone. Empty directories will join it`);
+    return observe({ seeds: [], peers: [], dataDir, network }, alone, asHolder);
+  }
   if (isDataDirectory(dataDir)) return observe(contacts, alone, asHolder);
   const network = await networkFor(folder, options);
   const names = name === undefined ? stored : stored.includes(name) ? [name] : [];

@@ -7,6 +7,7 @@ import { counted } from "../../../../peer/observe/format.ts";
 import { exitFine } from "../../exit-codes.ts";
 import type { ObserverOptions } from "../../observer.ts";
 import { type Output, withProgress } from "../../terminal/output.ts";
+import { databaseCheck } from "./export-database.ts";
 import type { Header } from "./export-format.ts";
 import { peekExport } from "./export-peek.ts";
 import { ExportReader } from "./export-reader.ts";
@@ -36,13 +37,16 @@ export async function runImport(
     if (newDirectory !== undefined) output.note(otherNetworkNote);
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const rules = { source, jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
+    const checkDatabase = await databaseCheck(peer, name, peeked.header.queue, options.timeout);
     // Jobs may run as soon as they are added, so a file is validated in full first. A pipe is not, as it can be read
     // only once.
-    const total = isFile ? await check(new ExportReader(rules), source, output) : undefined;
+    const total = isFile ? await check(new ExportReader(rules), source, output, checkDatabase) : undefined;
     const reader = new ExportReader(rules);
     async function* items(): AsyncIterable<Item> {
-      for await (const item of reader.read(peeked.bytes))
+      for await (const item of reader.read(peeked.bytes)) {
+        checkDatabase(item);
         yield newIds ? withProducers(item, (producer) => newProducer(producer, reader.header!)) : item;
+      }
     }
     const { imported } = transfer;
     const progress = (): string =>
@@ -85,9 +89,9 @@ function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, outpu
 }
 
 /** Validates a whole file without importing it. Resolves with its number of jobs. */
-async function check(reader: ExportReader, file: string, output: Output): Promise<number> {
+async function check(reader: ExportReader, file: string, output: Output, checkItem: (item: Item) => void): Promise<number> {
   const readAll = async (): Promise<void> => {
-    for await (const _ of reader.read(bytesOf(file)));
+    for await (const item of reader.read(bytesOf(file))) checkItem(item);
   };
   await withProgressReports(output, () => `checked ${counted(reader.counts.jobs, "job")}`, readAll());
   return reader.counts.jobs;
