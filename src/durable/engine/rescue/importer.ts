@@ -113,7 +113,9 @@ export class Importer {
     const key = `${source}/${name}`;
     const stored = (await marks?.exists()) ? (await marks!.send("getKey", { key })).records?.[0] : undefined;
     const mark = Number((stored as ValueRecord | undefined)?.value ?? 0);
-    let exists = await sender.exists();
+    const existed = await sender.exists();
+    let exists = existed;
+    let doubtful = 0;
     let hasSentData = false;
     await this.#ask({ op: "begin", name, mark, pageBytes: sender.group.pageBytes });
     for (let page = await ask({ op: "page" }); page.length > 0; page = await ask({ op: "page" })) {
@@ -124,9 +126,15 @@ export class Importer {
       if (!exists) sender.create(copies);
       exists = true;
       hasSentData ||= records.length > 0;
-      const { value } = await sender.send(command, args, records);
+      // A queue that the winner has keeps running.
+      const { value } = await sender.send(command, args, records.filter(({ type }) => !existed || type !== "pause"));
       if (value === undefined) throw new HearsayError("timeout", "it no longer knows what it has imported");
       if (value.whyFull !== undefined) throw new HearsayError("busy", `it is full: ${value.whyFull}`);
+      if ("doubtful" in value) doubtful += value.doubtful ?? 0;
+    }
+    if (doubtful > 0) {
+      const message = `${titleOf(name)} has imported jobs whose keys other jobs have taken, so they don't run: ${doubtful}. List them with hearsay queue failed ${shellWord(name)} --doubtful, and retry or remove each`;
+      hooks.emit({ type: "storage", code: "jobs-doubtful", path, message });
     }
     const end = await this.#ask<{ mark: number; damagedRows: number }>({ op: "mark" });
     if (end.damagedRows > 0) {

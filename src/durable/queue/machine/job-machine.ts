@@ -37,7 +37,11 @@ const commands: Commands = {
   bulkVerdicts: (step, { bulk, from }, { member }) => bulkVerdicts(step, bulk, from, member),
   // The session already keeps a late request from adding the jobs.
   withdraw: () => ({}),
-  import: (step, _args, { member, records }) => ({ value: new Importer(step, member).page(records) }),
+  import(step, { isRestore }, { member, records }) {
+    const before = step.queue.count(lists.doubtful);
+    const value = new Importer(step, isRestore ? undefined : member).page(records);
+    return { value: isRestore ? { ...value, doubtful: step.queue.count(lists.doubtful) - before } : value };
+  },
   retry: (step, { job, by }) => retry(step, step.queue.find(job, by)),
   remove: (step, { job, by }) => remove(step, step.queue.find(job, by)),
   removeIdle: (step, { job }) => removeIdle(step, step.queue.find(job)),

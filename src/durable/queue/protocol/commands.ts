@@ -255,8 +255,11 @@ interface Signatures {
   /** The value is the ID of the last event. */
   subscribe: [object, number];
 
-  /** Carries a page of an export. With `whyFull`, the remaining jobs did not fit. */
-  import: [object, { imported: ImportCounts; whyFull: string | undefined }];
+  /**
+   * Carries a page of an export. With `whyFull`, the remaining jobs did not fit. `isRestore`: the jobs were confirmed by
+   * another copy of the queue, so no limit applies, and `doubtful` counts those whose key is taken.
+   */
+  import: [{ isRestore?: boolean }, { imported: ImportCounts; whyFull: string | undefined; doubtful?: number }];
   retry: [OfJob, boolean];
   remove: [OfJob, boolean];
   pause: [object, never];
