@@ -13,8 +13,11 @@ const retriesMax = 1_000;
  * it. Resolves with its handle, or with undefined if there is no directory, or a replica stores the queue already.
  */
 export async function createMissingQueue(peer: Peer, name: string, waitMs: number): Promise<Queue | undefined> {
-  if (DirectoryStorage.of(peer)?.hasFile(name) !== false) return undefined;
+  const directory = DirectoryStorage.of(peer);
+  if (directory === undefined) return undefined;
+  // Only after the listing does a directory know which queues it has.
   const queues = await knownQueues(peer, waitMs);
+  if (directory.hasFile(name)) return undefined;
   return queues.some((known) => known.name === name && known.replicas > 0) ? undefined : openQueue(peer, name);
 }
 

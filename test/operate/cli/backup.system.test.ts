@@ -2,8 +2,11 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { Queue } from "bullmq";
 import { beforeEach, expect, test, vi } from "vitest";
 import { openKeys } from "../../../src/durable/keys/index.ts";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
 import { createPeer, type PeerOptions } from "../../../src/index.ts";
 import { closedAtEnd } from "../../support/cleanup.ts";
 import { until } from "../../support/patience.ts";
@@ -13,7 +16,11 @@ import { Workshop } from "./running.ts";
 const fixture = fileURLToPath(new URL("backup-1.hearsay", import.meta.url));
 const secret = "a secret that all peers of this test share";
 
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
+beforeEach(() => {
+  vi.stubEnv("HEARSAY_ENGINE", "raft");
+  // A restored directory has the network of its backup.
+  vi.stubEnv("HEARSAY_NETWORK", "");
+});
 
 function commands() {
   const workshop = new Workshop();
@@ -70,7 +77,6 @@ test("a backup of three machines comes back on three or on one, and an old disk 
   await old[0]!.keys.set("balance", 1);
   await run(0, "backup saved", env);
   await old[0]!.keys.set("balance", 2);
-  await (await openKeys(old[0]!.peer, "later")).set("only", "lost");
   await until(() => old.every((_, n) => readdirSync(path(`old${n}`)).some((name) => /\d\.db$|copies/.test(name))), "all are filled");
   await Promise.all(old.map(({ peer }) => peer.close()));
 
@@ -87,10 +93,60 @@ test("a backup of three machines comes back on three or on one, and an old disk 
   expect((await returned.keys.get("balance")).value).toBe(1);
 });
 
+test("a job that was running runs again after a restore, as the same attempt", async () => {
+  const { run, start } = commands();
+  const old = await start("old");
+  const queue = await openQueue(old.peer, "mail");
+  const [started, finish] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  queue.work(() => {
+    started.resolve();
+    return finish.promise;
+  });
+  await queue.add("hello", { attempts: 1 });
+  await started.promise;
+  await run(0, "backup saved --data-dir old");
+  finish.resolve();
+  await old.peer.close();
+  await run(0, "restore saved --data-dir new");
+  expect((await run(0, "queue list --data-dir new --json")).events()).toMatchObject([{ name: "mail", waiting: 1 }]);
+  const restored = await openQueue((await start("new")).peer, "mail");
+  const job = await new Promise((resolve) => restored.work((one) => resolve([one.text(), one.attempt])));
+  expect(job).toEqual(["hello", 1]);
+});
+
+test("BullMQ's databases keep their queues in a restore, and an import into that of another is refused", async () => {
+  const { run, start } = commands();
+  async function application(dataDir: string, databases: number[], use: (queue: Queue, db: number) => Promise<unknown>) {
+    const { peer } = await start(dataDir);
+    const factory = createBackendFactory(peer);
+    const results = await Array.fromAsync(databases, async (db) => {
+      const queue = new Queue("mail", { connection: { db } }, factory);
+      return await use(queue, db).finally(() => queue.close());
+    });
+    await peer.drain();
+    return results;
+  }
+  const waiting = async (queue: Queue) => (await queue.getWaiting()).map(({ data }) => data);
+  await application("old", [1, 2], (queue, db) => queue.add("invoice", db));
+  await run(0, "backup saved --data-dir old");
+  await run(0, "restore saved --data-dir restored");
+  expect(await application("restored", [2, 1], waiting)).toEqual([[2], [1]]);
+
+  await run(0, "queue export bull:mail first --data-dir old");
+  await run(0, "queue export db2/bull:mail second --data-dir old");
+  await application("new", [2, 1], (queue) => queue.resume());
+  expect((await run(2, "queue import bull:mail first --data-dir new")).stderr()).toContain('as "db1/bull:mail"');
+  expect((await run(2, "queue import db2/bull:mail second --data-dir new")).stderr()).toContain('as "bull:mail"');
+  await run(0, "queue import db1/bull:mail first --data-dir new");
+  await run(0, "queue import bull:mail second --data-dir new");
+  expect(await application("new", [1, 2], waiting)).toEqual([[1], [2]]);
+});
+
 test("files that were set aside can be listed and exported with the commands of the warning, and stay as they are", async () => {
   const { run, start, path, workshop } = commands();
   const old = await start("data");
   await old.keys.set("kept", "aside");
+  await (await openQueue(old.peer, "mail")).add("reset-code");
   await old.peer.close();
   const folder = path("data/hearsay.aside/superseded-1");
   mkdirSync(folder, { recursive: true });
@@ -103,6 +159,7 @@ test("files that were set aside can be listed and exported with the commands of 
   const env = { TMPDIR: path("tmp"), HEARSAY_PEERS: `127.0.0.1:${(await freePorts(1))[0]}`, HEARSAY_NETWORK: "shop" };
   expect((await run(0, `keys list --data-dir ${folder} --json`, env)).events()).toMatchObject([{ name: "app", keys: 1 }]);
   expect((await run(0, `keys export app --data-dir ${folder}`, env)).stdout()).toContain('"aside"');
+  expect((await run(0, `queue export mail --data-dir ${folder}`, env)).stdout()).toContain("reset-code");
   expect((await run(2, `keys set app a 1 --data-dir ${folder}`, env)).stderr()).toContain("can only be read");
   expect([contentOf(), readdirSync(path("tmp")), readdirSync(workshop.folder)]).toEqual([before, [], ["data", "tmp"]]);
 });
@@ -123,6 +180,7 @@ test("the first format stays readable", async () => {
   await run(0, `restore ${fixture} --data-dir data`);
   expect((await run(0, "keys get app user/ann --data-dir data")).stdout()).toBe('{"plan":"pro"}\n');
   expect((await run(0, "get flags theme --data-dir data")).stdout()).toContain("dark");
+  expect((await run(0, "queue export mail --data-dir data")).stdout()).toContain("hello");
 });
 
 test("bad input names its cause, and leaves no data", async () => {

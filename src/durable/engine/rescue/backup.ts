@@ -52,7 +52,7 @@ export async function openBackup(peer: Peer, options: BackupOptions): Promise<Op
   const { schedule } = hooks;
   const { waitMs } = options;
   const backup = `${peer.id} ${schedule.now}`;
-  await peer.latest("*").ready();
+  await whenMapsAreReady(peer, hooks, waitMs);
   const { host, point, isConfirmed } = await takeSnapshot(peer, hooks, backup, options);
   const ask = (request: BackupRequest): Promise<Uint8Array> => askForBackup(hooks, host.peer, request, waitMs);
   const entries = schedule.runner.call(({ maps: { replica } }) => {
@@ -81,6 +81,20 @@ export async function openBackup(peer: Peer, options: BackupOptions): Promise<Op
 }
 
 function nothing(): void {}
+
+/** Any map of latest values waits for the data directory's files, and a pattern waits for all entries of the network. */
+async function whenMapsAreReady(peer: Peer, { schedule }: ExtensionHooks, waitMs: number): Promise<void> {
+  const timeout = new AbortController();
+  const cancel = schedule.after(waitMs, () => timeout.abort());
+  const { signal } = timeout;
+  try {
+    await Promise.all([peer.latest("backup").ready({ signal }), peer.presence("*").ready({ signal })]);
+  } catch (error) {
+    throw signal.aborted ? new HearsayError("timeout", `the maps did not arrive within ${waitMs} ms`) : error;
+  } finally {
+    cancel();
+  }
+}
 
 async function takeSnapshot(
   peer: Peer,

@@ -5,12 +5,12 @@ import { seededRandom } from "../../../../src/protocol/core/random.ts";
 import { threeMachines } from "../../keys/support.ts";
 import { machines, type World } from "./support.ts";
 
-const open = (world: World, peer: Peer, name = "mail") => world.until(openQueue<string>(peer, name));
+const open = (world: World, peer: Peer, name = "mail") => world.until(openQueue(peer, name));
 
 /** Runs all jobs that can start, and gives their values. */
-async function runAll(world: World, queue: Queue<string>): Promise<string[]> {
+async function runAll(world: World, queue: Queue): Promise<string[]> {
   const values: string[] = [];
-  const stop = queue.work(({ value }) => void values.push(value), { concurrency: 64 });
+  const stop = queue.work((job) => void values.push(job.text()), { concurrency: 64 });
   await world.network.advance(5_000);
   stop();
   await world.network.advance(100);
@@ -18,7 +18,7 @@ async function runAll(world: World, queue: Queue<string>): Promise<string[]> {
 }
 
 /** B and C go on without A, and stop. A is then recovered alone. */
-async function split(whileApart: (world: World, queue: Queue<string>) => Promise<unknown>) {
+async function split(whileApart: (world: World, queue: Queue) => Promise<unknown>) {
   const world = await machines(threeMachines);
   const { network, peers, until } = world;
   const queue = await open(world, peers[1]!);
@@ -50,7 +50,7 @@ test("the loser's later jobs run once, also when its second voter returns hours 
 test("a job of the loser whose key is taken is doubtful, and the winner's pause and schedules stay", async () => {
   const world = await split(async ({ until }, queue) => {
     await until(queue.add("of the loser", { key: "invoice" }));
-    await until(queue.schedule("report", { everyMs: 1_000 }, "run"));
+    await until(queue.schedule("report", "run", { everyMs: 1_000 }));
     await until(queue.pause());
   });
   await world.until(world.winner.add("of the winner", { key: "invoice" }));
@@ -58,7 +58,7 @@ test("a job of the loser whose key is taken is doubtful, and the winner's pause 
   await world.network.advance(10_000);
   expect(await runAll(world, world.winner)).toEqual(["of the winner", "shared"]);
   const doubtful = await world.until(Array.fromAsync(world.winner.failed({ doubtful: true })));
-  expect(doubtful.map(({ value }) => value)).toEqual(["of the loser"]);
+  expect(doubtful.map((job) => job.text())).toEqual(["of the loser"]);
   expect(world.messagesOf("jobs-doubtful")).toEqual([expect.stringContaining("hearsay queue failed mail --doubtful")]);
 });
 
@@ -82,7 +82,7 @@ test("wherever bytes are flipped, a lone directory goes on, keeps most jobs, and
   const disk = world.disk("a");
   const values = Array.from({ length: 300 }, (_, n) => `job ${n} `.repeat(n % 10 ? 10 : 2_000));
   const queue = await open(world, world.peers[0]!);
-  await world.until(queue.schedule("report", { everyMs: 86_400_000 }, "run"));
+  await world.until(queue.schedule("report", "run", { everyMs: 86_400_000 }));
   for (const [n, value] of values.entries()) await world.until(queue.add(value, n % 3 ? {} : { key: `key ${n}` }));
   await world.network.advance(100);
   const stop = () => {

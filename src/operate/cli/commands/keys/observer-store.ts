@@ -30,8 +30,11 @@ export function withObserverStore(
 
 /** Only a command with a data directory creates a store. Its handle stays open until the peer closes. */
 async function createStore(peer: Peer, name: string, waitMs: number, output: Output): Promise<void> {
-  if (DirectoryStorage.of(peer)?.hasFile(queueOfStore(name)) !== false) return;
-  if ((await listStoresWithin(peer, { waitMs })).some((known) => known.name === name)) return;
+  const directory = DirectoryStorage.of(peer);
+  if (directory === undefined) return;
+  // Only after the listing does a directory know which stores it has.
+  const stores = await listStoresWithin(peer, { waitMs });
+  if (directory.hasFile(queueOfStore(name)) || stores.some((known) => known.name === name)) return;
   await (await openStore(peer, name)).queue.status({ waitMs });
   output.note(`Created the store ${name}`);
 }
