@@ -6,4 +6,7 @@ import { queueRescuer } from "./rescue/queues.ts";
 import { storeRescuer } from "./rescue/stores.ts";
 
 /** Every replica runs all of them, whatever its own process has imported. */
-export const services: readonly Service[] = [{ ...keyService, rescuer: storeRescuer }, { ...jobService, rescuer: queueRescuer }];
+export const services: readonly Service[] = [
+  { ...keyService, rescuer: storeRescuer },
+  { ...jobService, rescuer: queueRescuer },
+];

@@ -6,8 +6,8 @@ import { Queue } from "bullmq";
 import { beforeEach, expect, test, vi } from "vitest";
 import { openKeys } from "../../../src/durable/keys/index.ts";
 import { openQueue } from "../../../src/durable/queue/index.ts";
-import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
 import { createPeer, type PeerOptions } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
 import { closedAtEnd } from "../../support/cleanup.ts";
 import { until } from "../../support/patience.ts";
 import { freePorts } from "../../support/ports.ts";
@@ -77,7 +77,10 @@ test("a backup of three machines comes back on three or on one, and an old disk 
   await old[0]!.keys.set("balance", 1);
   await run(0, "backup saved", env);
   await old[0]!.keys.set("balance", 2);
-  await until(() => old.every((_, n) => readdirSync(path(`old${n}`)).some((name) => /\d\.db$|copies/.test(name))), "all are filled");
+  await until(
+    () => old.every((_, n) => readdirSync(path(`old${n}`)).some((name) => /\d\.db$|copies/.test(name))),
+    "all are filled",
+  );
   await Promise.all(old.map(({ peer }) => peer.close()));
 
   expect((await run(8, "backup other --data-dir old0 --timeout 1s")).stderr()).toContain("pass --allow-incomplete");
@@ -106,9 +109,9 @@ test("a job that was running runs again after a restore, as the same attempt", a
   await started.promise;
   await run(0, "backup saved --data-dir old");
   finish.resolve();
-  await old.peer.close();
+  await old.peer.drain();
   await run(0, "restore saved --data-dir new");
-  expect((await run(0, "queue list --data-dir new --json")).events()).toMatchObject([{ name: "mail", waiting: 1 }]);
+  expect((await run(0, "queue list --data-dir new --json")).events()).toMatchObject([{ name: "mail", counts: { waiting: 1 } }]);
   const restored = await openQueue((await start("new")).peer, "mail");
   const job = await new Promise((resolve) => restored.work((one) => resolve([one.text(), one.attempt])));
   expect(job).toEqual(["hello", 1]);
@@ -116,7 +119,11 @@ test("a job that was running runs again after a restore, as the same attempt", a
 
 test("BullMQ's databases keep their queues in a restore, and an import into that of another is refused", async () => {
   const { run, start } = commands();
-  async function application(dataDir: string, databases: number[], use: (queue: Queue, db: number) => Promise<unknown>) {
+  async function application(
+    dataDir: string,
+    databases: number[],
+    use: (queue: Queue, db: number) => Promise<unknown>,
+  ) {
     const { peer } = await start(dataDir);
     const factory = createBackendFactory(peer);
     const results = await Array.fromAsync(databases, async (db) => {
@@ -157,7 +164,9 @@ test("files that were set aside can be listed and exported with the commands of 
   mkdirSync(path("tmp"));
   // The variables of the application must not lead the command to its running replicas.
   const env = { TMPDIR: path("tmp"), HEARSAY_PEERS: `127.0.0.1:${(await freePorts(1))[0]}`, HEARSAY_NETWORK: "shop" };
-  expect((await run(0, `keys list --data-dir ${folder} --json`, env)).events()).toMatchObject([{ name: "app", keys: 1 }]);
+  expect((await run(0, `keys list --data-dir ${folder} --json`, env)).events()).toMatchObject([
+    { name: "app", keys: 1 },
+  ]);
   expect((await run(0, `keys export app --data-dir ${folder}`, env)).stdout()).toContain('"aside"');
   expect((await run(0, `queue export mail --data-dir ${folder}`, env)).stdout()).toContain("reset-code");
   expect((await run(2, `keys set app a 1 --data-dir ${folder}`, env)).stderr()).toContain("can only be read");

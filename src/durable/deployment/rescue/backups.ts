@@ -127,14 +127,21 @@ export function restore(
   const next = { version, spaceBytes, copies: settings.copies, copiesMax: copies ?? settings.copiesMax, voters: {} };
   append(storage, encodeDeploymentChange({ type: "settings", settings: next }), now);
   for (const { id: resource, name } of byId.values())
-    for (const bytes of state.serviceOf(name)[0].rescuer!.releases(storage.sql, resource)) append(storage, { resource, bytes }, now);
+    for (const bytes of state.serviceOf(name)[0].rescuer!.releases(storage.sql, resource))
+      append(storage, { resource, bytes }, now);
   const label: Label = { id, network, skewMs, history: recovered(history, { id, at: wallMs, index, term, now }) };
   storage.setLabel(JSON.stringify(label));
 }
 
 /** Lets new storage serve with one copy, whatever its queues have asked for. */
 export function continueAlone(storage: Storage): void {
-  const settings = { version: machineVersion, spaceBytes: Number.MAX_SAFE_INTEGER, copies: 1, copiesMax: 1, voters: {} };
+  const settings = {
+    version: machineVersion,
+    spaceBytes: Number.MAX_SAFE_INTEGER,
+    copies: 1,
+    copiesMax: 1,
+    voters: {},
+  };
   append(storage, encodeDeploymentChange({ type: "settings", settings }), 0);
 }
 

@@ -74,7 +74,7 @@ export async function decodeBackup(
   /** @returns fewer bytes only at the end of the input */
   const read = async (length: number): Promise<Buffer> => {
     const pieces: Uint8Array[] = [];
-    for (let missing = length; missing > 0; ) {
+    for (let missing = length; missing > 0;) {
       const next = rest.length > 0 ? { value: rest, done: false } : await chunks.next();
       if (next.done) break;
       pieces.push(next.value.subarray(0, missing));

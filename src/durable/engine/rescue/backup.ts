@@ -10,8 +10,8 @@ import { Condition } from "../../queue/group/condition.ts";
 import { DirectoryStorage } from "../../queue/host/directory-storage.ts";
 import { Announcements } from "../announcements.ts";
 import { Directory, replicasTopic } from "../directory.ts";
-import type { BackupHead, BackupPart } from "./backup-file.ts";
 import { askForBackup } from "./backup-calls.ts";
+import type { BackupHead, BackupPart } from "./backup-file.ts";
 
 /** A chunk leaves room for calls on a slow link. */
 const chunkMaxBytes = 524_288;
@@ -112,7 +112,7 @@ async function takeSnapshot(
   try {
     await directory?.whenOpen();
     await changes.until(() => announcements.isReady);
-    for (const deadline = schedule.now + waitMs; !changes.isEnded; ) {
+    for (const deadline = schedule.now + waitMs; !changes.isEnded;) {
       if (directory?.error !== undefined && service === undefined) throw new HearsayError("storage", directory.error);
       const survey = service === undefined && directory ? directory.survey : chosen(announcements.all, service);
       if (survey.history === undefined) {

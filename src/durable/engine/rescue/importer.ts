@@ -127,7 +127,11 @@ export class Importer {
       exists = true;
       hasSentData ||= records.length > 0;
       // A queue that the winner has keeps running.
-      const { value } = await sender.send(command, args, records.filter(({ type }) => !existed || type !== "pause"));
+      const { value } = await sender.send(
+        command,
+        args,
+        records.filter(({ type }) => !existed || type !== "pause"),
+      );
       if (value === undefined) throw new HearsayError("timeout", "it no longer knows what it has imported");
       if (value.whyFull !== undefined) throw new HearsayError("busy", `it is full: ${value.whyFull}`);
       if ("doubtful" in value) doubtful += value.doubtful ?? 0;

@@ -100,8 +100,13 @@ async function mustBeEmpty(directory: string, network: string): Promise<void> {
   const remedy = "Stop its processes and move it away, or name an empty directory";
   if (running.length > 0) refuse(`processes are running in it. ${remedy}`);
   const names = readdirSync(directory);
-  const hasMaps = names.includes(mapsFolder) && readdirSync(join(directory, mapsFolder)).some((n) => n.endsWith(".maps"));
-  if (hasMaps || hasReplicaFiles(directory) || names.some((name) => name === asideFolder || /\.(?:queue|keys)$/.test(name)))
+  const hasMaps =
+    names.includes(mapsFolder) && readdirSync(join(directory, mapsFolder)).some((n) => n.endsWith(".maps"));
+  if (
+    hasMaps ||
+    hasReplicaFiles(directory) ||
+    names.some((name) => name === asideFolder || /\.(?:queue|keys)$/.test(name))
+  )
     refuse(`it is not empty, and a restore replaces no data. ${remedy}`);
   const own = isUsed ? await networkOfDirectory(directory).catch((error: Error) => refuse(error.message)) : network;
   if (own !== network)
@@ -112,7 +117,13 @@ async function writeMaps(folder: string, bytes: Buffer): Promise<void> {
   const reading = await readSnapshot(bytes, allMaps);
   if (reading.type !== "entries") throw new BadBackupError("has maps that this release can't read");
   const ignore = (): undefined => undefined;
-  const files = new MapFiles(folder, { isObserver: true, restore: ignore, current: ignore, onLoss: ignore, report: ignore });
+  const files = new MapFiles(folder, {
+    isObserver: true,
+    restore: ignore,
+    current: ignore,
+    onLoss: ignore,
+    report: ignore,
+  });
   await files.write(reading.entries);
   await files.close();
 }

@@ -20,13 +20,18 @@ function writers(names: string[]) {
     /** Waits until each process has written this many more keys. */
     async writeMore(count: number) {
       const before = all.map((one) => linesOf(one).length);
-      await until(() => all.every((one, at) => linesOf(one).length > before[at]! + count), () => all.map((one) => one.stderr()).join());
+      await until(
+        () => all.every((one, at) => linesOf(one).length > before[at]! + count),
+        () => all.map((one) => one.stderr()).join(),
+      );
     },
     /** @returns what the processes have printed */
     async kill() {
       for (const { child } of all) child.kill("SIGKILL");
       await Promise.all(all.map((one) => one.exit()));
-      const { keys = [], codes = [] } = Object.groupBy(all.flatMap(linesOf), (line) => (line.includes("/") ? "keys" : "codes"));
+      const { keys = [], codes = [] } = Object.groupBy(all.flatMap(linesOf), (line) =>
+        line.includes("/") ? "keys" : "codes",
+      );
       return { keys, codes };
     },
   };
@@ -39,7 +44,8 @@ async function contentOf(dataDir: string) {
   peer.on("queue-trouble", () => {});
   try {
     const entries = [];
-    for (const store of ["app", "lost+found/1"]) entries.push(...(await Array.fromAsync((await openKeys(peer, store)).list())));
+    for (const store of ["app", "lost+found/1"])
+      entries.push(...(await Array.fromAsync((await openKeys(peer, store)).list())));
     return { values: new Map(entries.map(({ key, value }) => [key, value])), codes };
   } finally {
     await peer.close();
@@ -52,7 +58,9 @@ const removals: [string, (dataDir: string) => void][] = [
   ["loses its database", (dataDir) => rmSync(join(dataDir, "hearsay.db"))],
 ];
 
-test.skipIf(process.platform === "win32").each(removals.flatMap(([how, remove]) => [1, 3].map((count) => ({ how, count, remove }))))(
+test
+  .skipIf(process.platform === "win32")
+  .each(removals.flatMap(([how, remove]) => [1, 3].map((count) => ({ how, count, remove }))))(
   "a directory of $count processes that $how is written again with every confirmed key",
   async ({ count, remove }) => {
     const { dataDir, writeMore, kill } = writers(["a", "b", "c"].slice(0, count));

@@ -53,7 +53,8 @@ export async function runRestore(file: string, options: RestoreOptions): Promise
     return exitFine;
   } catch (error) {
     if (error instanceof HearsayError) output.jsonLine({ error: error.code, message: error.message });
-    if (error instanceof BadBackupError) throw usageFailure(`${file === "-" ? "standard input" : file} ${error.message}`);
+    if (error instanceof BadBackupError)
+      throw usageFailure(`${file === "-" ? "standard input" : file} ${error.message}`);
     throw error;
   }
 }

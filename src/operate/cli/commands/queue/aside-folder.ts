@@ -30,10 +30,14 @@ export async function withCopyOf<Result>(
   const stop = new AbortController();
   void shutdown.requested.then(() => stop.abort(new Failure(unfinished, exitInterrupted)));
   try {
-    const copying = copyToDirectory(folder, dataDir, options.network, stop.signal).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === undefined) throw error;
-      throw new HearsayError("storage", `cannot copy ${folder} to ${dataDir}: ${fileTrouble(error)}`, { cause: error });
-    });
+    const copying = copyToDirectory(folder, dataDir, options.network, stop.signal).catch(
+      (error: NodeJS.ErrnoException) => {
+        if (error.code === undefined) throw error;
+        throw new HearsayError("storage", `cannot copy ${folder} to ${dataDir}: ${fileTrouble(error)}`, {
+          cause: error,
+        });
+      },
+    );
     const { network, loss } = await withProgress(output, `reading ${folder}`, copying);
     if (loss.rows + loss.entries + loss.orphans.length > 0)
       output.warning(`${folder} is damaged, so jobs and keys may be missing or outdated`);

@@ -35,7 +35,8 @@ export async function databaseCheck(
   };
   check(numbered.exec(exported)?.[1]);
   return (item) => {
-    if (!isJob(item) && item.name === `label:${databaseLabel}` && !numbered.test(exported)) check(JSON.parse(item.value));
+    if (!isJob(item) && item.name === `label:${databaseLabel}` && !numbered.test(exported))
+      check(JSON.parse(item.value));
   };
 }
 

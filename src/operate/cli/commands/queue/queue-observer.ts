@@ -2,17 +2,17 @@
 
 import { hasReplicaFiles } from "../../../../durable/engine/rescue/new-directory.ts";
 import { usesRaft } from "../../../../durable/engine/switch.ts";
-import { usageFailure } from "../../failure.ts";
-import { isSetAside, withCopyOf } from "./aside-folder.ts";
 import { DiskFolder, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
 import { directoryError, isDataDirectory, mustOwn } from "../../../../peer/storage/data-directory/layout.ts";
+import { usageFailure } from "../../failure.ts";
 import { type ObserverOptions, observe } from "../../observer.ts";
 import { type DirectoryUse, hasAddresses, readSomeContacts } from "../../options/contacts.ts";
 import { networkFor } from "../../options/visitor-contacts.ts";
 import type { Output } from "../../terminal/output.ts";
 import { takeTerminal } from "../../terminal/shutdown-signal.ts";
+import { isSetAside, withCopyOf } from "./aside-folder.ts";
 import { readFolder } from "./copied-files.ts";
 
 /** What a command does to queues. */
@@ -54,7 +54,9 @@ export async function withQueueObserver(
       peer.neighbors().length > 0 ? asHolder(peer, output) : undefined;
     const exitCode = await observe({ ...contacts, network }, alone, ifInCompany);
     if (exitCode !== undefined) return exitCode;
-    run.output.note(`No other machine answers, so the import goes into ${dataDir} alone. Empty directories will join it`);
+    run.output.note(
+      `No other machine answers, so the import goes into ${dataDir} alone. Empty directories will join it`,
+    );
     return observe({ seeds: [], peers: [], dataDir, network }, alone, asHolder);
   }
   if (isDataDirectory(dataDir)) return observe(contacts, alone, asHolder);

@@ -89,7 +89,12 @@ function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, outpu
 }
 
 /** Validates a whole file without importing it. Resolves with its number of jobs. */
-async function check(reader: ExportReader, file: string, output: Output, checkItem: (item: Item) => void): Promise<number> {
+async function check(
+  reader: ExportReader,
+  file: string,
+  output: Output,
+  checkItem: (item: Item) => void,
+): Promise<number> {
   const readAll = async (): Promise<void> => {
     for await (const item of reader.read(bytesOf(file))) checkItem(item);
   };
