@@ -34,6 +34,24 @@ export interface ClockReading {
   readonly isFinal: boolean;
 }
 
+/** What the difference between the clocks was before the machine's clock fell behind, and when it did so. */
+export interface SkewDoubt {
+  readonly skewMs: number;
+  /** On the deployment's clock. */
+  readonly since: number;
+}
+
+/**
+ * How far the deployment's clock is ahead of the machine's when a replica starts.
+ *
+ * Say that a lone machine's clock has gone back by two hours. If that was a correction, the new difference is right, and
+ * the old one would lengthen each delay. If it was a mistake that has been undone since, the new one would start jobs
+ * early. But in the first case, the old difference gives a time that has already passed, and so the two can be told apart.
+ */
+export function skewAtStart(skewMs: number, doubt: SkewDoubt | undefined, wallMs: number): number {
+  return doubt !== undefined && wallMs + doubt.skewMs >= doubt.since - toleranceMs ? doubt.skewMs : skewMs;
+}
+
 /** The clocks of a machine. */
 export interface MachineClocks {
   monotonicMs(): number;

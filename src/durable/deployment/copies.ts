@@ -8,20 +8,26 @@ import type { ResourceOptions, Settings } from "./resources.ts";
 /** The `copies` of a deployment that is meant for several machines. */
 export const severalCopies = 2;
 
+type Copies = Pick<ResourceOptions, "copies" | "raisedCopies">;
+
+/** The `copies` that a resource asks for. */
+export function askedCopiesOf({ copies, raisedCopies = 0 }: Copies, settings: Settings): number {
+  return Math.max(copies ?? settings.copies, raisedCopies);
+}
+
 /** The `copies` in force for a resource. */
-export function copiesOf({ copies }: Pick<ResourceOptions, "copies">, settings: Settings): number {
-  return Math.min(copies ?? settings.copies, settings.copiesMax ?? Number.POSITIVE_INFINITY);
+export function copiesOf(options: Copies, settings: Settings): number {
+  return Math.min(askedCopiesOf(options, settings), settings.copiesMax ?? Number.POSITIVE_INFINITY);
 }
 
 /**
- * The `copies` that a resource should store. Any process can raise it, and only all that use it together can lower it.
- * An application's `copies: 1` stays while it restarts, but ends when a process without the option meets other machines.
- *
- * @returns undefined for the default of the deployment
+ * What a resource should store. Only all processes that use it together change its `copies` for good, and any one can raise
+ * them while it runs. An application's `copies: 1` stays while it restarts, but ends when a process without the option
+ * meets other machines. Without `copies`, the default of the deployment applies.
  */
-export function wishedCopies(stored: number | undefined, wish: Wish | undefined, isAlone: boolean): number | undefined {
-  if (wish === undefined) return stored;
-  if (!wish.hasDefaultCopies) return wish.copies;
-  const highest = Math.max(stored ?? 0, wish.copies ?? 0);
-  return highest >= severalCopies || (highest === 1 && isAlone) ? highest : undefined;
+export function wishedCopies(stored: number | undefined, wish: Wish | undefined, isAlone: boolean): Copies {
+  if (wish === undefined) return { copies: stored };
+  if (!wish.hasDefaultCopies) return { copies: wish.copies };
+  const copies = stored ?? (wish.copies === 1 ? 1 : undefined);
+  return { copies: copies === 1 && !isAlone ? undefined : copies, raisedCopies: wish.copies };
 }

@@ -1,5 +1,6 @@
 /** The label of a replica's files, which says whose they are. It is stored as JSON. */
 import type { ReplicaId } from "../raft/types.ts";
+import type { SkewDoubt } from "./clock.ts";
 import type { History } from "./history.ts";
 import type { Voter } from "./survey.ts";
 
@@ -10,6 +11,8 @@ export interface Label {
   readonly history?: History | undefined;
   /** How far the deployment's clock was ahead of the machine's. */
   readonly skewMs: number;
-  /** What a replica without data remembers of the voters, so that it can say whom it waits for. */
+  /** See `skewAtStart`. */
+  readonly doubt?: SkewDoubt | undefined;
+  /** What a replica that gets no entries remembers of the voters, so that it can say whom it waits for. */
   readonly voters?: readonly Voter[] | undefined;
 }

@@ -10,7 +10,7 @@ import type { ReplicaId } from "../raft/types.ts";
 import { FencedError } from "../storage/damage.ts";
 import type { Storage, Volume } from "../storage/types.ts";
 import type { Output, ReplicaOptions, Runtime, View } from "./channel.ts";
-import { DeploymentClock } from "./clock.ts";
+import { DeploymentClock, skewAtStart } from "./clock.ts";
 import { type History, idOfHistory, recovered } from "./history.ts";
 import type { Label } from "./label.ts";
 import { Links } from "./links.ts";
@@ -24,6 +24,8 @@ const retryFirstMs = 250;
 const retryMaxMs = 10_000;
 /** The stored difference between the two clocks is written again once it is this far off. */
 const skewToleranceMs = 250;
+/** A machine's clock that has gone back, and has stayed there for this long, counts as corrected. */
+const doubtMaxMs = 600_000;
 
 /** What runs on open files. */
 export interface Running {
@@ -138,9 +140,14 @@ export class ReplicaFiles {
 
   /** Stores how far the deployment's clock is from the machine's, if that has changed. */
   storeSkew(): void {
-    const { skewMs } = this.running?.clock ?? this.label;
-    if (this.label.history !== undefined && Math.abs(skewMs - this.label.skewMs) >= skewToleranceMs)
-      this.relabel({ skewMs });
+    const { running, label } = this;
+    if (running === undefined || label.history === undefined) return;
+    const { skewMs, now, isAlone } = running.clock;
+    const earlierMs = label.doubt?.skewMs ?? label.skewMs;
+    const hasChanged = Math.abs(skewMs - label.skewMs) >= skewToleranceMs;
+    const doubt = isAlone && skewMs - earlierMs >= skewToleranceMs ? { skewMs: earlierMs, since: now } : undefined;
+    if (hasChanged) this.relabel({ skewMs, doubt });
+    else if (label.doubt !== undefined && now - label.doubt.since >= doubtMaxMs) this.relabel({ doubt: undefined });
   }
 
   /**
@@ -253,7 +260,7 @@ export class ReplicaFiles {
       );
     this.openedAt = runtime.wallMs();
     if (notesOf(volume).some(({ winner }) => winner !== undefined)) emit({ type: "superseded" });
-    this.#start(storage, { ...label, network }, new DeploymentClock(runtime, label.skewMs));
+    this.#start(storage, { ...label, network }, new DeploymentClock(runtime, skewAtStart(label.skewMs, label.doubt, runtime.wallMs())));
   }
 
   /** Stores a label, and starts Raft once that and all earlier changes of the log are durable. */

@@ -330,7 +330,7 @@ export class Replica {
       history,
       hasData,
       term: running?.driver.raft.term ?? 0,
-      voters: (hasData ? (stored ?? before?.voters) : label.voters) ?? [],
+      voters: (running?.driver.raft.leader === undefined || !hasData ? label.voters : undefined) ?? (hasData ? (stored ?? before?.voters) : undefined) ?? [],
       leadership: upkeep && {
         learners: running!.driver.members.learners,
         votersMax: upkeep.votersMax,
@@ -366,10 +366,13 @@ export class Replica {
         : "does not have what it has confirmed, as after the restore of an old disk";
       const message = `this data directory ${cause}. Its files were set aside as ${path}, and the other voters fill it again`;
       this.#emit({ type: "report", code: "file-set-aside", path, message });
-    } else if (!hasData && leader !== undefined && JSON.stringify(voters) !== JSON.stringify(files.label.voters)) {
-      files.relabel({ voters });
-      this.#changed();
+      return;
     }
+    const isLeftOut = !hasData || files.running!.driver.isDormant;
+    const remembered = isLeftOut ? voters : undefined;
+    if (leader === undefined || JSON.stringify(remembered) === JSON.stringify(files.label.voters)) return;
+    files.relabel({ voters: remembered });
+    this.#changed();
   }
 
   /** Tells Raft what the announcements say. */
@@ -390,8 +393,10 @@ export class Replica {
     const isSilent = namesakes.some((host) => isEarlier(host) && !view.suspects.includes(host.process));
     this.#takesPart = isSameHistory(history, survey.history) && !isSilent;
     const { leader, leadership } = survey;
+    const wasDormant = driver.isDormant;
     driver.isDormant =
       leader !== undefined && leader.term >= raft.term && !survey.isVoter(id) && !leadership!.learners.includes(id);
+    if (driver.isDormant !== wasDormant) this.#changed();
     for (const member of [...raft.members.voters, ...raft.members.learners, raft.leader ?? id])
       raft.setAlive(member, survey.isHealthy(member));
     const leading = raft.leader === undefined || raft.isLeader ? undefined : survey.hostOf(raft.leader);

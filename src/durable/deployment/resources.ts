@@ -35,6 +35,8 @@ export interface Settings {
 export interface ResourceOptions {
   readonly limits: Resource["limits"];
   readonly copies?: number | undefined;
+  /** The higher `copies` of some of its processes. It ends with them. */
+  readonly raisedCopies?: number | undefined;
 }
 
 interface ResourceRow extends ResourceOptions {
@@ -164,12 +166,12 @@ export class Resources {
   }
 
   /** Creates the resource if the name is new, and no other deployment is known to have it. */
-  configure(name: string, { limits, copies }: ResourceOptions): void {
+  configure(name: string, { limits, copies, raisedCopies }: ResourceOptions): void {
     if (this.homes.has(name)) return;
     const known = this.byName.get(name);
     const { createdAt = this.now, diskBytes = 0 } = known?.row ?? {};
     const id = known?.id ?? ++this.#own.lastId;
-    this.#put(id, { name, createdAt, diskBytes, limits, copies });
+    this.#put(id, { name, createdAt, diskBytes, limits, copies, raisedCopies });
     this.touch(id);
   }
 

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Input, Runtime, View, Wish } from "./channel.ts";
 import type { DeploymentClock } from "./clock.ts";
-import { severalCopies, wishedCopies } from "./copies.ts";
+import { askedCopiesOf, severalCopies, wishedCopies } from "./copies.ts";
 import { deploymentResource } from "./entry.ts";
 import { isAtRest, nextMembers, wantedVoters } from "./placement.ts";
 import type { RaftDriver } from "./raft-driver.ts";
@@ -83,7 +83,7 @@ export class Upkeep {
   get votersMax(): number {
     const { byId, settings } = this.#parts.driver.state.resources;
     let most = 0;
-    for (const { row } of byId.values()) most = Math.max(most, row.copies ?? settings.copies);
+    for (const { row } of byId.values()) most = Math.max(most, askedCopiesOf(row, settings));
     return Math.max(votersMin, 2 * most - 1);
   }
 
@@ -163,13 +163,13 @@ export class Upkeep {
     if (resource !== undefined && !isInUse(wish) && state.serviceOf(name)[1].isErased(resource))
       return void this.#propose(name, { type: "drop", name });
     const limits = wish?.limits ?? {};
-    const copies = wishedCopies(resource?.row.copies, wish, isAlone);
+    const { copies, raisedCopies } = wishedCopies(resource?.row.copies, wish, isAlone);
     const isCurrent =
       resource !== undefined &&
-      resource.row.copies === copies &&
+      resource.row.copies === copies && resource.row.raisedCopies === raisedCopies &&
       resource.limits.maxJobs === limits.maxJobs &&
       resource.limits.maxBytes === limits.maxBytes;
-    if (!isCurrent) this.#propose(name, { type: "configure", name, limits, copies });
+    if (!isCurrent) this.#propose(name, { type: "configure", name, limits, copies, raisedCopies });
   }
 
   #reviewSettings(survey: Survey, view: View): void {

@@ -192,6 +192,9 @@ export class Departure {
     this.isDraining = this.isExiting = true;
     directory.host?.refresh();
     await changes.until(() => this.#isAtRest);
+    // A voter that left at once could be missed by a majority that turns out to stop with it, and still has results to store.
+    if (directory.survey.hasMajority && directory.survey.isVoter(directory.announcements.own?.id))
+      await changes.until(() => this.#isEndingMajority, Math.min(togetherMs, halfLeftMs()));
     // Voters can be replaced only while a majority of them still runs.
     if (this.#isEndingMajority) {
       await changes.until(

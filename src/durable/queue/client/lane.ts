@@ -28,6 +28,9 @@ const ownCopyTimeoutMs = 250;
 const slowCopyMs = 50;
 const slowCopyPauseMs = 10_000;
 
+/** A batch of changes may exceed a page while it has fewer commands than this, which take little time to run. */
+const largeBatchMax = 64;
+
 /** Gets the outcome of one command. */
 export interface Caller {
   /** @param isResent - whether an earlier leader may have run it too */
@@ -159,9 +162,10 @@ export class Lane {
       else this.#fail(batch, reply === undefined || reply.isApplied === true, sentAt);
       if (reply?.ok) failures = 0;
       // A batch of at most two commands, a result and a claim, comes from a worker that runs one job at a time. It has
-      // nothing to batch, so the lane skips the wait below. A reply from another process needs a turn of the event loop
-      // anyway.
-      if (reply?.ok && this.#pending.size === 0 && batch.length <= 2 && leader?.name !== group.self) break;
+      // nothing to batch, so the lane skips the wait below. A reply from another process or thread needs a turn of the
+      // event loop anyway.
+      const isRemote = leader?.name !== group.self || (leader.replica.term !== undefined && leader.replica.hasFile);
+      if (reply?.ok && this.#pending.size === 0 && batch.length <= 2 && isRemote) break;
       // During the next turn, the callers that have just been resumed fill the next batch.
       await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++ - tried!.afterFailures));
     }
@@ -179,6 +183,7 @@ export class Lane {
   }
 
   #nextBatch(isResend: boolean): Pending[] {
+    const { jobMaxBytes, pageBytes } = this.#group;
     const batch: Pending[] = [];
     let bytes = 0;
     for (const pending of this.#pending) {
@@ -186,7 +191,9 @@ export class Lane {
       if (records !== undefined) pending.command = { ...pending.command, records };
       if (records?.length === 0 && this.#pending.delete(pending)) continue;
       bytes += pending.bytes;
-      if (bytes > this.#group.pageBytes && batch.length > 0) break;
+      // Large values would otherwise get a sync for every two of them.
+      const maxBytes = this.#name === "change" && batch.length < largeBatchMax ? jobMaxBytes : pageBytes;
+      if (bytes > maxBytes && batch.length > 0) break;
       batch.push(pending);
     }
     return batch;
