@@ -103,6 +103,8 @@ export type Input =
   | { readonly type: "rescue"; readonly id: number; readonly request: RescueRequest }
   /** The process still has the directory's lock, so files that are gone were deleted. The replica writes them again. */
   | { readonly type: "relock"; readonly lockFile?: string }
+  /** Tells a leader that the deployment `home` has begun one of its names first. */
+  | { readonly type: "giveWay"; readonly name: string; readonly home: string }
   | { readonly type: "stop" };
 
 /** From the replica to the host. */

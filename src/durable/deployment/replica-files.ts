@@ -260,7 +260,11 @@ export class ReplicaFiles {
       );
     this.openedAt = runtime.wallMs();
     if (notesOf(volume).some(({ winner }) => winner !== undefined)) emit({ type: "superseded" });
-    this.#start(storage, { ...label, network }, new DeploymentClock(runtime, skewAtStart(label.skewMs, label.doubt, runtime.wallMs())));
+    this.#start(
+      storage,
+      { ...label, network },
+      new DeploymentClock(runtime, skewAtStart(label.skewMs, label.doubt, runtime.wallMs())),
+    );
   }
 
   /** Stores a label, and starts Raft once that and all earlier changes of the log are durable. */

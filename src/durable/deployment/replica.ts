@@ -76,7 +76,10 @@ export class Replica {
     this.#runtime = runtime;
     this.#files = files;
     this.#volume = volume;
-    this.#lostHistories = new LostHistories(volume, services, runtime);
+    this.#lostHistories = new LostHistories(volume, services, runtime, {
+      leading: () => (this.#upkeep === undefined ? undefined : files.running),
+      imported: (name) => this.#run(() => this.#upkeep?.change({ type: "imported", name })),
+    });
     this.#backups = new Backups(files, runtime);
     this.#servers = new Servers({
       ...shared,
@@ -201,6 +204,8 @@ export class Replica {
         else this.#upkeep.locate(input, files.label.history!.deployment, answer);
         return;
       }
+      case "giveWay":
+        return void this.#upkeep?.change(input);
       case "rescue":
         return void this.#rescue(input);
       case "relock":
@@ -280,6 +285,7 @@ export class Replica {
       this.#upkeep = new Upkeep({ ...running!, ...parts });
       this.#resurvey(view);
       this.#servers.restart();
+      if (this.#lostHistories.folders.length > 0) this.#emit({ type: "superseded" });
     }
     if (this.#upkeep !== undefined) this.#recoveries.instruct(this.#upkeep);
     this.#upkeep?.review(this.#survey, view);
@@ -330,7 +336,10 @@ export class Replica {
       history,
       hasData,
       term: running?.driver.raft.term ?? 0,
-      voters: (running?.driver.raft.leader === undefined || !hasData ? label.voters : undefined) ?? (hasData ? (stored ?? before?.voters) : undefined) ?? [],
+      voters:
+        (running?.driver.raft.leader === undefined || !hasData ? label.voters : undefined) ??
+        (hasData ? (stored ?? before?.voters) : undefined) ??
+        [],
       leadership: upkeep && {
         learners: running!.driver.members.learners,
         votersMax: upkeep.votersMax,
@@ -418,6 +427,8 @@ export class Replica {
       else this.#names.set(name, copies);
       const traits = copies === undefined ? undefined : { copies, createdAt: resources!.get(name)!.row.createdAt };
       this.#emit({ type: "resource", name, traits });
+      if (this.#upkeep !== undefined && resources?.get(name)?.row.importInto !== undefined)
+        this.#emit({ type: "superseded" });
       this.#servers.review(name);
     };
     for (const name of this.#names.keys()) if (!resources?.has(name)) tell(name, undefined);

@@ -26,6 +26,10 @@ export type DeploymentChange =
       readonly home?: string | undefined;
       readonly replaces?: string | undefined;
     }
+  /** Another deployment, its new `home`, has begun this name first. */
+  | { readonly type: "giveWay"; readonly name: string; readonly home: string }
+  /** The resource that has given way has been imported. */
+  | { readonly type: "imported"; readonly name: string }
   | { readonly type: "settings"; readonly settings: Settings };
 
 /** A change of the deployment, for `encodeEntry`. */
@@ -211,9 +215,13 @@ export class ReplicatedState {
     else {
       const resource = resources.byName.get(change.name);
       const [, machine] = this.serviceOf(change.name);
-      if (resource === undefined || !machine.isErased(resource)) return;
-      machine.drop(resource);
-      resources.delete(resource);
+      if (resource === undefined) return;
+      if (change.type === "imported") resources.endImport(resource);
+      else if (machine.isErased(resource) || (change.type === "giveWay" && resource.diskBytes === 0)) {
+        machine.drop(resource);
+        resources.delete(resource);
+      } else if (change.type === "giveWay") resources.giveWay(resource);
+      if (change.type === "giveWay") resources.locate(change.name, change.home, undefined);
     }
     this.#listener.onDeploymentChanged?.(hasNewOptions);
   }

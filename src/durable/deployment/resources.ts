@@ -10,6 +10,8 @@ import type { Resource } from "./service.ts";
  * to those that still grow.
  */
 const resourceShare = 0.75;
+/** How much of its name a resource keeps when it gives way. */
+const stemMaxBytes = 150;
 
 /** What the deployment remembers of a voter, for the time when it is missing. */
 export interface VoterRecord {
@@ -44,6 +46,8 @@ interface ResourceRow extends ResourceOptions {
   /** On the deployment's clock. */
   readonly createdAt: number;
   diskBytes: number;
+  /** Set after {@link Resources.giveWay}, until the data has been imported into the resource of this name. */
+  readonly importInto?: string | undefined;
 }
 
 /** A name that another deployment has. */
@@ -169,9 +173,23 @@ export class Resources {
   configure(name: string, { limits, copies, raisedCopies }: ResourceOptions): void {
     if (this.homes.has(name)) return;
     const known = this.byName.get(name);
-    const { createdAt = this.now, diskBytes = 0 } = known?.row ?? {};
+    const { createdAt = this.now, diskBytes = 0, importInto } = known?.row ?? {};
     const id = known?.id ?? ++this.#own.lastId;
-    this.#put(id, { name, createdAt, diskBytes, limits, copies, raisedCopies });
+    this.#put(id, { name, createdAt, diskBytes, limits, copies, raisedCopies, importInto });
+    this.touch(id);
+  }
+
+  /** Frees a name that another deployment has begun first. The data stays under a new name, until an operator deletes it. */
+  giveWay({ id, name, row }: StoredResource): void {
+    // The suffix must not take the name beyond its limit.
+    const stem = name.slice(0, Buffer.byteLength(name) > stemMaxBytes ? stemMaxBytes / 3 : undefined).toWellFormed();
+    this.byName.delete(name);
+    this.#put(id, { ...row, name: `${stem}.superseded-${id}`, importInto: name });
+    this.touch(id);
+  }
+
+  endImport({ id, row }: StoredResource): void {
+    this.#put(id, { ...row, importInto: undefined });
     this.touch(id);
   }
 

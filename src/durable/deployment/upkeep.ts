@@ -124,6 +124,11 @@ export class Upkeep {
     return true;
   }
 
+  /** Proposes a change of one name, unless another is on its way. The caller then asks again after the next review. */
+  change(change: DeploymentChange & { readonly name: string }): void {
+    if (!this.#proposed.has(change.name)) this.#propose(change.name, change);
+  }
+
   /** Stores the home of a name. @param own - the ID of this deployment */
   locate(
     { name, home, replaces }: Extract<Input, { type: "locate" }>,
@@ -166,7 +171,8 @@ export class Upkeep {
     const { copies, raisedCopies } = wishedCopies(resource?.row.copies, wish, isAlone);
     const isCurrent =
       resource !== undefined &&
-      resource.row.copies === copies && resource.row.raisedCopies === raisedCopies &&
+      resource.row.copies === copies &&
+      resource.row.raisedCopies === raisedCopies &&
       resource.limits.maxJobs === limits.maxJobs &&
       resource.limits.maxBytes === limits.maxBytes;
     if (!isCurrent) this.#propose(name, { type: "configure", name, limits, copies, raisedCopies });

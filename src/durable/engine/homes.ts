@@ -3,7 +3,8 @@
  *
  * Each leader stores the homes of the names that it sees elsewhere, so that it begins none of them again while their
  * service is down. Before it creates a name, it claims that name at the oldest deployment in reach, whose log orders such
- * claims. Deployments that can't reach each other may still both begin a name: see `duplicates.ts`.
+ * claims. Deployments that can't reach each other may still both begin a name. When they meet, the later one gives way,
+ * and imports its data into the earlier one.
  */
 import { compareHistories } from "../deployment/history.ts";
 import type { FoundingWait } from "../deployment/status.ts";
@@ -81,7 +82,7 @@ export class Homes {
     await host!.locate(name, undefined, home);
   }
 
-  /** Stores the homes that the announcements show, and forgets those of deleted names. */
+  /** Stores the homes that the announcements show, gives way to earlier names, and forgets the homes of deleted ones. */
   review(): void {
     const { host, peer, hooks } = this.#directory;
     if (host?.state?.leadership === undefined || hooks.isClosing || hooks.schedule.isEnded) return;
@@ -92,7 +93,12 @@ export class Homes {
     for (const entry of peer.presence(`${queuePrefix}*`).list()) {
       const leader = leaders.find((one) => one.peer === entry.peer.id);
       const replica = leader && memberOf(entry)?.replica;
-      if (replica?.createdAt !== undefined) seen.set(entry.map.slice(queuePrefix.length), leader!.history!.deployment);
+      if (replica?.createdAt === undefined) continue;
+      const [name, home] = [entry.map.slice(queuePrefix.length), leader!.history!.deployment];
+      seen.set(name, home);
+      const createdAt = host.names.get(name)?.createdAt ?? Number.NEGATIVE_INFINITY;
+      if ((replica.createdAt - createdAt || (home < host.state.history!.deployment ? -1 : 1)) < 0)
+        host.send({ type: "giveWay", name, home });
     }
     for (const [name, home] of seen)
       if (!host.names.has(name) && host.homes.get(name) !== home) void host.locate(name, home, host.homes.get(name));

@@ -11,13 +11,21 @@ import type { Runtime } from "../channel.ts";
 import { decodeEntry } from "../entry.ts";
 import { type History, idOfHistory, isSameHistory, splitOf } from "../history.ts";
 import type { Label } from "../label.ts";
+import type { Running } from "../replica-files.ts";
 import { ReplicatedState } from "../replicated-state.ts";
 import type { Service } from "../service.ts";
 import { type Note, notesOf } from "./replacement.ts";
 import { type ImportPlan, type ImportRequest, jsonReply, type LostName } from "./requests.ts";
 import { Stepper, type Steps } from "./steps.ts";
 
-/** A folder that is being imported. */
+/** The replica's own database, which may have names that have given way to those of another deployment. */
+export interface OwnDatabase {
+  /** Undefined unless the replica leads. */
+  leading(): Running | undefined;
+  imported(name: string): void;
+}
+
+/** A folder that is being imported. For the replica's own database, its path is empty. */
 interface Folder {
   readonly path: string;
   note: Note;
@@ -44,10 +52,12 @@ export class LostHistories {
   readonly #services: readonly Service[];
   readonly #runtime: Runtime;
   readonly #stepper: Stepper;
+  readonly #own: OwnDatabase;
   #folder: Folder | undefined;
   #reading: Reading | undefined;
 
-  constructor(volume: Volume, services: readonly Service[], runtime: Runtime) {
+  constructor(volume: Volume, services: readonly Service[], runtime: Runtime, own: OwnDatabase) {
+    this.#own = own;
     this.#volume = volume;
     this.#services = services;
     this.#runtime = runtime;
@@ -56,7 +66,8 @@ export class LostHistories {
 
   /** The folders that are still to be imported. */
   get folders(): string[] {
-    return notesOf(this.#volume).flatMap(({ path, winner, replace }) => (winner && !replace ? path : []));
+    const paths = notesOf(this.#volume).flatMap(({ path, winner, replace }) => (winner && !replace ? path : []));
+    return this.#duplicates().length > 0 ? [...paths, ""] : paths;
   }
 
   /** It rejects with the errors of the disk, which don't concern the replica's own files. */
@@ -65,7 +76,7 @@ export class LostHistories {
       case "folders":
         return jsonReply(this.folders);
       case "plan":
-        return jsonReply(await this.#stepper.run(this.#open(request.path)));
+        return jsonReply(request.path === "" ? this.#openOwn() : await this.#stepper.run(this.#open(request.path)));
       case "begin":
         return jsonReply(this.#begin(request));
       case "page":
@@ -74,6 +85,7 @@ export class LostHistories {
         return jsonReply({ mark: this.#reading!.mark, damagedRows: this.#reading!.damagedRows });
       case "done": {
         const folder = this.#folder!;
+        if (folder.path === "") return jsonReply(this.#own.imported(folder.left.get(request.name)!.keptAs!));
         folder.left.delete(request.name);
         folder.note = { ...folder.note, imported: [...(folder.note.imported ?? []), request.name] };
         return jsonReply(this.#volume.setNote(folder.path, JSON.stringify(folder.note)));
@@ -81,7 +93,7 @@ export class LostHistories {
       case "close": {
         const folder = this.#folder;
         this.#close();
-        if (folder?.left.size === 0) this.#volume.setNote(folder.path, undefined);
+        if (folder?.left.size === 0 && folder.path !== "") this.#volume.setNote(folder.path, undefined);
         return jsonReply(undefined);
       }
     }
@@ -93,8 +105,30 @@ export class LostHistories {
   }
 
   #close(): void {
-    this.#folder?.data?.storage.close();
+    if (this.#folder?.path !== "") this.#folder?.data?.storage.close();
     this.#folder = this.#reading = undefined;
+  }
+
+  #duplicates(): LostName[] {
+    const resources = this.#own.leading()?.driver.state.resources.byId.values() ?? [];
+    return Array.from(resources, ({ row }) => row).flatMap(({ name, importInto, copies }) =>
+      importInto === undefined ? [] : { name: importInto, keptAs: name, isNew: true, copies },
+    );
+  }
+
+  #openOwn(): ImportPlan {
+    this.#close();
+    const running = this.#own.leading();
+    // A name may have given way twice. The second one is then imported in the next plan.
+    const names = [...new Map(this.#duplicates().map((lost) => [lost.name, lost])).values()];
+    const data = running && {
+      storage: running.storage,
+      state: running.driver.state,
+      since: 0,
+      skewMs: running.clock.skewMs,
+    };
+    this.#folder = { path: "", note: {}, left: new Map(names.map((lost) => [lost.name, lost])), ...(data && { data }) };
+    return { path: "", source: "", isRelated: false, names };
   }
 
   *#open(path: string): Steps<ImportPlan> {
@@ -135,7 +169,7 @@ export class LostHistories {
     const { storage, state, since, skewMs } = this.#folder!.data!;
     const { byName, now: endedAt } = state.resources;
     const commands = state.serviceOf(name)[0].rescuer!.commandsOf(storage.sql, {
-      id: byName.get(name)!.id,
+      id: byName.get(this.#folder!.left.get(name)!.keptAs ?? name)!.id,
       isNew: this.#folder!.left.get(name)!.isNew,
       since,
       mark,

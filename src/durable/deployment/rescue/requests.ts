@@ -4,6 +4,8 @@ import type { History, Recovery } from "../history.ts";
 /** A queue or store of a history that has lost. */
 export interface LostName {
   readonly name: string;
+  /** Set if only this name has lost, to that of another service: the name under which the deployment keeps its data. */
+  readonly keptAs?: string | undefined;
   /** See `ImportTerms.isNew`. */
   readonly isNew: boolean;
   readonly copies: number | undefined;

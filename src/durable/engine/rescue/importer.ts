@@ -15,7 +15,7 @@ import type { Survey } from "../../deployment/survey.ts";
 import { Condition } from "../../queue/group/condition.ts";
 import type { ValueRecord } from "../../queue/model/key-records.ts";
 import { shellWord } from "../../queue/model/shell-word.ts";
-import { queueOfStore, titleOf } from "../../queue/model/store-name.ts";
+import { isStore, queueOfStore, titleOf } from "../../queue/model/store-name.ts";
 import { decodeCommand } from "./commands.ts";
 import { NameSender } from "./sender.ts";
 
@@ -92,7 +92,10 @@ export class Importer {
         for (const path of await this.#ask<string[]>({ op: "folders" }))
           await attempt(path, "anything", async () => {
             const plan = await this.#ask<ImportPlan>({ op: "plan", path });
-            if (plan.names.length > 0 || plan.damage !== undefined) this.#report(path, path, describe(plan));
+            for (const { name, keptAs } of plan.names)
+              if (keptAs) this.#report(path, keptAs, describeDuplicate(name, keptAs));
+            if (path !== "" && (plan.names.length > 0 || plan.damage !== undefined))
+              this.#report(path, path, describe(plan));
             for (const lost of plan.names) await attempt(path, titleOf(lost.name), () => this.#import(plan, lost));
             await this.#ask({ op: "close" });
           });
@@ -103,13 +106,14 @@ export class Importer {
     this.#isRunning = false;
   }
 
-  async #import({ path, source }: ImportPlan, { name, isNew, copies }: LostName): Promise<void> {
+  async #import({ path, source }: ImportPlan, { name, keptAs, isNew, copies }: LostName): Promise<void> {
     const { peer, hooks, hasFile } = this.#parts;
     const ask = (request: ImportRequest): Promise<Uint8Array> => this.#askForBytes(request);
     // A service must not depend on the deployment of another.
     const marksName = queueOfStore(["hearsay/imports", ...hooks.serviceNames.slice(0, 1)].join("/"));
     await using sender = new NameSender(peer, hooks, name);
-    await using marks = hasFile ? new NameSender(peer, hooks, marksName) : undefined;
+    // All voters share one copy of a name that has given way, and the log says when that has been imported.
+    await using marks = hasFile && keptAs === undefined ? new NameSender(peer, hooks, marksName) : undefined;
     const key = `${source}/${name}`;
     const stored = (await marks?.exists()) ? (await marks!.send("getKey", { key })).records?.[0] : undefined;
     const mark = Number((stored as ValueRecord | undefined)?.value ?? 0);
@@ -167,6 +171,11 @@ export class Importer {
     if (hasFile && !this.#reported.has(subject)) hooks.emit({ type: "storage", code: "file-set-aside", path, message });
     this.#reported.add(subject);
   }
+}
+
+function describeDuplicate(name: string, keptAs: string): string {
+  const imported = isStore(name) ? "The keys that only this service has" : "The jobs of this service";
+  return `${titleOf(name)} was begun by two services that could not reach each other, and the other one was first. ${imported} are being imported there. Its data stays as ${titleOf(keptAs)} until you delete that`;
 }
 
 /** The commands write to standard output, so that they leave no jobs in a working directory. */
