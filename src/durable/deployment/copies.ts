@@ -25,9 +25,15 @@ export function copiesOf(options: Copies, settings: Settings): number {
  * them while it runs. An application's `copies: 1` stays while it restarts, but ends when a process without the option
  * meets other machines. Without `copies`, the default of the deployment applies.
  */
-export function wishedCopies(stored: number | undefined, wish: Wish | undefined, isAlone: boolean): Copies {
+export function wishedCopies(
+  stored: number | undefined,
+  wish: Wish | undefined,
+  voters: number,
+  isAlone: boolean,
+): Copies {
   if (wish === undefined) return { copies: stored };
-  if (!wish.hasDefaultCopies) return { copies: wish.copies };
+  // A script that asks for more copies than there are voters must not block the application after its end.
+  if (!wish.hasDefaultCopies && wish.copies! <= Math.max(voters, stored ?? 0)) return { copies: wish.copies };
   const copies = stored ?? (wish.copies === 1 ? 1 : undefined);
   return { copies: copies === 1 && !isAlone ? undefined : copies, raisedCopies: wish.copies };
 }

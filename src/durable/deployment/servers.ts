@@ -120,9 +120,8 @@ export class Servers {
     done?.(bytes);
   }
 
-  /** Undefined if the replica does not have the name. */
+  /** Undefined unless the host has joined the name. */
   summaryOf(name: string): Summary | undefined {
-    if (!this.#parts.running()?.driver.state.resources.byName.has(name)) return undefined;
     return (this.#running.get(name) ?? this.#start(name))?.server.summary();
   }
 

@@ -51,7 +51,8 @@ export class Upkeep {
   readonly #locating = new Set<(home?: string) => void>();
   #isGathering: boolean;
   #hasShrunk = false;
-  #wasAlone: boolean | undefined;
+  /** What the `copies` of the resources depend on besides their wishes, as of the last review. */
+  #company = "";
   /** The members that the last review has called for, if they differ from Raft's. */
   #plan: { readonly survey: Survey; readonly wanted: readonly string[] } | undefined;
   #timer: { readonly at: number; cancel(): void } | undefined;
@@ -98,8 +99,9 @@ export class Upkeep {
     const { driver } = this.#parts;
     const isResting = isAtRest(survey);
     const isAlone = survey.kin.length === 1 && survey.voters.length === 1;
-    if (this.#wasAlone && !isAlone) for (const name of this.#parts.wishes.keys()) this.#names.add(name);
-    this.#wasAlone = isAlone;
+    const company = `${isAlone} ${survey.voters.length}`;
+    if (company !== this.#company) for (const name of this.#parts.wishes.keys()) this.#names.add(name);
+    this.#company = company;
     // An entry that can't be committed would only make this replica step down.
     if (survey.hasMajority) this.#reviewSettings(survey, view);
     // A directory that has just named this one as the founder has yet to join it.
@@ -168,7 +170,12 @@ export class Upkeep {
     if (resource !== undefined && !isInUse(wish) && state.serviceOf(name)[1].isErased(resource))
       return void this.#propose(name, { type: "drop", name });
     const limits = wish?.limits ?? {};
-    const { copies, raisedCopies } = wishedCopies(resource?.row.copies, wish, isAlone);
+    const { copies, raisedCopies } = wishedCopies(
+      resource?.row.copies,
+      wish,
+      this.#parts.driver.members.voters.length,
+      isAlone,
+    );
     const isCurrent =
       resource !== undefined &&
       resource.row.copies === copies &&

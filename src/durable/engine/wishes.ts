@@ -19,8 +19,10 @@ export interface WishContext {
 
 /** A process without a directory creates names in its service's deployment, else at dedicated replicas, else in the oldest. */
 function isHomeOf(request: Published<QueueRequest>, { own, hosts, isLocal, servicesOf }: WishContext): boolean {
-  if (isLocal(request)) return true;
-  const services = servicesOf(request);
+  // `store: false` leaves the queue to others, as if the process had no directory.
+  const isDeclined = request.use === "declined";
+  if (isLocal(request) && !isDeclined) return true;
+  const services = isDeclined ? undefined : servicesOf(request);
   if (services !== undefined) return areKin({ services }, own);
   const rank = (host: Host): number => (host.services.includes(request.service ?? "") ? 0 : host.isDedicated ? 1 : 2);
   const byAge = ({ history: one, createdAt }: Host, other: Host): number =>
@@ -43,9 +45,8 @@ export function wishFor(
   // `store: false` keeps a queue out of a lone directory, unless another of its processes opens that queue normally.
   const isDeclined = local.length > 0 && local.every(({ use }) => use === "declined");
   const isAlone = context.hosts.filter((host) => areKin(host, context.own)).length <= 1;
-  const asking = open.filter((request) => request.use === "wanted" || context.servicesOf(request) === undefined);
   const { maxJobs, maxBytes, copies } = mergedOptions(open);
-  const isWanted = !(isDeclined && isAlone) && asking.some((one) => isHomeOf(one, context));
+  const isWanted = !(isDeclined && isAlone) && open.some((one) => isHomeOf(one, context));
   return {
     limits: { maxJobs, maxBytes },
     copies,
