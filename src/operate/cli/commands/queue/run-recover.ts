@@ -1,5 +1,6 @@
 /** `hearsay queue recover` and `hearsay keys recover`: give up the missing voters of queues and stores that wait for them. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { usesRaft } from "../../../../durable/engine/switch.ts";
 import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../../durable/queue/index.ts";
 import {
   checkHasReplica,
@@ -25,6 +26,7 @@ import { StandardInput } from "../../terminal/standard-input.ts";
 import { withObserverStore } from "../keys/observer-store.ts";
 import { isConfirmed } from "./confirm.ts";
 import { countedQueues } from "./counted-queues.ts";
+import { answeringMajority } from "./missing-voters.ts";
 import { withObserverQueue } from "./observer-queue.ts";
 import { withQueueObserver } from "./queue-observer.ts";
 
@@ -118,11 +120,16 @@ class Recovery {
       waiting = await this.#waitingAmong(waiting.map((status) => status.name));
     }
     if (waiting.length === 0) throw this.#failure ?? new Failure("nothing was recovered", exitFailed);
+    // The queues and stores of one deployment have one leader, and are recovered together.
+    const groups = [...Map.groupBy(waiting, (status) => (isOfDeployment(status) ? status.leader : status)).values()];
+    if (usesRaft()) for (const [status] of groups) await this.#refuseIfRunning(status!);
     for (const status of waiting) this.#output.warning(riskText(status));
+    if (usesRaft() && !process.stdin.isTTY && !this.#options.yes && !waiting.every(isFirstStart))
+      throw new Failure("nothing was recovered: without a terminal, pass --yes to accept that", exitFailed);
     const question = `Recover ${countedQueues(waiting.map(({ name }) => name))}?`;
     if (process.stdin.isTTY && !this.#options.yes && !(await isConfirmed(input, question)))
       throw new Failure("nothing was recovered", exitFailed);
-    await withProgress(this.#output, "recovering", Promise.all(waiting.map((status) => this.#recover(status.name))));
+    await withProgress(this.#output, "recovering", Promise.all(groups.map((group) => this.#recover(group))));
     await this.#warnOfOtherStores(names);
     if (this.#failure !== undefined) throw this.#failure;
     return exitFine;
@@ -177,12 +184,25 @@ class Recovery {
     await sleep(searchMs, undefined, { ref: false });
   }
 
-  async #recover(name: string): Promise<void> {
+  async #refuseIfRunning(status: QueueStatus): Promise<void> {
+    const addresses = await answeringMajority(this.#peer, status);
+    if (addresses === undefined) return;
+    const remedy =
+      "Repeat this command with the application's HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and secret. If other programs have those addresses now, stop them first";
+    throw new Failure(
+      `nothing was recovered, because a majority of the voters may be running: ${addresses.join(", ")} accepted a connection. ${remedy}`,
+      exitFailed,
+    );
+  }
+
+  async #recover(group: readonly QueueStatus[]): Promise<void> {
     const { timeout: waitMs, copies } = this.#options;
+    const { name: first } = group[0]!;
     try {
-      this.#print(name, await this.#visit(name, (queue) => recoverQueue(queue, { copies, waitMs })));
+      const result = await this.#visit(first, (queue) => recoverQueue(queue, { copies, waitMs }));
+      for (const { name } of group) this.#print(name, result);
     } catch (error) {
-      this.#fail(name, error);
+      for (const { name } of group) this.#fail(name, error);
     }
   }
 
@@ -203,6 +223,16 @@ class Recovery {
     this.#output.jsonLine({ ...identityOf(name), isRecovered: false, error: error.code, message: error.message });
     this.#failure ??= new Failure(`${titleOf(name)} was not recovered`, failureOf(error).exitCode, error);
   }
+}
+
+/** A name of another service that is missing, and a queue in memory, are recovered by themselves. */
+function isOfDeployment({ founding, replicas }: QueueStatus): boolean {
+  return usesRaft() && founding?.cause !== "elsewhere" && replicas.every(({ hasFile }) => hasFile);
+}
+
+/** Whether no data is known that a recovery could give up. */
+function isFirstStart({ founding }: QueueStatus): boolean {
+  return founding?.cause === "unanswered" || founding?.cause === "too-few";
 }
 
 function riskText({ name, voting, founding }: QueueStatus): string {
