@@ -5,9 +5,10 @@
 import type { Proposal } from "../../deployment/service.ts";
 import type { JobKey, Outcome, QueueRecord } from "../model/records.ts";
 import { asBuffer } from "../protocol/codec.ts";
-import type { CommandResult, ImportCounts } from "../protocol/commands.ts";
+import { type Command, type CommandResult, type ImportCounts, lanes } from "../protocol/commands.ts";
 import { type Crash, decodeMessage, encodeMessage, type WithRecords } from "../protocol/messages.ts";
 import type { Plan } from "../schedules/cron-plan.ts";
+import type { Batch } from "./batches.ts";
 import type { Job } from "./job.ts";
 import type { Attempt, Worker } from "./queue-state.ts";
 
@@ -148,6 +149,16 @@ export function decodeChange(bytes: Uint8Array): JobChange {
   const end = buffer.readUInt32BE(0);
   const head = JSON.parse(buffer.toString("utf8", 4, end));
   return { head, message: end === buffer.length ? undefined : decodeMessage(buffer.subarray(end)) };
+}
+
+/** Whether a command only looks at the queue. A running job may send one among its changes. */
+export const isRead = ({ name }: Pick<Command, "name">): boolean => lanes[name] === "read" || lanes[name] === "status";
+
+/** The commands of a batch up to the first change after a read, or the reverse. Its sender repeats the rest. */
+export function firstRunOf(batch: Batch): Batch {
+  const { commands } = batch;
+  const end = commands.findIndex((command) => isRead(command) !== isRead(commands[0]!));
+  return end < 0 ? batch : { ...batch, commands: commands.slice(0, end) };
 }
 
 /** A message of these records. */

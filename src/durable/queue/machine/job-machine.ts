@@ -12,7 +12,7 @@ import { dismiss, reconcile, takeResult } from "./attempts.ts";
 import { applyBatch, type Batch } from "./batches.ts";
 import { addBulk, bulksAt, bulkVerdicts, continueBulks, stage } from "./bulks.ts";
 import { applyRetention, diskBytesOf, retentionAt } from "./capacity.ts";
-import { decodeChange, type JobChange, type JobOutcome } from "./changes.ts";
+import { decodeChange, firstRunOf, type JobChange, type JobOutcome } from "./changes.ts";
 import { claim, finish, reclaim, whyFenced } from "./claims.ts";
 import { dispatch } from "./dispatch.ts";
 import { type EntryKind, shortNameOf } from "./entries.ts";
@@ -241,7 +241,7 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
     const { state, outcome } = step;
     const records = message?.records ?? [];
     if (head.op === "commands")
-      outcome.results = applyBatch(message as Batch, this.#handlers, step.limits, step.context);
+      outcome.results = applyBatch(firstRunOf(message as Batch), this.#handlers, step.limits, step.context);
     else if (head.op === "restore") outcome.imported = new Importer(step, undefined).page(records).imported;
     else if (head.op === "results") {
       for (const record of records) if (record.type === "result") takeResult(step, head.worker, record);

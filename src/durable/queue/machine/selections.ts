@@ -20,6 +20,8 @@ export interface Span {
 /** An item with its position. Reading the item itself may cost more. */
 export interface Placed<Item> {
   readonly position: Position;
+  /** Names the item wherever it moves. */
+  readonly key?: string | number;
   read(): Item;
 }
 
@@ -66,7 +68,7 @@ export function jobsIn(
       "major" | "minor" | "turn" | "id",
       number
     >[];
-    return rows.map(({ major, minor, turn, id }) => ({ position: [major, minor, turn], read: () => jobAt(queue, id) }));
+    return rows.map(({ major, minor, turn, id }) => ({ position: [major, minor, turn], key: id, read: () => jobAt(queue, id) }));
   };
 }
 
@@ -80,6 +82,7 @@ function jobAt(queue: Queue, id: number): Job {
 function runningJobs({ running }: Queue): Ordered<Job> {
   const all = Array.from(running.values(), (job) => ({
     position: [Math.max(0, job.claimedAt), job.priority, job.rank, job.turn],
+    key: job.id,
     read: () => job,
   })).sort((one, other) => comparePositions(one.position, other.position));
   return ({ from, to, isReversed }, limit, offset = 0) =>

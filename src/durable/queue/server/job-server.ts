@@ -6,7 +6,7 @@
 import type { Resource, Server, Service, Summary } from "../../deployment/service.ts";
 import { type Batch, encodeResults, type ReplyLimits, readBatch, replyLimitsOf } from "../machine/batches.ts";
 import { fits } from "../machine/capacity.ts";
-import type { Encoded, Head } from "../machine/changes.ts";
+import { type Encoded, firstRunOf, type Head, isRead } from "../machine/changes.ts";
 import { exportPage } from "../machine/export.ts";
 import { JobMachine } from "../machine/job-machine.ts";
 import type { Queue } from "../machine/queue.ts";
@@ -62,8 +62,8 @@ class JobServer implements Server, Host {
     if (context.isLeader) this.#memory.firstTerm ??= this.queue.state.now === 0 ? 0 : context.term;
     this.#activity = new ActivityLog(this, this.#memory.totals, (this.#memory.firstTerm ?? context.term) > 1);
     this.#leader = context.isLeader ? new Leader(this, this.#memory.totals) : undefined;
-    this.#statusReads = this.#statusHandlers();
-    this.#reads = { ...this.#statusReads, ...jobReads(this), ...this.#leader?.watches.handlers };
+    this.#statusReads = { ...jobReads(this), ...this.#statusHandlers() };
+    this.#reads = { ...this.#statusReads, ...this.#leader?.watches.handlers };
     this.changed();
   }
 
@@ -136,10 +136,10 @@ class JobServer implements Server, Host {
   }
 
   #commands(leader: Leader, encoded: Encoded<Batch>, reply: Reply): void {
-    const { lane } = encoded.message;
-    if (lane === "read") leader.read(encoded.message, this.#reads, reply);
-    else if (lane === "work") leader.work(encoded, reply);
-    else leader.change(encoded, reply);
+    const batch = firstRunOf(encoded.message);
+    if (batch.lane === "read" || batch.commands.some(isRead)) leader.read(batch, this.#reads, reply);
+    else if (batch.lane === "work") leader.work({ ...encoded, message: batch }, reply);
+    else leader.change({ ...encoded, message: batch }, reply);
   }
 
   /** The news that a worker has left can overtake its last report. Versions fence the results, so they always apply. */

@@ -126,7 +126,7 @@ export class Leader {
     this.propose({ op: "upkeep", ...plans }, { isLazy: true, done }, facts);
   }
 
-  /** Answers a batch of the lane `read`, once the queue shows its sender's earlier changes, and all that is due. */
+  /** Answers a batch of reads, once the queue shows its sender's earlier changes, and all that is due. */
   read(
     batch: Batch,
     handlers: Partial<Handlers<CommandName>>,
@@ -137,7 +137,7 @@ export class Leader {
     const host = this.#host;
     // A new machine that has yet to meet the others would answer as if the queue were empty. Replicas in memory continue
     // from whatever they have anyway.
-    if (host.context.missingCopies > 0 && host.context.replication().replicas[0]?.hasFile !== false) {
+    if (batch.lane !== "work" && host.context.missingCopies > 0 && host.context.replication().replicas[0]?.hasFile !== false) {
       reply(this.#shortage(false));
       return;
     }

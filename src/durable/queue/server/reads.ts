@@ -1,21 +1,22 @@
 /** Answers the commands that only look at a queue's jobs, logs, settings and schedules. */
 import { holderOf } from "../machine/admission.ts";
 import { finishCountsOf } from "../machine/claims.ts";
-import { bytesOfName } from "../machine/entries.ts";
+import { bytesOfName, shortNameOf } from "../machine/entries.ts";
 import { type Job, stateOf } from "../machine/job.ts";
 import { type LinePosition, linePositionOf } from "../machine/parts.ts";
 import { nameKinds, type Queue } from "../machine/queue.ts";
 import { rateWindowOf } from "../machine/rate-limit.ts";
 import { pendingRunOf } from "../machine/schedules.ts";
-import { countOf, jobsOf, nameBytes, type Ordered, type Position, visit } from "../machine/selections.ts";
+import { countOf, jobsOf, nameBytes, type Ordered, visit } from "../machine/selections.ts";
 import { stepRows } from "../machine/step.ts";
 import { unbounded } from "../machine/tables.ts";
 import { sourceOf, takePage } from "../model/pages.ts";
 import { type AttributeRecord, type EntryRecord, type QueueRecord, recordBytes } from "../model/records.ts";
 import { itemBytes } from "../protocol/batch.ts";
-import type { Handlers, Range, RangePage, ResultOf } from "../protocol/commands.ts";
+import type { Handlers, Range, ResultOf } from "../protocol/commands.ts";
 import type { JobListState } from "../types.ts";
 import type { Host } from "./host.ts";
+import { Ranges } from "./ranges.ts";
 
 type Names =
   | "get"
@@ -29,60 +30,6 @@ type Names =
   | "schedule"
   | "schedules"
   | "dedupeHolder";
-
-/** A list that a {@link Range} refers to. */
-interface Indexed<Item> {
-  readonly total: number;
-  readonly ordered: Ordered<Item>;
-  /** How many items to read at a time. Reading one of a list of jobs costs nothing until it is needed. */
-  readonly rows: number;
-  bytesOf(item: Item): number;
-}
-
-/** What {@link Range.copy} says: the positions of the next item and of the last, and the total at the first page. */
-type Continuation = readonly [next: Position, last: Position, total: number];
-
-/**
- * The first items of a range that fit into a page, and the range that remains. Indexes shift whenever the list changes,
- * so only the first page uses them, and the others continue by position. No item that stays in its place is skipped.
- */
-function rangePage<Item>(list: Indexed<Item>, range: Range, maxBytes: number): RangePage & { items: Item[] } {
-  const { isReversed } = range;
-  const [next, last, total]: Continuation | readonly [undefined, undefined, number] =
-    range.copy === undefined ? boundsOf(list, range) : JSON.parse(range.copy);
-  const start = Math.max(0, range.start < 0 ? total + range.start : range.start);
-  const end = Math.min(total - 1, range.end < 0 ? total + range.end : range.end);
-  const items: Item[] = [];
-  let bytes = 0;
-  for (let from = next; from !== undefined;) {
-    const span = isReversed ? { from: last, to: from, isReversed } : { from, to: last };
-    const placed = list.ordered(span, Math.min(list.rows, end - start - items.length + 1) + 1);
-    for (const { position, read } of placed.slice(0, list.rows)) {
-      if (start + items.length > end) return { items, total, rest: undefined };
-      const item = read();
-      bytes += list.bytesOf(item);
-      if (items.length > 0 && (bytes > maxBytes || items.length === stepRows)) {
-        const copy = JSON.stringify([position, last!, total] satisfies Continuation);
-        return { items, total, rest: { start: start + items.length, end, isReversed, copy } };
-      }
-      items.push(item);
-    }
-    from = placed[list.rows]?.position;
-  }
-  return { items, total, rest: undefined };
-}
-
-function boundsOf({ total, ordered }: Indexed<unknown>, range: Range): Continuation | [undefined, undefined, number] {
-  const start = Math.max(0, range.start < 0 ? total + range.start : range.start);
-  const end = Math.min(total - 1, range.end < 0 ? total + range.end : range.end);
-  // An index is counted off from the nearer end.
-  const positionAt = (index: number): Position | undefined => {
-    const isNear = 2 * index < total;
-    return ordered({ isReversed: isNear === range.isReversed }, 1, isNear ? index : total - 1 - index)[0]?.position;
-  };
-  const [first, last] = start <= end ? [positionAt(start), positionAt(end)] : [];
-  return first === undefined || last === undefined ? [undefined, undefined, total] : [first, last, total];
-}
 
 function linesOf({ tables }: Queue, job: Job | undefined): Ordered<AttributeRecord> {
   return ({ from, to, isReversed = false }, limit, offset) => {
@@ -98,7 +45,7 @@ function schedulesByTime({ id, tables, entries }: Queue): Ordered<EntryRecord> {
     const bounds = [from, to].flatMap(([at, name]) => [at!, bytesOfName(name as string)]);
     return (isReversed ? timedEntriesBack : timedEntries).all(id, ...bounds, limit, offset).map((row) => {
       const entry = entries.decode(row);
-      return { position: [row.next_at as number, entry.name], read: () => entry };
+      return { position: [row.next_at as number, entry.name], key: shortNameOf(entry), read: () => entry };
     });
   };
 }
@@ -107,6 +54,8 @@ const startOf = (job: Job): number | undefined => (job.isRunning && job.startedA
 
 /** The handlers, for one server. */
 export function jobReads(host: Host): Handlers<Names> {
+  const ranges = new Ranges(host);
+  const jobAt = (id: string | number): Job | undefined => host.queue.byRow(id as number);
   const viewOf = (job: Job): QueueRecord[] => host.queue.tables.parts.view(job, host.limits.jobMaxBytes);
   const startsOf = (state: JobListState, jobs: readonly Job[]): (number | null)[] | undefined =>
     state === "running" ? jobs.map((job) => startOf(job) ?? null) : undefined;
@@ -114,8 +63,9 @@ export function jobReads(host: Host): Handlers<Names> {
   function listRange(state: JobListState, range: Range): ResultOf<"list"> {
     const views = new Map<Job, QueueRecord[]>();
     const bytesOf = (job: Job): number => itemBytes(undefined, views.set(job, viewOf(job)).get(job));
-    const list = { total: countOf(host, { state }), ordered: jobsOf(host, { state }), rows: stepRows, bytesOf };
-    const { items, ...page } = rangePage(list, range, host.limits.pageBytes);
+    const find = (id: string | number): Job | undefined => [jobAt(id)].find((job) => job?.state === state);
+    const list = { total: countOf(host, { state }), ordered: jobsOf(host, { state }), rows: stepRows, bytesOf, find };
+    const { items, ...page } = ranges.page(list, range);
     const value = { skewMs: host.skewMs, starts: startsOf(state, items), page };
     return { value, records: items.flatMap((job) => views.get(job)!) };
   }
@@ -170,8 +120,8 @@ export function jobReads(host: Host): Handlers<Names> {
 
     names({ selection, range }) {
       const bytesOf = (job: Job): number => nameBytes(job.name);
-      const list = { total: countOf(host, selection), ordered: jobsOf(host, selection), rows: stepRows, bytesOf };
-      const { items, ...page } = rangePage(list, range, host.limits.pageBytes);
+      const list = { total: countOf(host, selection), ordered: jobsOf(host, selection), rows: stepRows, bytesOf, find: jobAt };
+      const { items, ...page } = ranges.page(list, range);
       return { value: { ...page, names: items.map(({ name }) => name) } };
     },
 
@@ -180,7 +130,7 @@ export function jobReads(host: Host): Handlers<Names> {
     logs({ job: name, by, range }) {
       const job = host.queue.find(name, by);
       const list = { total: job?.logLines ?? 0, ordered: linesOf(host.queue, job), rows: 256, bytesOf: recordBytes };
-      const { items, ...page } = rangePage(list, range, host.limits.pageBytes);
+      const { items, ...page } = ranges.page(list, range);
       return { value: page, records: items };
     },
 
@@ -205,8 +155,9 @@ export function jobReads(host: Host): Handlers<Names> {
     schedules({ after, byTime }) {
       const { queue, skewMs, limits } = host;
       if (byTime !== undefined) {
-        const list = { total: queue.state.schedules, ordered: schedulesByTime(queue), rows: 32, bytesOf: recordBytes };
-        const { items, ...page } = rangePage(list, byTime, limits.pageBytes);
+        const find = (name: string | number): EntryRecord | undefined => queue.entries.record("schedule", name as string);
+        const list = { total: queue.state.schedules, ordered: schedulesByTime(queue), rows: 32, bytesOf: recordBytes, find };
+        const { items, ...page } = ranges.page(list, byTime);
         return { value: { hasMore: false, skewMs, page }, records: items };
       }
       const source = sourceOf(queue.entries.ofKind("schedule", after));
