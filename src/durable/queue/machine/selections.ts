@@ -68,7 +68,11 @@ export function jobsIn(
       "major" | "minor" | "turn" | "id",
       number
     >[];
-    return rows.map(({ major, minor, turn, id }) => ({ position: [major, minor, turn], key: id, read: () => jobAt(queue, id) }));
+    return rows.map(({ major, minor, turn, id }) => ({
+      position: [major, minor, turn],
+      key: id,
+      read: () => jobAt(queue, id),
+    }));
   };
 }
 

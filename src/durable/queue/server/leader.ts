@@ -137,7 +137,11 @@ export class Leader {
     const host = this.#host;
     // A new machine that has yet to meet the others would answer as if the queue were empty. Replicas in memory continue
     // from whatever they have anyway.
-    if (batch.lane !== "work" && host.context.missingCopies > 0 && host.context.replication().replicas[0]?.hasFile !== false) {
+    if (
+      batch.lane !== "work" &&
+      host.context.missingCopies > 0 &&
+      host.context.replication().replicas[0]?.hasFile !== false
+    ) {
       reply(this.#shortage(false));
       return;
     }

@@ -65,7 +65,8 @@ export class Ranges {
       const item = read();
       if (item !== undefined) bytes += list.bytesOf(item);
       if (index > start && (bytes > this.#host.limits.pageBytes || index - start === stepRows)) {
-        const next = "name" in from ? from : this.#continuation(list, { ...from, first: position }, isReversed, index, end);
+        const next =
+          "name" in from ? from : this.#continuation(list, { ...from, first: position }, isReversed, index, end);
         return { items, total, rest: { start: index, end, isReversed, copy: JSON.stringify(next) } };
       }
       if (item !== undefined) items.push(item);
@@ -84,7 +85,10 @@ export class Ranges {
   ): Continuation {
     if (list.find === undefined || end - start >= copiedMax) return rest;
     const all = Iterator.from(between(list, rest.first, rest.last, isReversed, list.rows));
-    const keys = all.take(end - start + 1).map(({ key }) => key!).toArray();
+    const keys = all
+      .take(end - start + 1)
+      .map(({ key }) => key!)
+      .toArray();
     const name = this.#host.newSession();
     const cancel = this.#host.context.after(unusedMs + keys.length, () => this.#copies.delete(name));
     lruSet(this.#copies, name, { keys, start, cancel }, copiesMax);
@@ -98,7 +102,12 @@ export class Ranges {
 }
 
 /** The positions of two indexes. Each is counted off from the nearer end of the list. */
-function boundsOf({ total, ordered }: Indexed<unknown>, start: number, end: number, isReversed: boolean): Continuation | undefined {
+function boundsOf(
+  { total, ordered }: Indexed<unknown>,
+  start: number,
+  end: number,
+  isReversed: boolean,
+): Continuation | undefined {
   const [first, last] = [start, end].map((index) => {
     const isNear = 2 * index < total;
     return ordered({ isReversed: isNear === isReversed }, 1, isNear ? index : total - 1 - index)[0]?.position;
@@ -106,9 +115,18 @@ function boundsOf({ total, ordered }: Indexed<unknown>, start: number, end: numb
   return first && last && { total, first, last };
 }
 
-function* between<Item>(list: Indexed<Item>, first: Position, last: Position, isReversed: boolean, rows: number): Iterable<Placed<Item>> {
+function* between<Item>(
+  list: Indexed<Item>,
+  first: Position,
+  last: Position,
+  isReversed: boolean,
+  rows: number,
+): Iterable<Placed<Item>> {
   for (let next: Position | undefined = first; next !== undefined;) {
-    const placed: Placed<Item>[] = list.ordered(isReversed ? { from: last, to: next, isReversed } : { from: next, to: last }, rows + 1);
+    const placed: Placed<Item>[] = list.ordered(
+      isReversed ? { from: last, to: next, isReversed } : { from: next, to: last },
+      rows + 1,
+    );
     yield* placed.slice(0, rows);
     next = placed[rows]?.position;
   }

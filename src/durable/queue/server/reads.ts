@@ -120,7 +120,13 @@ export function jobReads(host: Host): Handlers<Names> {
 
     names({ selection, range }) {
       const bytesOf = (job: Job): number => nameBytes(job.name);
-      const list = { total: countOf(host, selection), ordered: jobsOf(host, selection), rows: stepRows, bytesOf, find: jobAt };
+      const list = {
+        total: countOf(host, selection),
+        ordered: jobsOf(host, selection),
+        rows: stepRows,
+        bytesOf,
+        find: jobAt,
+      };
       const { items, ...page } = ranges.page(list, range);
       return { value: { ...page, names: items.map(({ name }) => name) } };
     },
@@ -155,8 +161,15 @@ export function jobReads(host: Host): Handlers<Names> {
     schedules({ after, byTime }) {
       const { queue, skewMs, limits } = host;
       if (byTime !== undefined) {
-        const find = (name: string | number): EntryRecord | undefined => queue.entries.record("schedule", name as string);
-        const list = { total: queue.state.schedules, ordered: schedulesByTime(queue), rows: 32, bytesOf: recordBytes, find };
+        const find = (name: string | number): EntryRecord | undefined =>
+          queue.entries.record("schedule", name as string);
+        const list = {
+          total: queue.state.schedules,
+          ordered: schedulesByTime(queue),
+          rows: 32,
+          bytesOf: recordBytes,
+          find,
+        };
         const { items, ...page } = ranges.page(list, byTime);
         return { value: { hasMore: false, skewMs, page }, records: items };
       }
