@@ -4,10 +4,12 @@ import { bullmqBugs } from "./bullmq-bugs.ts";
 import type { Guarantee } from "./common/checks/violation.ts";
 import type { Call, Plan } from "./common/plan.ts";
 import { hasSharedAddress } from "./common/shared-addresses.ts";
+import { deploymentBugs } from "./deployment-bugs.ts";
 import { directoryBugs } from "./directory-bugs.ts";
 import type { Edit } from "./edits.ts";
 import { incidentBugs } from "./incident-bugs.ts";
 import { keyBugs } from "./key-bugs.ts";
+import { isOldEngine } from "./old-engine.ts";
 import { queueRuleBugs } from "./queue-rule-bugs.ts";
 import { shardBugs } from "./shard-bugs.ts";
 import { voterRuleBugs } from "./voter-rule-bugs.ts";
@@ -41,6 +43,7 @@ function hasSchedule(plan: Plan): boolean {
 /** The bugs, by their names for `--plant`. */
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...bullmqBugs,
+  ...(isOldEngine() ? {} : deploymentBugs),
   ...directoryBugs,
   ...incidentBugs,
   ...keyBugs,

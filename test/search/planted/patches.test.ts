@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
+import { deploymentBugs } from "../../../tools/checker/deployment-bugs.ts";
 import { applyEdits } from "../../../tools/checker/edits.ts";
 import { jobMachineBugs } from "../../../tools/checker/job-machine/bugs.ts";
 import { keyMachineBugs } from "../../../tools/checker/key-machine/bugs.ts";
@@ -12,7 +13,7 @@ import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.ts";
 import { silentChanges } from "../../tools/silent-changes.ts";
 
 test.each([
-  ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),
+  ...Object.entries({ ...plantedBugs, ...deploymentBugs }).map(([name, { edits }]) => [name, edits] as const),
   ...Object.entries(consensusBugs).map(([name, { edits }]) => [`${name}, in the consensus alone`, edits] as const),
   ...Object.entries(raftBugs).map(([name, { edits }]) => [`${name}, in Raft`, edits] as const),
   ...Object.entries(keyMachineBugs).map(

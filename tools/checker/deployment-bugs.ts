@@ -1,0 +1,72 @@
+/** The planted bugs of deployments. Each drops one rule of the code that joins Raft, the storage and the services. */
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import { isMachinePlan, type MachinePlan } from "./machines/plan.ts";
+import type { PlantedBug } from "./planted-bugs.ts";
+
+function bug(violates: Guarantee, foundBy: number, file: string, from: string, to: string): PlantedBug {
+  return { workload: "keys", violates, foundBy, edits: [{ file: `src/durable/${file}.ts`, from, to }] };
+}
+
+/** The plans of machines that have this word in an operation. */
+function having(word: RegExp, fits = (_plan: MachinePlan): boolean => true): (plan: Plan) => boolean {
+  return (plan) => isMachinePlan(plan) && fits(plan) && word.test(JSON.stringify(plan.operations));
+}
+
+const driver = "deployment/raft-driver";
+const powerFails = /crash-loop|"reboot".*power-loss/;
+
+/** The bugs, by their names for `--plant`. `planted-bugs.ts` explains the fields. */
+export const deploymentBugs: Readonly<Record<string, PlantedBug>> = {
+  // A leader answers a read without asking whether it still leads, and still holds its files.
+  "unchecked-read": {
+    ...bug("like a single server", 1, driver, "this.#newReads.push(done);", "done();"),
+    needs: having(/partition|freeze/, ({ machines }) => machines >= 3),
+  },
+  "acknowledged-before-sync": {
+    ...bug(
+      "like a single server",
+      1,
+      driver,
+      "    storage.sync((error) =>\n      this.#later(",
+      "    storage.write();\n    ((done) => done(undefined))((error) =>\n      this.#later(",
+    ),
+    needs: having(powerFails),
+  },
+  "lazy-set": {
+    ...bug("like a single server", 1, driver, "changes.every(({ isLazy }) => isLazy)", "true"),
+    needs: having(/power-loss|crash-loop/, ({ machines }) => machines === 1),
+  },
+  // A resend finds no session, and runs again.
+  "lost-session": bug(
+    "like a single server",
+    1,
+    "deployment/replicated-state",
+    "sessionOf: (client) => sessions.get(client)",
+    "sessionOf: () => undefined",
+  ),
+  // An empty directory begins a deployment although some of its peers have not answered.
+  "second-deployment": {
+    ...bug("keys are never merged", 1, "engine/first-start", "if (unanswered.length > 0)", "if (false)"),
+    needs: having(/"losesDisk":true|half-fill|comeback/),
+  },
+  // A replica stores the time of its own clock. No call shows that.
+  "own-time-in-a-row": {
+    ...bug(
+      "copies are equal",
+      1,
+      "deployment/replicated-state",
+      "sessions.set(client, session, now)",
+      "sessions.set(client, session, now + Number(decoded === undefined))",
+    ),
+    needs: having(/./, ({ machines }) => machines > 1),
+  },
+  heartbeats: {
+    ...bug("idle is silent", 1, "deployment/replica", "    mustHold(running.storage);", "    running.driver.raft.doubt();"),
+    needs: having(/./, ({ machines }) => machines > 1),
+  },
+  "unbounded-store": {
+    ...bug("limits hold", 1, "deployment/resources", "const resourceShare = 0.75;", "const resourceShare = 4;"),
+    needs: having(/"fill"/),
+  },
+};
