@@ -1,4 +1,5 @@
 /** The values of `--workload`, and the generators of their plans. */
+import { withEnoughDirectories } from "./queues/volumes.ts";
 import { drawBullPlan } from "./bullmq/draw-plan.ts";
 import { drawExitPlan, isExitSeed } from "./common/draw-exits.ts";
 import { drawFleetPlan, isFleetSeed } from "./common/draw-fleets.ts";
@@ -42,9 +43,9 @@ function drawAnyShardPlan(randomSeed: number): Plan {
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
   peers: drawPeerPlan,
-  queues: (randomSeed) => withDrawnWaits(drawQueuePlan(randomSeed)),
-  bullmq: drawBullPlan,
-  stalls: (randomSeed) => withDrawnWaits(drawStallPlan(randomSeed)),
+  queues: (randomSeed) => withDrawnWaits(withEnoughDirectories(drawQueuePlan(randomSeed))),
+  bullmq: (randomSeed) => withEnoughDirectories(drawBullPlan(randomSeed)),
+  stalls: (randomSeed) => withDrawnWaits(withEnoughDirectories(drawStallPlan(randomSeed))),
   directories: (randomSeed) => withDrawnWaits(drawDirectoryPlan(randomSeed)),
   machines: drawMachinePlan,
   keys: (randomSeed) => drawStorePlan("keys", randomSeed),

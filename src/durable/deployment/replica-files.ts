@@ -7,7 +7,7 @@ import type { Random } from "../../protocol/core/random.ts";
 import { backoffMs } from "../../protocol/core/timing/backoff.ts";
 import { emptyBase, firstBase, recoverAsOnlyVoter } from "../raft/bootstrap.ts";
 import type { ReplicaId } from "../raft/types.ts";
-import { FencedError } from "../storage/damage.ts";
+import { FencedError, isDiskFull } from "../storage/damage.ts";
 import type { Storage, Volume } from "../storage/types.ts";
 import type { Output, ReplicaOptions, Runtime, View } from "./channel.ts";
 import { DeploymentClock, skewAtStart } from "./clock.ts";
@@ -17,7 +17,7 @@ import { Links } from "./links.ts";
 import { RaftDriver } from "./raft-driver.ts";
 import { type Known, type Note, notesOf, Replacement } from "./rescue/replacement.ts";
 import type { Service } from "./service.ts";
-import type { Voter } from "./survey.ts";
+import type { ReplicaState, Voter } from "./survey.ts";
 
 /** The backoff after the files have failed. They may stay unusable until an operator repairs them. */
 const retryFirstMs = 250;
@@ -55,6 +55,9 @@ export interface FileParts {
   restarted(): void;
 }
 
+/** The files belong to another network. */
+class ForeignFilesError extends Error {}
+
 /** Whether an error shows a mistake in the code, as opposed to trouble with the machine. */
 const isBug = (error: unknown): boolean =>
   [TypeError, RangeError, ReferenceError, SyntaxError].some((kind) => error instanceof kind) ||
@@ -69,8 +72,7 @@ export class ReplicaFiles {
   isBusy = false;
   /** Why the files can't be used. */
   error: string | undefined;
-  /** See `ReplicaState.otherNetwork`. */
-  otherNetwork: string | undefined;
+  errorKind: ReplicaState["errorKind"];
   /** When they were last opened, by the machine's clock. */
   openedAt = 0;
   readonly #parts: FileParts;
@@ -222,6 +224,7 @@ export class ReplicaFiles {
     this.#halt()?.storage.close();
     this.isBusy = false;
     this.error = fileTrouble(error as Error);
+    this.errorKind = isDiskFull(error) ? "full" : error instanceof ForeignFilesError ? "foreign" : undefined;
     this.#cancelRetry?.();
     if (isBug(error)) this.#reportFault(error);
     // Only the host knows whether this process may take the files again.
@@ -253,9 +256,8 @@ export class ReplicaFiles {
     // Files that have vanished may have had acknowledged entries, so their ID must not come back.
     const label: Label =
       storage.label === undefined ? { ...this.#newLabel(), history, voters } : JSON.parse(storage.label);
-    this.otherNetwork = label.network === network || label.network === view().adoptFrom ? undefined : label.network;
-    if (this.otherNetwork !== undefined)
-      throw new Error(
+    if (label.network !== network && label.network !== view().adoptFrom)
+      throw new ForeignFilesError(
         `its queues and stores belong to the network ${JSON.stringify(label.network)}, and not to ${JSON.stringify(network)}. If you have renamed the network, pass adoptFrom or --adopt-from with the old name`,
       );
     this.openedAt = runtime.wallMs();
@@ -278,7 +280,7 @@ export class ReplicaFiles {
       if (error !== undefined) throw error;
       this.running = this.#assemble(storage, clock);
       this.isBusy = false;
-      this.error = undefined;
+      this.error = this.errorKind = undefined;
       changed();
     };
     storage.sync((error) =>

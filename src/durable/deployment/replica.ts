@@ -349,7 +349,7 @@ export class Replica {
       },
       spaceBytes: this.#spaceBytes ?? 0,
       error,
-      otherNetwork: this.#files.otherNetwork,
+      errorKind: this.#files.errorKind,
       twins: this.#twins.length > 0 ? this.#twins : undefined,
       damagedFiles: this.#damagedFiles.length > 0 ? this.#damagedFiles.slice(-4) : undefined,
     };

@@ -48,8 +48,8 @@ export interface ReplicaState {
   readonly spaceBytes: number;
   /** Why it can't use its files. It then takes no part. */
   readonly error?: string | undefined;
-  /** The network to which its files belong, if that is the reason. */
-  readonly otherNetwork?: string | undefined;
+  /** Set if that is a `full` disk, which passes, or the `foreign` files of another network, which don't. */
+  readonly errorKind?: "full" | "foreign" | undefined;
   /** The processes that use its ID too, although it has made sure that it still holds its own files. */
   readonly twins?: readonly string[] | undefined;
   /** See `ReplicaStatus.damagedFiles`. */

@@ -249,8 +249,9 @@ export class Directory implements DirectoryView {
     await holder.changes.until(() => this.#host === undefined || this.#host.state !== undefined);
     // A process that has just lost the lock is a client, and the next holder serves its request.
     const error = this.#host?.state?.error && this.error;
-    // Other machines can stand in for a disk that fails. A wrong volume is a mistake that the start must show.
-    const isFatal = !this.survey.hasMajority || this.#host?.state?.otherNetwork !== undefined;
+    // Calls wait for space, and other machines stand in for a disk that fails. But the start must show a wrong volume.
+    const { errorKind } = this.#host?.state ?? {};
+    const isFatal = errorKind === "foreign" || (errorKind !== "full" && !this.survey.hasMajority);
     if (error && !this.#isFenced && isFatal) throw new HearsayError("storage", error);
   }
 

@@ -1,5 +1,6 @@
 /** What the checker does with a queue after the last fault. */
 
+import { isOldEngine } from "../old-engine.ts";
 import type { QueueStatus } from "../../../src/durable/queue/types.ts";
 import { callsSettle } from "../common/checks/calls.ts";
 import { hadOutage } from "../common/checks/conditions.ts";
@@ -203,7 +204,9 @@ function* replicasConverge(history: History): Iterable<Violation> {
   const users = usersOf(history);
   const status = statusOf(history);
   const lastResult = history.lines.findLast(({ event }) => event === "settled");
-  const replicas = users.filter(({ slot }) => slot.store).length;
+  // Where a directory has the queue, the replicas in memory become clients.
+  const directories = isOldEngine() ? 0 : users.filter(({ slot }) => slot.store === "directory").length;
+  const replicas = directories || users.filter(({ slot }) => slot.store).length;
   for (const { number, spawned, state } of users) {
     const wrong = (text: string): Violation =>
       violation("queue finishes", `peer ${number} ${text}`, spawned, state ?? history.last);

@@ -1,11 +1,21 @@
 /** Which processes have used which data directory, and what has happened to it. */
+import { isOldEngine } from "../old-engine.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
-import type { Slot } from "../common/plan.ts";
+import type { Plan, Slot } from "../common/plan.ts";
 import { foundersMin } from "./draw-contacts.ts";
 
 /** Whether the processes of a slot have a data directory. A bystander has one only to stray with it. */
 export function mountsDirectory({ store, isForeign, volume }: Slot): boolean {
   return store === "directory" || isForeign === true || volume !== undefined;
+}
+
+/** Beside a directory, replicas in memory don't count as copies. So some of them get directories, if there are too few. */
+export function withEnoughDirectories<Drawn extends Plan>(plan: Drawn): Drawn {
+  const directories = plan.slots.filter(({ store }) => store === "directory").length;
+  if (isOldEngine() || directories === 0) return plan;
+  let missing = Math.max(plan.queue!.copies, ...plan.slots.map(({ queue }) => queue?.copies ?? 0)) - directories;
+  const slots = plan.slots.map((slot) => (slot.store === "memory" && missing-- > 0 ? { ...slot, store: "directory" } : slot));
+  return { ...plan, slots };
 }
 
 /** The number of the volume that a process has mounted. */
