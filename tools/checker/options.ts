@@ -1,4 +1,5 @@
 /** The command line of `npm run check`. */
+import { isOldEngine } from "./old-engine.ts";
 import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/operate/cli/exit-codes.ts";
@@ -230,6 +231,8 @@ function workloadsOf({ workload, plant, compare, real, upgradeFrom, for: limitMs
 
 /** Exits if the flags ask for another version, with which the workload's simulated plans can't run. */
 export function checkVersions({ release, upgradeFrom }: Options, workload: AnyWorkload): void {
+  if (!isOldEngine() && (release ?? upgradeFrom) !== undefined && workload !== "peers")
+    refuse(`queues and stores can't run together with those of ${lastRelease.version}, so only the workload peers can`);
   if (release !== undefined && (workload !== "machines" || release !== lastRelease.version))
     refuse(`outside a comparison, --release needs the workload machines and the value ${lastRelease.version}`);
   if (upgradeFrom !== undefined && !["machines", "peers", "shards"].includes(workload))

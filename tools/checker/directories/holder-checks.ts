@@ -1,4 +1,5 @@
 /** Checks of which process holds a directory's files, based on what the processes have done on its disk. */
+import { isOldEngine } from "../old-engine.ts";
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import { queueOf } from "./app.ts";
@@ -176,7 +177,7 @@ export function* callsResume(history: History): Iterable<Violation> {
     // A lock waits for its holder.
     if (settled.at - called.at <= promptMs(history) || plan.kind === "lock") continue;
     const freezes = freezesOf(history, caller).map(([from, to]): Span => [from, to + checkIntervalMs]);
-    const workers = plan.kind === "add" ? [] : awaitedWorkers;
+    const workers = plan.kind === "add" || !isOldEngine() ? [] : awaitedWorkers;
     const waitedMs = longestCalmMs([...disturbances, ...freezes, ...workers], [called.at, settled.at]);
     if (waitedMs > promptMs(history))
       yield violation("prompt takeover", `${name} waited ${waitedMs} ms without a cause`, called, settled);

@@ -1,4 +1,5 @@
 /** When a queue in data directories may wait for a majority, and when it may need an operator's recovery. */
+import { isOldEngine } from "../old-engine.ts";
 import { hadOutage } from "../common/checks/conditions.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import { copiesOf, repairMs, replicasOf, steadyReplicas } from "./conditions.ts";
@@ -18,11 +19,11 @@ function hasContacts({ slot, spawned }: ProcessRecord): boolean {
 
 /**
  * The slots that could not vote at some moment between two times. A replica must run, have contacts, and be able to
- * store its votes. With `copies: 1`, it leads without them.
+ * store its votes.
  */
 function absentSlots(history: History, fromMs: number, toMs: number): number[] {
   const steady = steadyReplicas(history, fromMs, toMs).filter(hasContacts);
-  const fullDisks = copiesOf(history).max > 1 ? history.outages.filter(({ outage }) => outage.do === "full-disk") : [];
+  const fullDisks = !isOldEngine() || copiesOf(history).max > 1 ? history.outages.filter(({ outage }) => outage.do === "full-disk") : [];
   return votingSlotsOf(history).filter(
     (slot) =>
       !steady.some(({ spawned }) => spawned.slot === slot) ||

@@ -1,5 +1,6 @@
 /** Checks that one member in trouble does not keep jobs from the other workers. */
 
+import { isOldEngine } from "../old-engine.ts";
 import { computedMs, detectionMs } from "../common/checks/conditions.ts";
 import { isDeclaredPause } from "../common/checks/outages.ts";
 import { type Violation, violation } from "../common/checks/violation.ts";
@@ -61,14 +62,17 @@ function stallOf(
     );
     if (toMs >= end.at || worker === undefined || replicas.length < copiesOf(history).max) continue;
     if (lacksMajority(fromMs, toMs)) continue;
-    const isHeld = copiesOfJob(history, id).some(
-      ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
-    );
+    // A job that never starts is left to the check for lost jobs.
+    const isHeld = isOldEngine()
+      ? copiesOfJob(history, id).some(
+          ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
+        )
+      : runs.length > 0;
     const heldSlots = history.processes.filter(isPaused).reduce((sum, { slot }) => sum + slot.concurrency, 0);
     if (!isHeld || wasDisturbed(history, fromMs, toMs) || mayBeLimited(history, fromMs, toMs, heldSlots)) continue;
     const message = `${name} waits from ${fromMs} ms while peer ${worker.number} is idle`;
     const found = violation("no idle worker", message, adds[0]?.settled ?? end, end);
-    if (!awaitsFrozenWorker(history, pauses, fromMs, toMs)) return found;
+    if (!isOldEngine() || !awaitsFrozenWorker(history, pauses, fromMs, toMs)) return found;
     known ??= { ...found, knownCause: "a new leader waits for a frozen worker" };
   }
   return known;

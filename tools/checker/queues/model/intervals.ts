@@ -1,4 +1,5 @@
 /** Between which lines a call or the start of a job has taken effect. */
+import { isOldEngine } from "../../old-engine.ts";
 import { detectionMs, hadOutage } from "../../common/checks/conditions.ts";
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../common/history.ts";
 import { isKind } from "../../common/plan.ts";
@@ -25,7 +26,8 @@ export function resultIn(history: History, period: Period, call: CallRecord): Li
   if (!isRead(call)) return settled;
   const isExcused =
     period.excusesRead?.(called, settled) ??
-    (!needsMajority(history) && (mayBeAnsweredAlone(history, called, settled) || mayShowUnconfirmed(history, settled)));
+    (!needsMajority(history) &&
+ (mayBeAnsweredAlone(history, called, settled) || (isOldEngine() && mayShowUnconfirmed(history, settled))));
   return isExcused ? undefined : settled;
 }
 

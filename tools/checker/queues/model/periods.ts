@@ -5,6 +5,7 @@
  * during another fault. Other queues don't promise it if a replica loses its data during another fault, or during faults
  * among more than 2 × `copies` − 1 replicas. Their reads are also left out while a replica may answer alone.
  */
+import { isOldEngine } from "../../old-engine.ts";
 import { detectionMs, endedAbruptly } from "../../common/checks/conditions.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.ts";
 import {
@@ -80,6 +81,11 @@ function exceptionsIn(history: History): Period[] {
       exceptions.push(loss);
   }
   if (needsMajority(history) || history.plan.slots.filter(({ store }) => store).length < 2 * copies) return exceptions;
+  const strangers = replicasOf(history)
+    .filter((replica) => isUninformed(history, replica))
+    .map(({ started }) => ({ fromMs: started!.at, toMs: started!.at }));
+  // Directories with `copies: 1` need their majority too. But each begins a deployment if it knows of none.
+  if (!isOldEngine() && history.plan.slots.every(({ store }) => store !== "memory")) return [...exceptions, ...strangers];
   // With at least 2 × `copies` replicas, two sets of `copies` may have no member in common, and both confirm calls.
   for (const absence of absences) {
     const earlier = othersThan(absence).filter(
@@ -87,8 +93,7 @@ function exceptionsIn(history: History): Period[] {
     );
     if (new Set(earlier.map(({ process }) => process.slot)).size + 1 >= copies) exceptions.push(absence);
   }
-  const strangers = replicasOf(history).filter((replica) => isUninformed(history, replica));
-  return [...exceptions, ...outages, ...strangers.map(({ started }) => ({ fromMs: started!.at, toMs: started!.at }))];
+  return [...exceptions, ...outages, ...strangers];
 }
 
 /** The outages, each with its recovery. A wrong clock makes no replica unreachable. */
