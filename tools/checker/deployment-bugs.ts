@@ -2,10 +2,9 @@
 import type { Guarantee } from "./common/checks/violation.ts";
 import type { Plan } from "./common/plan.ts";
 import { isMachinePlan, type MachinePlan } from "./machines/plan.ts";
-import type { PlantedBug } from "./planted-bugs.ts";
 
-function bug(violates: Guarantee, foundBy: number, file: string, from: string, to: string): PlantedBug {
-  return { workload: "keys", violates, foundBy, edits: [{ file: `src/durable/${file}.ts`, from, to }] };
+function bug(violates: Guarantee, foundBy: number, file: string, from: string, to: string) {
+  return { workload: "keys" as const, violates, foundBy, edits: [{ file: `src/durable/${file}.ts`, from, to }] };
 }
 
 /** The plans of machines that have this word in an operation. */
@@ -17,7 +16,7 @@ const driver = "deployment/raft-driver";
 const powerFails = /crash-loop|"reboot".*power-loss/;
 
 /** The bugs, by their names for `--plant`. `planted-bugs.ts` explains the fields. */
-export const deploymentBugs: Readonly<Record<string, PlantedBug>> = {
+export const deploymentBugs = {
   // A leader answers a read without asking whether it still leads, and still holds its files.
   "unchecked-read": {
     ...bug("like a single server", 1, driver, "this.#newReads.push(done);", "done();"),
@@ -62,7 +61,13 @@ export const deploymentBugs: Readonly<Record<string, PlantedBug>> = {
     needs: having(/./, ({ machines }) => machines > 1),
   },
   heartbeats: {
-    ...bug("idle is silent", 1, "deployment/replica", "    mustHold(running.storage);", "    running.driver.raft.doubt();"),
+    ...bug(
+      "idle is silent",
+      1,
+      "deployment/replica",
+      "    mustHold(running.storage);",
+      "    running.driver.raft.doubt();",
+    ),
     needs: having(/./, ({ machines }) => machines > 1),
   },
   "unbounded-store": {

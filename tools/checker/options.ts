@@ -1,11 +1,12 @@
 /** The command line of `npm run check`. */
-import { isOldEngine } from "./old-engine.ts";
+
 import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/operate/cli/exit-codes.ts";
 import { countValue, durationValue } from "../../src/operate/cli/options/values.ts";
 import { lastRelease } from "../build/release.ts";
 import { recordedWorkloads } from "./compare/record.ts";
+import { isOldEngine } from "./old-engine.ts";
 import { plantedBugs } from "./planted-bugs.ts";
 import { type SubjectName, subjectNames } from "./programs/subjects/index.ts";
 import { raftBugs } from "./raft/bugs.ts";

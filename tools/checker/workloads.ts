@@ -1,5 +1,5 @@
 /** The values of `--workload`, and the generators of their plans. */
-import { withEnoughDirectories } from "./queues/volumes.ts";
+
 import { drawBullPlan } from "./bullmq/draw-plan.ts";
 import { drawExitPlan, isExitSeed } from "./common/draw-exits.ts";
 import { drawFleetPlan, isFleetSeed } from "./common/draw-fleets.ts";
@@ -14,6 +14,7 @@ import { drawStorePlan } from "./keys/draw-plan.ts";
 import { drawMachinePlan } from "./machines/draw-plan.ts";
 import { drawQueuePlan } from "./queues/draw-plan.ts";
 import { drawStallPlan } from "./queues/draw-stalls.ts";
+import { withEnoughDirectories } from "./queues/volumes.ts";
 import { withDrawnWaits } from "./queues/waits.ts";
 import { drawLockPlan, isLockSeed } from "./shards/draw-locks.ts";
 import { drawUnhealthyPlan, isUnhealthySeed } from "./shards/draw-unhealthy.ts";

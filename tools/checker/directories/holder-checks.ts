@@ -1,7 +1,8 @@
 /** Checks of which process holds a directory's files, based on what the processes have done on its disk. */
-import { isOldEngine } from "../old-engine.ts";
+
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { queueOf } from "./app.ts";
 import {
   allTenures,

@@ -28,7 +28,11 @@ export interface KeyOperation {
    * `ok`: a read or a deletion has found the key, or a write's condition has held. `value` is what a read has found, or
    * the sum of an `increment`. Only a read and a `set` learn the version.
    */
-  readonly output: { readonly ok: boolean; readonly value?: number | undefined; readonly version?: number | undefined } | null;
+  readonly output: {
+    readonly ok: boolean;
+    readonly value?: number | undefined;
+    readonly version?: number | undefined;
+  } | null;
 }
 
 function operationOf(run: StoreRun, call: KeyCallRecord, key: string): KeyOperation {
@@ -37,7 +41,11 @@ function operationOf(run: StoreRun, call: KeyCallRecord, key: string): KeyOperat
   const times = { client: call.caller.number, call: call.called.index, return: result?.index ?? null };
   if (kind === "get" || kind === "list") {
     const found: Partial<KeySighting> = result!.found!.find((one) => one.key === key) ?? {};
-    return { ...times, input: { op: "get" }, output: { ok: "key" in found, value: found.value, version: found.version } };
+    return {
+      ...times,
+      input: { op: "get" },
+      output: { ok: "key" in found, value: found.value, version: found.version },
+    };
   }
   const input = { op: kind as "set" | "increment" | "delete", value, ifVersion, expires: ttlMs !== undefined };
   if (result === undefined) return { ...times, input, output: null };
@@ -59,7 +67,8 @@ export function operationsByKey(run: StoreRun): Map<string, KeyOperation[]> {
 
 if (import.meta.main) {
   const [first, runs] = process.argv.slice(2).map(Number) as [number, number];
-  if (!Number.isSafeInteger(first) || !Number.isSafeInteger(runs)) throw new Error("pass the first seed, and the number of runs");
+  if (!Number.isSafeInteger(first) || !Number.isSafeInteger(runs))
+    throw new Error("pass the first seed, and the number of runs");
   for (let randomSeed = first; randomSeed < first + runs; randomSeed++) {
     const run = await simulateStore(drawStorePlan("keys", randomSeed));
     // After a recovery or a second first start, the guarantee has exceptions that a plain register does not know.

@@ -1,6 +1,5 @@
 /** What the checker does with a queue after the last fault. */
 
-import { isOldEngine } from "../old-engine.ts";
 import type { QueueStatus } from "../../../src/durable/queue/types.ts";
 import { callsSettle } from "../common/checks/calls.ts";
 import { hadOutage } from "../common/checks/conditions.ts";
@@ -12,6 +11,7 @@ import { copiesAreEqual, databasesAreIdentical } from "../common/databases.ts";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import type { Call } from "../common/plan.ts";
 import type { WorkloadChecks } from "../common/run.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.ts";
 import { farMs } from "./client.ts";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.ts";

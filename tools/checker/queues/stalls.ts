@@ -1,10 +1,10 @@
 /** Checks that one member in trouble does not keep jobs from the other workers. */
 
-import { isOldEngine } from "../old-engine.ts";
 import { computedMs, detectionMs } from "../common/checks/conditions.ts";
 import { isDeclaredPause } from "../common/checks/outages.ts";
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { dueTimesOf, skewMs } from "./clocks.ts";
 import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.ts";
 import { copiesOfJob } from "./copies.ts";

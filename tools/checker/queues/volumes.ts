@@ -1,7 +1,8 @@
 /** Which processes have used which data directory, and what has happened to it. */
-import { isOldEngine } from "../old-engine.ts";
+
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import type { Plan, Slot } from "../common/plan.ts";
+import { isOldEngine } from "../old-engine.ts";
 import { foundersMin } from "./draw-contacts.ts";
 
 /** Whether the processes of a slot have a data directory. A bystander has one only to stray with it. */
@@ -14,7 +15,9 @@ export function withEnoughDirectories<Drawn extends Plan>(plan: Drawn): Drawn {
   const directories = plan.slots.filter(({ store }) => store === "directory").length;
   if (isOldEngine() || directories === 0) return plan;
   let missing = Math.max(plan.queue!.copies, ...plan.slots.map(({ queue }) => queue?.copies ?? 0)) - directories;
-  const slots = plan.slots.map((slot) => (slot.store === "memory" && missing-- > 0 ? { ...slot, store: "directory" } : slot));
+  const slots = plan.slots.map((slot) =>
+    slot.store === "memory" && missing-- > 0 ? { ...slot, store: "directory" } : slot,
+  );
   return { ...plan, slots };
 }
 

@@ -1,8 +1,9 @@
 /** Between which lines a call or the start of a job has taken effect. */
-import { isOldEngine } from "../../old-engine.ts";
+
 import { detectionMs, hadOutage } from "../../common/checks/conditions.ts";
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../common/history.ts";
 import { isKind } from "../../common/plan.ts";
+import { isOldEngine } from "../../old-engine.ts";
 import { farMs } from "../client.ts";
 import { earlinessMs } from "../clocks.ts";
 import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.ts";
@@ -27,7 +28,7 @@ export function resultIn(history: History, period: Period, call: CallRecord): Li
   const isExcused =
     period.excusesRead?.(called, settled) ??
     (!needsMajority(history) &&
- (mayBeAnsweredAlone(history, called, settled) || (isOldEngine() && mayShowUnconfirmed(history, settled))));
+      (mayBeAnsweredAlone(history, called, settled) || (isOldEngine() && mayShowUnconfirmed(history, settled))));
   return isExcused ? undefined : settled;
 }
 
