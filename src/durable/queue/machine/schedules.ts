@@ -144,7 +144,6 @@ export function applyPlan(step: Step, { name, run, action, plan }: CronPlan): vo
   else if (plan === undefined) deleteSchedule(step, name);
   else {
     if (action === "replace") step.discard(job!);
-    markPlanned(step, name);
     advanceTo(step, name, {
       ...schedule,
       ...plan,
@@ -215,6 +214,7 @@ function define(step: Step, name: string, schedule: ScheduleEntry): CommandResul
 
 function advanceTo(step: Step, name: string, schedule: ScheduleEntry): void {
   step.queue.entries.set("schedule", name, schedule);
+  markPlanned(step, name);
   addRun(step, name, schedule);
 }
 
