@@ -47,6 +47,8 @@ export class Departure {
   isDraining = false;
   readonly #parts: DepartureParts;
   #isSuccessorOverdue = false;
+  /** Whether less than half of the timeout has passed. A long job elsewhere must not fail this process's drain. */
+  #mayLinger = true;
   /** When the last replica was found to have nothing to lose. A run that becomes due later does not count as lost. */
   #emptyAt = Number.POSITIVE_INFINITY;
   #warnedAt = Number.NEGATIVE_INFINITY;
@@ -68,6 +70,7 @@ export class Departure {
     // The jobs of a history that has lost are imported once the winner has a leader.
     if (own.hasData && survey.hostOf(own.id) === undefined) return false;
     const leader = survey.leader as MemoryHost | undefined;
+    if (leader?.isAtRisk && own.hasData && this.#mayLinger) return false;
     // Raft's messages overtake announcements. A leader that still took this replica for one that stays would add it again.
     if (leader !== undefined && survey.hasMajority)
       return (
@@ -98,6 +101,10 @@ export class Departure {
     const { changes, schedule } = group;
     const halfTimeAt = (schedule.now + deadline) / 2;
     this.setDraining(true);
+    void changes.until(() => host() === undefined, Math.max(0, halfTimeAt - schedule.now)).then(() => {
+      this.#mayLinger = false;
+      changed();
+    });
     while (await changes.until(() => host() === undefined || this.#isAlone)) {
       if (host() === undefined) return;
       if (!this.#isSuccessorOverdue) {

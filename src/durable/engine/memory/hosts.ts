@@ -21,6 +21,8 @@ export interface MemoryTraits {
   readonly hasQueue?: boolean | undefined;
   /** Set by a leader: the replicas of which it has heard that they drain. It gives those no vote any more. */
   readonly leaving?: readonly string[] | undefined;
+  /** Set by a leader while others drain: whether a job that is running could crash each voter that stays. */
+  readonly isAtRisk?: boolean | undefined;
   /** Whether it has given all that the group had to a data directory, so that the other replicas can end. */
   readonly hasMoved?: boolean | undefined;
 }

@@ -8,7 +8,7 @@
 import { HearsayError } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
-import type { HostTraits, Survey } from "../../deployment/survey.ts";
+import { type HostTraits, type Survey, stays } from "../../deployment/survey.ts";
 import type { Endpoint } from "../../queue/endpoint/endpoint.ts";
 import type { HeldReplica } from "../../queue/endpoint/hosted-name.ts";
 import type { Group } from "../../queue/group/group.ts";
@@ -60,6 +60,7 @@ export class MemoryReplica implements HeldReplica {
   #founder: string | undefined;
   #move: Move | undefined;
   #mayStart = false;
+  #isAtRisk = false;
   #hasMoved = false;
   #hasToldMoved = false;
 
@@ -213,6 +214,7 @@ export class MemoryReplica implements HeldReplica {
     });
     this.#considerFirstStart(host, survey);
     this.#considerMove(host, survey);
+    this.#watchRisk(host);
     if (this.#move === undefined) recovery.review();
     else recovery.end();
     host.refresh();
@@ -270,8 +272,22 @@ export class MemoryReplica implements HeldReplica {
       leaving: isLeading
         ? this.#announcements.others.flatMap(({ id, isDraining }) => (isDraining ? id : []))
         : undefined,
+      isAtRisk: this.#isAtRisk || undefined,
       hasMoved: this.#hasMoved || undefined,
     };
+  }
+
+  /** A leader that stays alone runs no new jobs. Until it has finished its last ones, those that drain keep their copies. */
+  #watchRisk(host: ReplicaHost): void {
+    const isAtRisk = (): boolean => {
+      const { leader, hosts } = host.survey;
+      const isAlone = hosts.length > 1 && hosts.every((one) => (one === leader) === stays(one));
+      const isLeading = leader !== undefined && leader === this.#announcements.own;
+      return isLeading && isAlone && this.#use.options.copies > 1 && this.#endpoint.worker.running > 0;
+    };
+    const before = this.#isAtRisk;
+    this.#isAtRisk = isAtRisk();
+    if (this.#isAtRisk && !before) void this.#group.changes.until(() => !isAtRisk()).then(this.#reviewSoon);
   }
 
   /** All replicas that see each other name the same founder first. Groups that begin apart are joined when they meet. */

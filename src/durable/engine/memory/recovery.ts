@@ -63,8 +63,13 @@ export class AutomaticRecovery {
     const own = this.#parts.own();
     if (survey.history === undefined || survey.hasMajority || !knowsMost(survey, own)) return false;
     if (survey.kin.length >= copies()) return true;
-    // A survivor that drains can save the jobs only as a leader. No other side can have a majority if the voters have ended.
-    return own!.isDraining === true && this.#haveMissingEnded(survey);
+    // Fewer survivors take no new jobs. But only as a leader can one store results, or save its jobs in a drain.
+    return this.#isWhole(survey) || (own!.isDraining === true && this.#haveMissingEnded(survey));
+  }
+
+  /** Whether nothing can be missing: half of the voters have each committed entry, and the others have made no more. */
+  #isWhole(survey: Survey): boolean {
+    return 2 * survey.healthyVoters.length >= survey.voters.length && this.#haveMissingEnded(survey);
   }
 
   #haveMissingEnded(survey: Survey): boolean {
@@ -82,9 +87,7 @@ export class AutomaticRecovery {
     if (!this.#isDue(survey)) return;
     // A voter that drains hands its jobs over, or reports them as lost itself.
     const unexcused = survey.voters.filter(({ id }) => !survey.isHealthy(id) && !this.#lastSeen.get(id)?.isDraining);
-    // Half of the voters have each committed entry, and the others have made no more since if they have ended.
-    const isWhole = 2 * survey.healthyVoters.length >= survey.voters.length && this.#haveMissingEnded(survey);
-    this.#asked = { survey, own: own()!, unexcused: isWhole ? [] : unexcused };
+    this.#asked = { survey, own: own()!, unexcused: this.#isWhole(survey) ? [] : unexcused };
     // Nothing waits for the reply. The announcements show the result, and the wait begins again if there is none.
     host.send({ type: "recover", id: 0, call: `automatic ${++this.#calls}`, copies: copies() });
     this.review();

@@ -104,6 +104,8 @@ export class Group {
   readonly #leaderCalls = new Set<{ readonly leader: string; ticks: number; giveUp(): void }>();
   #isWatchingCalls = false;
   #announcement: Announcement | undefined;
+  /** Whether the shared maps have refused the last announcement, which has then been reported. */
+  #isRefused = false;
   /**
    * The lowest rank that this replica announces. It is raised after each stall, or a later announcement would restore
    * the replica's first rank.
@@ -455,10 +457,12 @@ export class Group {
     const announcement = this.#announcement;
     try {
       this.#presence.track(presenceKey, json(entryValueOf(this.queue, announcement!)));
+      this.#isRefused = false;
     } catch (error) {
       if (this.schedule.isEnded) return;
       const message = `cannot join ${titleOf(this.queue)} yet: ${(error as Error).message}`;
-      if (earlierFailures === 0) this.hooks.emit({ type: "storage", code: "queue-not-joined", path: "", message });
+      if (!this.#isRefused) this.hooks.emit({ type: "storage", code: "queue-not-joined", path: "", message });
+      this.#isRefused = true;
       this.schedule.after(repeatDelayMs(earlierFailures), () => {
         if (!this.changes.isEnded && announcement === this.#announcement) this.#track(earlierFailures + 1);
       });

@@ -1,25 +1,29 @@
 /**
- * Keeps jobs that crash their workers from destroying every copy of a queue in memory.
- *
- * One voter must run no jobs. If each of the others has a worker, that is the leader. A job can still destroy every copy
- * just after a change of the leader, if the new one has yet to finish the jobs that it was given as a follower.
+ * Keeps jobs that crash their workers from destroying every copy of a queue in memory: one voter runs no jobs. A job can
+ * still destroy every copy just after that voter has failed, while all others are finishing the jobs that they have.
  */
-import type { Context } from "./host.ts";
+import type { Client } from "../../deployment/service.ts";
+import type { Host } from "./host.ts";
 
-/**
- * What a crash of the leader's own process could cost, and so what its worker may run:
- *
- * - `reserved`: it may have the last copy as soon as the other workers have crashed, so it runs nothing.
- * - `last-copy`: it shuts down, and no replica can take its jobs. Running them is their best chance.
- */
-export function ownRiskOf(context: Pick<Context, "replication" | "clients">): "reserved" | "last-copy" | undefined {
+/** The workers whose crash would cost more than their own jobs, by name. */
+export interface Reserve {
+  /** It is given no jobs, because each other voter has a worker too. */
+  readonly reserved?: string | undefined;
+  /** Its process shuts down, and no replica can take the jobs. Running them there is their best chance. */
+  readonly lastCopy?: string | undefined;
+}
+
+/** Chooses an idle voter, and of those the leader, whose copy is the most recent. */
+export function reserveOf({ context, queue }: Pick<Host, "context" | "queue">): Reserve {
   const { copies, replicas, voting } = context.replication();
-  const [own, ...others] = replicas;
-  if (own!.hasFile) return undefined;
-  const voters = others.filter(
+  if (replicas[0]!.hasFile) return {};
+  const voters = replicas.filter(
     (one) => !one.isDraining && voting?.voters.some(({ address }) => address === one.address),
   );
-  if (voters.length === 0) return own!.isDraining ? "last-copy" : undefined;
-  const works = (peer: string): boolean => context.clients.some(({ id, worker }) => id === peer && worker === "active");
-  return copies > 1 && voters.every(({ id }) => works(id)) ? "reserved" : undefined;
+  if (voters.length === 0) return { lastCopy: context.self };
+  const workerAt = (peer: string): Client | undefined =>
+    context.clients.find(({ id, worker }) => id === peer && worker === "active");
+  const workers = voters.flatMap(({ id }) => workerAt(id)?.name ?? []);
+  if (copies === 1 || workers.length < voters.length) return {};
+  return { reserved: workers.find((name) => queue.busyAt(name) === 0) ?? workers[0] };
 }

@@ -14,7 +14,7 @@ import type { Worker } from "../machine/queue-state.ts";
 import { limitedMsOf } from "../machine/rate-limit.ts";
 import type { ArgsOf, CommandResult, Handlers, ResultOf } from "../protocol/commands.ts";
 import type { Host } from "./host.ts";
-import { ownRiskOf } from "./reserve.ts";
+import { reserveOf } from "./reserve.ts";
 import { WorkerLink } from "./worker-link.ts";
 
 /** How long jobs stay with a worker that this leader has never seen. Its announcement may still be on the way. */
@@ -110,12 +110,11 @@ export class Workers {
   /** The workers that may be given jobs, if they are not those that were last proposed. The caller must propose them. */
   takeList(): readonly Worker[] | undefined {
     if (!this.#mayHaveChanged) return undefined;
-    const { context } = this.#host;
-    const { missingCopies, isWindingDown } = context;
+    const { missingCopies, isWindingDown } = this.#host.context;
+    const { reserved, lastCopy } = reserveOf(this.#host);
     const offerOf = (link: WorkerLink): Worker | undefined => {
-      const risk = link.name === context.self ? ownRiskOf(context) : undefined;
-      const offer = link.offer(isWindingDown || risk === "reserved");
-      return offer && risk === "last-copy" ? { ...offer, hasLastCopy: true } : offer;
+      const offer = link.offer(isWindingDown || link.name === reserved);
+      return offer && link.name === lastCopy ? { ...offer, hasLastCopy: true } : offer;
     };
     // Without enough copies, only too few disks would have the results.
     const list = missingCopies > 0 ? [] : [...this.links.values()].flatMap((link) => offerOf(link) ?? []);

@@ -67,6 +67,17 @@ describe("a group that has lost its majority", () => {
     expect([await counts(), codes()]).toEqual([{ ...empty, delayed: 2 }, ["queue-recovered"]]);
   });
 
+  test("stores results at the survivor of two voters once the other has provably ended, and reports nothing", async () => {
+    const { network, all, add, start, codes, status } = await group(2);
+    const worker = await start();
+    worker.work(5_000);
+    await add(["a"]);
+    await network.advance(100);
+    network.crash(all[0].peer);
+    await network.until(worker.peer.drain());
+    expect([await status(), codes()]).toMatchObject([{ counts: empty, missingCopies: 1 }, []]);
+  });
+
   test("continues from the survivor with the most recent log", async () => {
     const { network, all, add, counts } = await group(5, { copies: 3 });
     network.partition([all[1].peer], [all[2].peer]);
@@ -152,4 +163,38 @@ test("a job that crashes each worker leaves a copy of the others", async () => {
   await network.advance(20_000);
   expect([runs, await counts()]).toEqual([numbers(4).map(() => "poison"), { ...empty, delayed: 1, failed: 1 }]);
   expect(await network.until(listed(client, "delayed"))).toEqual(["kept"]);
+});
+
+describe("two groups of one queue", () => {
+  test("run each job once after a partition in which both have continued", async () => {
+    const { network, all, add, runs, counts } = await group(4);
+    await add(["before"]);
+    await network.advance(500);
+    network.partition([all[2].peer, all[3].peer]);
+    await network.advance(30_000);
+    await network.until(Promise.all([all[0].queue.add("left"), all[2].queue.add("right")]));
+    network.heal();
+    await network.advance(90_000);
+    for (const { work } of all) work();
+    await network.advance(5_000);
+    expect([runs.sort(), await counts()]).toEqual([["before", "left", "right"], empty]);
+  });
+
+  test("keep the jobs of both if they have begun apart, even if the loser drains at once", async () => {
+    const { network, client } = await queueWorld();
+    const peers = [network.addPeer(), network.addPeer()];
+    await network.advance(2_000);
+    network.partition([peers[1]!]);
+    await network.advance(30_000);
+    const queues = [];
+    for (const peer of peers) {
+      queues.push(await openQueue(peer, "mail", { store: true, copies: 1 }));
+      await network.until(queues.at(-1).add(`${queues.length}`));
+      await network.advance(100);
+    }
+    const drain = peers[1]!.drain({ timeoutMs: 120_000 });
+    network.heal();
+    await network.until(drain, { limitMs: 120_000 });
+    expect((await network.until(listed(client, "waiting"))).sort()).toEqual(["1", "2"]);
+  });
 });
