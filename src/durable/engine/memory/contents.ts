@@ -9,13 +9,16 @@ import { importPages } from "../../queue/client/import-pages.ts";
 import { repeatDelayMs } from "../../queue/group/condition.ts";
 import type { Group } from "../../queue/group/group.ts";
 import type { Member } from "../../queue/group/members.ts";
-import { type Item, isJob, scheduleIn } from "../../queue/model/export-items.ts";
-import { idOf, type QueueRecord } from "../../queue/model/records.ts";
+import { type Item, isJob, scheduleIn, shifted } from "../../queue/model/export-items.ts";
+import { idOf, processOf, type QueueRecord } from "../../queue/model/records.ts";
 import { pack, unpack } from "../../queue/protocol/batch.ts";
 import type { Command, ExportCursor, LaneName, ResultOf } from "../../queue/protocol/commands.ts";
 import { decodeMessage, encodeMessage, type Reply, type Request } from "../../queue/protocol/messages.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import { decodeCommand } from "../rescue/commands.ts";
+
+/** A smaller difference between two clocks is mostly latency, and would only blur the times of the jobs. */
+const skewMinMs = 1_000;
 
 function requestOf(lane: LaneName, member: string, command: Command): Request<"commands"> {
   const [commands, records] = pack([command]);
@@ -26,24 +29,43 @@ function resultIn<Result extends object>(reply: Reply<"commands"> | undefined): 
   return reply?.ok ? (unpack(reply.results, reply.records)[0] as Result | undefined) : undefined;
 }
 
-/** The replica has started again or stopped before all of it was read. */
+/** A replica has not answered, because it has started again or stopped. */
 export class InterruptedError extends Error {}
+
+/** Sends a request to one replica. */
+type Call = (request: Request<"commands">) => Promise<Reply<"commands"> | undefined>;
+
+/** Calls this process's replica, even while that refuses the calls of clients. */
+function ownCall(host: ReplicaHost, { queue, self }: Group): Call {
+  return async (request) => decodeMessage((await host.forward(queue, encodeMessage(request), processOf(self).id)) as Bytes);
+}
+
+/** How far the clock of a replica's queue is ahead of this machine's. @throws InterruptedError */
+async function skewAt(call: Call, { self, schedule }: Group): Promise<number> {
+  const result = resultIn<ResultOf<"status">>(await call(requestOf("status", self, { name: "status", number: 0, args: {} })));
+  if (result?.value === undefined) throw new InterruptedError();
+  const skewMs = Math.round(result.value.now - schedule.clockMs());
+  return Math.abs(skewMs) < skewMinMs ? 0 : skewMs;
+}
 
 /**
  * The entries and jobs of this process's replica, whether it leads or not.
  *
+ * @param target - the replica on whose clock the times are wanted. Default: they are on this machine's
  * @throws InterruptedError
  */
-export async function* itemsAt(host: ReplicaHost, group: Group): AsyncGenerator<Item, void, void> {
+export async function* itemsAt(host: ReplicaHost, group: Group, target?: Member): AsyncGenerator<Item, void, void> {
+  const call = ownCall(host, group);
+  const targetSkewMs = target === undefined ? 0 : await skewAt((request) => group.call(target, request), group);
+  const shiftMs = targetSkewMs - (await skewAt(call, group));
   const assembler = new ExportAssembler();
   let after: ExportCursor | undefined;
   do {
     const request = requestOf("status", group.self, { name: "export", number: 0, args: { after } });
-    const bytes = await host.forward(group.queue, encodeMessage(request), group.self.split("-")[0]!);
-    const result = resultIn<ResultOf<"export">>(decodeMessage(bytes as Bytes));
+    const result = resultIn<ResultOf<"export">>(await call(request));
     if (result?.value === undefined) throw new InterruptedError();
     after = result.value.cursor;
-    yield* assembler.take(result.records ?? [], after === undefined);
+    for (const item of assembler.take(result.records ?? [], after === undefined)) yield shifted(item, shiftMs);
   } while (after !== undefined);
 }
 
@@ -51,7 +73,7 @@ export async function* itemsAt(host: ReplicaHost, group: Group): AsyncGenerator<
  * The IDs of the jobs that would be lost with these items. The next run of a schedule is left out until it is due. A
  * schedule always has one, and the application sets the schedule again when it starts.
  *
- * @param now - on the queue's clock
+ * @param now - on the clock of the items
  */
 export async function* unfinishedIn(items: AsyncIterable<Item>, now: number): AsyncGenerator<string, void, void> {
   const nextRuns = new Set<string>();
@@ -89,41 +111,43 @@ export async function unimportedAt(host: ReplicaHost, { queue, pageBytes }: Grou
 export interface ImportTarget {
   /** The leader that takes the next page. Undefined while there is none. */
   leader(): Member | undefined;
-  /** A page has to wait. @param whyFull - set if the queue has no space for it */
-  onDelay(whyFull: string | undefined): void;
+  /** A page has to wait. @param reason - the leader's, if it has given one */
+  onDelay(reason: string | undefined): void;
   /** Whether the import should be given up. */
   isOver(): boolean;
 }
 
 /**
- * Imports items, and repeats each page until all of it fits. What the queue has already stays as it is.
+ * Imports items, and repeats each page until a leader has confirmed it. What the queue has already stays as it is. The jobs
+ * have been confirmed once, so no limit refuses them, and one whose key is taken becomes doubtful.
  *
  * @param isPaused - whether the queue is paused first, so that none of the jobs starts
- * @returns false if it was given up
+ * @returns the number of those doubtful jobs, or undefined if the import was given up
  */
 export async function importInto(
   group: Group,
   items: AsyncIterable<Item>,
   isPaused: boolean,
   target: ImportTarget,
-): Promise<boolean> {
+): Promise<number | undefined> {
   const sender = group.newProducer();
-  let number = 0;
+  let [number, doubtful] = [0, 0];
   const write = async (records: readonly QueueRecord[]): Promise<boolean> => {
     number++;
     for (let failures = 0; !group.changes.isEnded && !target.isOver(); failures++) {
-      const command = { name: "import", number, args: {}, records } as const;
+      const command = { name: "import", number, args: { isRestore: true }, records } as const;
       const reply = await group.call(target.leader(), requestOf("change", sender, command));
       const result = resultIn<ResultOf<"import">>(reply);
-      if (result?.value !== undefined && result.value.whyFull === undefined) return true;
-      // Under the same number, the leader would only repeat its answer.
+      doubtful += result?.value?.doubtful ?? 0;
+      if (result?.value !== undefined) return true;
+      // Under the same number, the leader would only repeat its refusal.
       if (result !== undefined) number++;
-      target.onDelay(result?.value?.whyFull ?? result?.reason);
+      target.onDelay(reply?.ok === false ? reply.reason : result?.reason);
       await group.changes.until(target.isOver, repeatDelayMs(failures));
     }
     return false;
   };
-  if (isPaused && !(await write([{ type: "pause", version: 1, isPaused }]))) return false;
-  for await (const page of importPages(items, group)) if (!(await write(page))) return false;
-  return true;
+  if (isPaused && !(await write([{ type: "pause", version: 1, isPaused }]))) return undefined;
+  for await (const page of importPages(items, group)) if (!(await write(page))) return undefined;
+  return doubtful;
 }

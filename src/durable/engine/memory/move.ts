@@ -15,6 +15,7 @@ import type { ReplicaMember } from "../../queue/group/members.ts";
 import { titleOf } from "../../queue/model/store-name.ts";
 import type { QueueStatus } from "../../queue/types.ts";
 import type { ReplicaHost } from "../replica-host.ts";
+import { reportDoubtful } from "../rescue/importer.ts";
 import { InterruptedError, importInto, itemsAt } from "./contents.ts";
 
 /** How long running jobs may hold up a move. A later result goes to the directory, which may start the job again first. */
@@ -77,20 +78,18 @@ export class Move {
     const { group, host, isOver } = this.#parts;
     const { hooks, schedule, queue } = group;
     let firstDelayAt: number | undefined;
-    const onDelay = (whyFull: string | undefined): void => {
+    const onDelay = (reason = "they have not answered"): void => {
       firstDelayAt ??= schedule.now;
-      if (this.stage === "withdrawn" || (whyFull === undefined && schedule.now < firstDelayAt + holdMaxMs)) return;
-      // Only the directory's workers can free its space.
+      if (this.stage === "withdrawn" || schedule.now < firstDelayAt + holdMaxMs) return;
       this.#enter("withdrawn");
-      const message = `some jobs of ${titleOf(queue)} wait in the memory of this process until its data directories take them: ${whyFull ?? "those have not answered"}`;
+      const message = `some jobs of ${titleOf(queue)} wait in the memory of this process until its data directories take them: ${reason}`;
       hooks.emit({ type: "storage", code: "jobs-at-risk", path: "", message });
     };
     const isPaused = (host.summaryOf(queue)?.status as QueueStatus | undefined)?.isPaused === true;
-    return await importInto(group, itemsAt(host, group), isPaused, {
-      leader: () => directoryLeaderOf(group),
-      onDelay,
-      isOver,
-    });
+    const leader = (): ReplicaMember | undefined => directoryLeaderOf(group);
+    const doubtful = await importInto(group, itemsAt(host, group, directoriesAmong(group.replicas)[0]), isPaused, { leader, onDelay, isOver });
+    if (doubtful) reportDoubtful(hooks, queue, doubtful, "");
+    return doubtful !== undefined;
   }
 
   #enter(stage: Move["stage"]): void {

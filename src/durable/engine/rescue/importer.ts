@@ -140,10 +140,7 @@ export class Importer {
       if (value.whyFull !== undefined) throw new HearsayError("busy", `it is full: ${value.whyFull}`);
       if ("doubtful" in value) doubtful += value.doubtful ?? 0;
     }
-    if (doubtful > 0) {
-      const message = `${titleOf(name)} has imported jobs whose keys other jobs have taken, so they don't run: ${doubtful}. List them with hearsay queue failed ${shellWord(name)} --doubtful, and retry or remove each`;
-      hooks.emit({ type: "storage", code: "jobs-doubtful", path, message });
-    }
+    if (doubtful > 0) reportDoubtful(hooks, name, doubtful, path);
     const end = await this.#ask<{ mark: number; damagedRows: number }>({ op: "mark" });
     if (end.damagedRows > 0) {
       const message = `${end.damagedRows} rows of ${titleOf(name)} in ${path} are damaged, and were not imported`;
@@ -187,4 +184,10 @@ function describe({ path, isRelated, damage }: ImportPlan): string {
   const outcome = damage === undefined ? imported : `They are damaged (${damage}), so nothing is imported`;
   const folder = `--data-dir ${shellWord(path)}`;
   return `the data of this data directory has lost to ${rival}, and its files were set aside as ${path}. ${outcome}. The folder stays until you delete it. To read it, run: hearsay queue list ${folder}; hearsay keys list ${folder}. Both commands also have an export that takes the same option`;
+}
+
+/** Tells the application how many imported jobs have become doubtful. */
+export function reportDoubtful(hooks: ExtensionHooks, name: string, doubtful: number, path: string): void {
+  const message = `${titleOf(name)} has imported jobs whose keys other jobs have taken, so they don't run: ${doubtful}. List them with hearsay queue failed ${shellWord(name)} --doubtful, and retry or remove each`;
+  hooks.emit({ type: "storage", code: "jobs-doubtful", path, message });
 }

@@ -197,4 +197,21 @@ describe("two groups of one queue", () => {
     await network.until(drain, { limitMs: 120_000 });
     expect((await network.until(listed(client, "waiting"))).sort()).toEqual(["1", "2"]);
   });
+
+  test("report the jobs of the loser as lost if its process closes before the winner has taken them", async () => {
+    const { network, events } = await queueWorld();
+    const [older, younger] = [network.addPeer(), network.addPeer()];
+    younger.on("storage", (event) => events.push(event));
+    await network.advance(2_000);
+    network.partition([younger]);
+    await network.advance(30_000);
+    await openQueue(older, "mail", { store: true, copies: 3 });
+    await network.advance(100);
+    const queue = await openQueue(younger, "mail", { store: true, copies: 1 });
+    const id = await network.until(queue.add("a"));
+    network.heal();
+    await network.advance(90_000);
+    await expect(network.until(queue.close({ waitMs: 2_000 }))).rejects.toMatchObject({ code: "storage" });
+    expect(events.map(({ lost }) => lost?.keys)).toEqual([[id]]);
+  });
 });

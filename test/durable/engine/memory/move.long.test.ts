@@ -1,6 +1,6 @@
 /** Queues in memory that meet a data directory. */
 import { beforeEach, expect, test, vi } from "vitest";
-import { localQueues } from "../../../../src/durable/queue/index.ts";
+import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
 import { virtualWorld } from "../../../integrations/bullmq/virtual-world.ts";
 import { empty, numbers, queueWorld, sleep } from "../../queue/support/world.ts";
 
@@ -77,6 +77,31 @@ test("another replica finishes the move if the leader crashes in the middle of i
     { ...empty, delayed: 40 },
     expect.not.stringMatching("client"),
   ]);
+});
+
+test("a move changes no delay, although the clocks of the two groups differ", async () => {
+  const { network, replica, start, add, runs } = await queueWorld();
+  const { local } = await replica({ copies: 1 }, -3_600_000);
+  await add(["a"], { delayMs: 60_000 });
+  const addedAt = network.now;
+  (await start({ dataDir: "a", copies: 1 })).work();
+  await network.until(() => runs.length > 0, { limitMs: 120_000 });
+  expect([local().role, Math.round((network.now - addedAt) / 1_000)]).toEqual(["client", 60]);
+});
+
+test("a job whose key the directory has given to another becomes doubtful", async () => {
+  const { network, start, add, doubtful, events } = await queueWorld();
+  const [{ peer }] = [await start(), await start({ dataDir: "a", copies: 1 })];
+  await add(["on disk"], { key: "k" });
+  const late = network.addPeer();
+  network.partition([late, peer]);
+  late.on("storage", (event) => events.push(event));
+  await network.advance(60_000);
+  const queue = await openQueue(late, "mail", { store: true, copies: 1 });
+  await network.until(queue.add("in memory", { key: "k" }));
+  network.heal();
+  await network.until(() => localQueues(late)[0]!.role === "client", { limitMs: 120_000 });
+  expect([await doubtful(), events.map(({ code }) => code)]).toEqual([["in memory"], ["jobs-doubtful"]]);
 });
 
 test("a lone survivor moves its jobs without a recovery", async () => {
