@@ -28,14 +28,27 @@ export interface RecoveryParts {
   copies(): number;
 }
 
+/** The voters that a recovery would give up. */
+interface Loss {
+  readonly voters: number;
+  /** Those that have not drained. One that drains hands its jobs over, or reports them as lost itself. */
+  readonly unexcused: readonly Voter[];
+  /** Whether all that are missing have provably ended. */
+  readonly isFinal: boolean;
+  /** Whether nothing can be missing: half of the voters have each committed entry, and the others have made no more. */
+  readonly isHarmless: boolean;
+}
+
 /** Decides when one replica recovers its group, and reports what that may have cost. */
 export class AutomaticRecovery {
   readonly #parts: RecoveryParts;
+  /** The voters that a leader has last announced. They may still be in force, although the survivors have a later change. */
+  #committed: readonly Voter[] = [];
   /** By ID, the voters as they were last announced. */
   #lastSeen = new Map<string, Host>();
   #cancelWait: (() => void) | undefined;
-  /** The group as it was when the replica was last asked to recover it. */
-  #asked: { readonly survey: Survey; readonly own: Host; readonly unexcused: readonly Voter[] } | undefined;
+  /** The replica as it was when it was last asked to recover its group. */
+  #asked: { readonly own: Host; readonly loss: Loss } | undefined;
   #calls = 0;
 
   constructor(parts: RecoveryParts) {
@@ -46,8 +59,9 @@ export class AutomaticRecovery {
   review(): void {
     const { hooks, host } = this.#parts;
     const { survey } = host;
-    const seen = survey.voters.flatMap(({ id }) => survey.hostOf(id) ?? this.#lastSeen.get(id) ?? []);
-    if (survey.voters.length > 0) this.#lastSeen = new Map(seen.map((one) => [one.id, one]));
+    if (survey.leader !== undefined) this.#committed = survey.voters;
+    const seen = this.#votersOf(survey).flatMap(({ id }) => survey.hostOf(id) ?? this.#lastSeen.get(id) ?? []);
+    this.#lastSeen = new Map(seen.map((one) => [one.id, one]));
     this.#reportIfRecovered();
     if (!this.#isDue(survey)) return void this.end();
     this.#cancelWait ??= hooks.schedule.after(settleMs, () => this.#recover());
@@ -58,26 +72,34 @@ export class AutomaticRecovery {
     this.#cancelWait = undefined;
   }
 
-  #isDue(survey: Survey): boolean {
-    const { copies } = this.#parts;
-    const own = this.#parts.own();
-    if (survey.history === undefined || survey.hasMajority || !knowsMost(survey, own)) return false;
-    if (survey.kin.length >= copies()) return true;
-    // Fewer survivors take no new jobs. But only as a leader can one store results, or save its jobs in a drain.
-    return this.#isWhole(survey) || (own!.isDraining === true && this.#haveMissingEnded(survey));
+  #votersOf(survey: Survey): Voter[] {
+    return [...survey.voters, ...this.#committed.filter(({ id }) => !survey.isVoter(id))];
   }
 
-  /** Whether nothing can be missing: half of the voters have each committed entry, and the others have made no more. */
-  #isWhole(survey: Survey): boolean {
-    return 2 * survey.healthyVoters.length >= survey.voters.length && this.#haveMissingEnded(survey);
-  }
-
-  #haveMissingEnded(survey: Survey): boolean {
-    const hasEnded = ({ id }: Voter): boolean => {
+  #lossOf(survey: Survey): Loss {
+    const voters = this.#votersOf(survey);
+    const missing = voters.filter(({ id }) => !survey.isHealthy(id));
+    const isFinal = missing.every(({ id }) => {
       const status = this.#parts.host.statusOf(this.#lastSeen.get(id)?.process ?? "");
       return status === "left" || status === "exited";
+    });
+    const hasHalf = (some: readonly Voter[]): boolean =>
+      2 * some.filter(({ id }) => survey.isHealthy(id)).length >= some.length;
+    return {
+      voters: voters.length,
+      unexcused: missing.filter(({ id }) => !this.#lastSeen.get(id)?.isDraining),
+      isFinal,
+      isHarmless: isFinal && hasHalf(survey.voters) && hasHalf(this.#committed),
     };
-    return survey.voters.every((voter) => survey.isHealthy(voter.id) || hasEnded(voter));
+  }
+
+  #isDue(survey: Survey): boolean {
+    const own = this.#parts.own();
+    if (survey.history === undefined || survey.hasMajority || !knowsMost(survey, own)) return false;
+    if (survey.kin.length >= this.#parts.copies()) return true;
+    // Fewer survivors take no new jobs. But only as a leader can one store results, or save its jobs in a drain.
+    const { isFinal, isHarmless } = this.#lossOf(survey);
+    return isHarmless || (isFinal && own!.isDraining === true);
   }
 
   #recover(): void {
@@ -85,9 +107,7 @@ export class AutomaticRecovery {
     const { survey } = host;
     this.#cancelWait = undefined;
     if (!this.#isDue(survey)) return;
-    // A voter that drains hands its jobs over, or reports them as lost itself.
-    const unexcused = survey.voters.filter(({ id }) => !survey.isHealthy(id) && !this.#lastSeen.get(id)?.isDraining);
-    this.#asked = { survey, own: own()!, unexcused: this.#isWhole(survey) ? [] : unexcused };
+    this.#asked = { own: own()!, loss: this.#lossOf(survey) };
     // Nothing waits for the reply. The announcements show the result, and the wait begins again if there is none.
     host.send({ type: "recover", id: 0, call: `automatic ${++this.#calls}`, copies: copies() });
     this.review();
@@ -96,16 +116,13 @@ export class AutomaticRecovery {
   #reportIfRecovered(): void {
     const { queue, hooks, own } = this.#parts;
     const [asked, now] = [this.#asked, own()];
-    if (asked === undefined || now?.history === undefined) return;
-    if (isSameHistory(now.history, asked.own.history)) return;
+    if (asked === undefined || now?.history === undefined || isSameHistory(now.history, asked.own.history)) return;
     this.#asked = undefined;
-    const { survey, unexcused } = asked;
-    // A replica that joins the history of another takes a new ID.
-    if (now.id !== asked.own.id) return;
-    // If most voters are accounted for, so are the jobs.
-    if (2 * unexcused.length < survey.voters.length) return;
+    const { voters, unexcused, isHarmless } = asked.loss;
+    // A replica that joins the history of another takes a new ID. And if most voters are accounted for, so are the jobs.
+    if (now.id !== asked.own.id || isHarmless || 2 * unexcused.length < voters) return;
     const where = unexcused.map(({ address }) => address).join(", ");
-    const message = `${titleOf(queue)} continues without ${unexcused.length} of its ${survey.voters.length} voters (last seen at ${where}). If they have changes that the running replicas lack, jobs may be missing or run again until they return`;
+    const message = `${titleOf(queue)} continues without ${unexcused.length} of its ${voters} voters (last seen at ${where}). If they have changes that the running replicas lack, jobs may be missing or run again until they return`;
     hooks.emit({ type: "storage", code: "queue-recovered", path: "", message });
     if (asked.own.hasData) return;
     const text = `no running replica of ${titleOf(queue)} has its earlier jobs, so it continues empty. To keep jobs when all of their replicas fail, give the peers a dataDir`;
