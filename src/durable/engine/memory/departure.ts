@@ -47,7 +47,7 @@ export class Departure {
   isDraining = false;
   readonly #parts: DepartureParts;
   #isSuccessorOverdue = false;
-  /** Whether less than half of the timeout has passed. A long job elsewhere must not fail this process's drain. */
+  /** Whether less than half of the timeout has passed. A long job or a missing replica elsewhere must not fail this drain. */
   #mayLinger = true;
   /** When the last replica was found to have nothing to lose. A run that becomes due later does not count as lost. */
   #emptyAt = Number.POSITIVE_INFINITY;
@@ -79,7 +79,8 @@ export class Departure {
         !leader.leadership!.learners.includes(own.id)
       );
     // Without a majority, a voter may yet be needed to make one up, or to recover with the replica that knows more.
-    return !survey.isVoter(own.id) && survey.hosts.every(({ position }) => position !== undefined);
+    const mayBeNeeded = survey.isVoter(own.id) && this.#mayLinger;
+    return !mayBeNeeded && survey.hosts.every(({ position }) => position !== undefined);
   }
 
   /** Says that the replica leaves, or that it stays after all. */
