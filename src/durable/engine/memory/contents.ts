@@ -37,12 +37,15 @@ type Call = (request: Request<"commands">) => Promise<Reply<"commands"> | undefi
 
 /** Calls this process's replica, even while that refuses the calls of clients. */
 function ownCall(host: ReplicaHost, { queue, self }: Group): Call {
-  return async (request) => decodeMessage((await host.forward(queue, encodeMessage(request), processOf(self).id)) as Bytes);
+  return async (request) =>
+    decodeMessage((await host.forward(queue, encodeMessage(request), processOf(self).id)) as Bytes);
 }
 
 /** How far the clock of a replica's queue is ahead of this machine's. @throws InterruptedError */
 async function skewAt(call: Call, { self, schedule }: Group): Promise<number> {
-  const result = resultIn<ResultOf<"status">>(await call(requestOf("status", self, { name: "status", number: 0, args: {} })));
+  const result = resultIn<ResultOf<"status">>(
+    await call(requestOf("status", self, { name: "status", number: 0, args: {} })),
+  );
   if (result?.value === undefined) throw new InterruptedError();
   const skewMs = Math.round(result.value.now - schedule.clockMs());
   return Math.abs(skewMs) < skewMinMs ? 0 : skewMs;

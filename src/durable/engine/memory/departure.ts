@@ -102,10 +102,12 @@ export class Departure {
     const { changes, schedule } = group;
     const halfTimeAt = (schedule.now + deadline) / 2;
     this.setDraining(true);
-    void changes.until(() => host() === undefined, Math.max(0, halfTimeAt - schedule.now)).then(() => {
-      this.#mayLinger = false;
-      changed();
-    });
+    void changes
+      .until(() => host() === undefined, Math.max(0, halfTimeAt - schedule.now))
+      .then(() => {
+        this.#mayLinger = false;
+        changed();
+      });
     while (await changes.until(() => host() === undefined || this.#isAlone)) {
       if (host() === undefined) return;
       if (!this.#isSuccessorOverdue) {

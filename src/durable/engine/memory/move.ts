@@ -87,7 +87,11 @@ export class Move {
     };
     const isPaused = (host.summaryOf(queue)?.status as QueueStatus | undefined)?.isPaused === true;
     const leader = (): ReplicaMember | undefined => directoryLeaderOf(group);
-    const doubtful = await importInto(group, itemsAt(host, group, directoriesAmong(group.replicas)[0]), isPaused, { leader, onDelay, isOver });
+    const doubtful = await importInto(group, itemsAt(host, group, directoriesAmong(group.replicas)[0]), isPaused, {
+      leader,
+      onDelay,
+      isOver,
+    });
     if (doubtful) reportDoubtful(hooks, queue, doubtful, "");
     return doubtful !== undefined;
   }
