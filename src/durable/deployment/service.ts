@@ -119,7 +119,7 @@ export interface ServerContext<Change = unknown, Outcome = unknown> {
   readonly now: number;
   readonly wallMs: number;
   readonly monotonicMs: number;
-  /** Whether the machine's clock can be set. Nothing tells when it is, but each timer that fires looks for that. */
+  /** Whether the machine's clock can be set. An idle server learns of that only if it compares the clocks. */
   readonly mayClockStep: boolean;
   readonly clients: readonly Client[];
   /** The largest payload that the peers of all clients and replicas accept. */

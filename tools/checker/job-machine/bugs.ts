@@ -49,7 +49,7 @@ export const jobMachineBugs: Readonly<Record<string, JobMachineBug>> = {
   ),
   "suspect-jumps-the-line": bug(
     /out of order/,
-    3,
+    1,
     "dispatch",
     "compareStarts(suspect, ready) < 0",
     "compareStarts(suspect, ready) !== 0",

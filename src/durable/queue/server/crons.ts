@@ -55,7 +55,7 @@ export class Crons {
 
   /** The plans that are due. The caller must propose them, and wait until they are applied before it asks again. */
   takePlans(): { plans: CronPlan[]; cronSkewMs?: number } | undefined {
-    const { queue, now, context } = this.#host;
+    const { queue, now } = this.#host;
     const { state, entries } = queue;
     this.#watchClock();
     if (state.crons === 0) return undefined;
@@ -67,9 +67,7 @@ export class Crons {
       if (plans.length === schedulesPerChange) break;
     }
     if (plans.length > 0) return { plans };
-    const { cronSkewMs } = state;
-    const isAligned = cronSkewMs !== null && steadySkewMs(context.now, context.wallMs, cronSkewMs) === cronSkewMs;
-    if (isAligned && this.#alignment === undefined) return undefined;
+    if (this.#isAligned && this.#alignment === undefined) return undefined;
     this.#alignment ??= { skewMs: now - this.#wallMs, after: undefined };
     const { skewMs, after } = this.#alignment;
     const page = Iterator.from(entries.ofKind("schedule", after)).take(schedulesPerChange).toArray();
@@ -85,8 +83,15 @@ export class Crons {
     this.#isWatching = true;
     context.after(checkIntervalMs, () => {
       this.#isWatching = false;
-      this.#watchClock();
+      if (this.#isAligned) this.#watchClock();
+      else this.#host.review();
     });
+  }
+
+  get #isAligned(): boolean {
+    const { context, queue } = this.#host;
+    const { cronSkewMs } = queue.state;
+    return cronSkewMs !== null && steadySkewMs(context.now, context.wallMs, cronSkewMs) === cronSkewMs;
   }
 
   get #wallMs(): number {
