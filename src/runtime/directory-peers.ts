@@ -1,6 +1,8 @@
 /** Connects the peers of one data directory to each other, and reports the cause if two of them can't connect. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { processName } from "../peer/api/data-directory.ts";
+import { usesRaft } from "../peer/api/engine-switch.ts";
 import { abortError, HearsayError } from "../peer/api/errors.ts";
 import type { StorageReport } from "../peer/api/events/storage-event.ts";
 import { onSharedNetwork } from "../peer/net/addresses/shared-network.ts";
@@ -10,7 +12,7 @@ import { machineId, networkNamespace } from "../peer/net/platform/machine.ts";
 import type { Security } from "../peer/net/security/security.ts";
 import { DiskDirectory } from "../peer/storage/data-directory/directory.ts";
 import type { ProcessEntry } from "../peer/storage/data-directory/entries.ts";
-import { directoryError, layoutOf } from "../peer/storage/data-directory/layout.ts";
+import { directoryError, fencedFormat, layoutOf } from "../peer/storage/data-directory/layout.ts";
 import { type Address, isLoopback, splitAddress } from "../protocol/core/model/address.ts";
 import type { Contact } from "../protocol/core/model/identity.ts";
 import type { PeerCore } from "../protocol/core/peer-core.ts";
@@ -228,6 +230,7 @@ export class DirectoryPeers {
       ips: this.#peer.ips(),
       isObserver: this.#open.options.observer === true,
       readsToEnd: canReadToEnd && this.#isDialedDirectly,
+      format: usesRaft() ? fencedFormat : undefined,
     };
   }
 

@@ -119,7 +119,8 @@ export class Application {
 
   /** The id of the peer that has the lock. */
   holder(): string {
-    return readdirSync(join(this.dataDir, "holder"))[0]!.split(/[.-]/)[1]!;
+    const folder = readdirSync(this.dataDir).includes("hearsay.lock") ? "hearsay.lock" : "holder";
+    return readdirSync(join(this.dataDir, folder))[0]!.split(/[.-]/)[1]!;
   }
 
   /** Waits until all accepted jobs have run. Only those of a killed worker may run twice. @returns their number */

@@ -1,11 +1,12 @@
 /** What other programs write to the sockets of a data directory changes nothing. */
 import { readdirSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { localQueues, openQueue } from "../../src/durable/queue/index.ts";
 import { createPeer } from "../../src/index.ts";
 import { encodeFrame, noBytes } from "../../src/peer/api/short-path/frames.ts";
+import { lockFileOf, readLock } from "../../src/peer/storage/data-directory/lock.ts";
 import { socketNameOf } from "../../src/peer/storage/data-directory/sockets.ts";
 import { seededRandom } from "../../src/protocol/core/random.ts";
 import { hooksOf } from "../durable/queue/support/world.ts";
@@ -88,9 +89,14 @@ describe.skipIf(process.platform === "win32")("a lock", () => {
     const { peer, mail } = await start(dataDir);
     await mail.add("invoice");
     await peer.close();
-    const folder = join(dataDir, "holder");
+    const folder = dirname(lockFileOf(dataDir, readLock(dataDir)));
     const [name] = readdirSync(folder);
-    return { dataDir, lock: join(folder, name!), named: (holder) => join(folder, name!.replace("free", holder)) };
+    return {
+      dataDir,
+      folder,
+      lock: join(folder, name!),
+      named: (holder) => join(folder, name!.replace("free", holder)),
+    };
   }
 
   test.each(["ping", "", "two\nlines"])("that release 0.9 has passed to the text %j is taken over", async (text) => {
@@ -100,10 +106,10 @@ describe.skipIf(process.platform === "win32")("a lock", () => {
   });
 
   test("is not mistaken for a stray file beside it", async () => {
-    const { dataDir, named } = await stopped();
+    const { dataDir, folder, named } = await stopped();
     writeFileSync(named("0.bak"), "");
     const { directory } = await start(dataDir);
-    expect(readdirSync(join(dataDir, "holder")).map((name) => name.slice(17))).toEqual(
+    expect(readdirSync(folder).map((name) => name.slice(17))).toEqual(
       expect.arrayContaining(["0.bak", directory.self]),
     );
   });

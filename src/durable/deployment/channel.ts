@@ -90,8 +90,14 @@ export type Input =
   | { readonly type: "check" }
   /** Begins a new deployment, unless the replica has met one. */
   | { readonly type: "found" }
-  /** `call` is the same in a resend. */
-  | { readonly type: "recover"; readonly id: number; readonly call: string; readonly copies: number | undefined }
+  /** `call` is the same in a resend. `name` is the queue or store at which it was asked. */
+  | {
+      readonly type: "recover";
+      readonly id: number;
+      readonly call: string;
+      readonly copies: number | undefined;
+      readonly name?: string;
+    }
   /** Asks a leader to store the home of a name: see `Resources.locate`. */
   | {
       readonly type: "locate";

@@ -86,8 +86,9 @@ export interface FoundingWait {
    * - `too-few`: they have no deployment yet, find each other through seeds or DNS, and are fewer than three.
    * - `no-majority`: most directories of their deployment are missing, or can't write their files.
    * - `elsewhere`: the queue exists on directories that are missing.
+   * - `upgrade`: they have the files of an earlier release, and most directories that shared those are missing.
    */
-  readonly cause: "unanswered" | "too-few" | "no-majority" | "elsewhere";
+  readonly cause: "unanswered" | "too-few" | "no-majority" | "elsewhere" | "upgrade";
   /** The addresses that are missing, as far as they are known. For `too-few`, those of the running directories. */
   readonly addresses: readonly string[];
 }

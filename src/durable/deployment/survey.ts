@@ -2,8 +2,10 @@
  * What the announcements of the running replicas say about a deployment. Every process has them, so it can tell who
  * leads, who is missing and which voters will change, without asking anyone.
  */
+
 import type { ReplicaId } from "../raft/types.ts";
 import { compareHistories, type History, isSameHistory } from "./history.ts";
+import type { FoundingWait } from "./status.ts";
 
 /** A voter, with the address at which it was last seen. */
 export interface Voter {
@@ -54,6 +56,22 @@ export interface ReplicaState {
   readonly twins?: readonly string[] | undefined;
   /** See `ReplicaStatus.damagedFiles`. */
   readonly damagedFiles?: readonly string[] | undefined;
+  /** Set while a running directory has files of an earlier release that are still needed, or this one has lost its own. */
+  readonly upgrade?: UpgradeState | undefined;
+}
+
+/** What the migration of a data directory adds to the state of its replica. */
+export interface UpgradeState {
+  /** The version of what it knows of old files. Undefined while it reads them. */
+  readonly inventory?: string | undefined;
+  /** Whether it has an old file that is still needed, or waits for one. */
+  readonly isPending: boolean;
+  /** Whether the directory has had data, and its log and database are missing. */
+  readonly isLost: boolean;
+  /** Whether it has yet to get the names of old queues and stores. */
+  readonly isListing: boolean;
+  /** Takes the place of the rule for a first start. */
+  readonly founding?: "free" | FoundingWait | undefined;
 }
 
 /** What the process of a replica says about itself and its data directory. */

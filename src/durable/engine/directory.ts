@@ -1,5 +1,6 @@
 /** A peer's part in its data directory: it may hold the files, and then runs the directory's replica. */
-import { type DataDirectory, optOutKey } from "../../peer/api/data-directory.ts";
+
+import { type DataDirectory, optOutKey, upgradesKey } from "../../peer/api/data-directory.ts";
 import { closedError, HearsayError } from "../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../peer/api/extension.ts";
 import type { Peer } from "../../peer/api/peer.ts";
@@ -27,6 +28,7 @@ import { Departure } from "./departure.ts";
 import type { DirectoryView } from "./directory-view.ts";
 import { firstStartWait, founderFor } from "./first-start.ts";
 import { Homes } from "./homes.ts";
+import { OlderProcesses } from "./older-processes.ts";
 import { awaitVote } from "./readiness.ts";
 import { ReplicaHost } from "./replica-host.ts";
 import type { PortOpener } from "./replica-port.ts";
@@ -53,6 +55,7 @@ export class Directory implements DirectoryView {
   readonly #holder: Holder;
   readonly #departure: Departure;
   readonly #homes: Homes;
+  readonly #older: OlderProcesses;
   /** Whether each process is listed in the directory. A process is listed before it joins, and again after a deletion. */
   readonly #isListed = new Map<string, boolean>();
   /** The replaced holders that are still members, and that this process has checked. */
@@ -73,6 +76,7 @@ export class Directory implements DirectoryView {
   /** The error that this process has last reported, for each name. */
   readonly #reported = new Map<string, string>();
   #hasWarnedOfCutOff = false;
+  #hasReportedUpgrade = false;
 
   constructor(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder, openPort: PortOpener) {
     const directory = hooks.dataDirectory!;
@@ -84,6 +88,7 @@ export class Directory implements DirectoryView {
     this.#folder = folder;
     this.#openPort = openPort;
     this.announcements = new Announcements(peer, hooks, replicasTopic);
+    this.#older = OlderProcesses.of(peer, hooks);
     this.retirement = new Retirement(this);
     this.#homes = new Homes(this, (names) => this.review(names));
     // This must come before the `Holder`, whose close hook frees the lock that the departure reads in its own.
@@ -105,7 +110,7 @@ export class Directory implements DirectoryView {
       traits: () => this.#processTraits(),
       // A draining process with open queues still takes the lock, because it may have results to store, and be the
       // directory's last process.
-      isWilling: () => !this.#hasOptedOut && (!peer.isDraining || requests.hasOpenQueues),
+      isWilling: () => !this.#hasOptedOut && !this.#awaitsUpgrade && (!peer.isDraining || requests.hasOpenQueues),
       siblings: () => this.siblings,
     });
     const publish = (): void => this.publishTraits();
@@ -114,6 +119,7 @@ export class Directory implements DirectoryView {
       onFirstWorker: publish,
       awaitSeats: () => (hooks.hasContacts ? awaitVote(this) : undefined),
       explainFirstStart: () => this.#explainFirstStart(),
+      explainUpgrade: () => (this.#awaitsUpgrade ? this.#older.reason : undefined),
       hasHeldFile: () => this.#holder.isTaken && this.hasDatabase && this.error === undefined,
     });
     peer.onDrain(publish);
@@ -131,6 +137,7 @@ export class Directory implements DirectoryView {
       this.review(names);
     });
     this.announcements.onChange(hooks.schedule.once(() => this.review()));
+    this.#older.onChange(hooks.schedule.once(() => this.review()));
     if (hooks.peer(peer.id)!.isObserver) return;
     hooks.schedule.after(settledMs, () => {
       this.#isSettled = true;
@@ -190,6 +197,17 @@ export class Directory implements DirectoryView {
 
   get #hasOptedOut(): boolean {
     return optOutKey in this.peer;
+  }
+
+  get #hasStored(): boolean {
+    return this.#directory.hasStored?.() ?? this.hasDatabase;
+  }
+
+  /** Once a directory or its deployment has been upgraded, a stray process of an earlier release stops only itself. */
+  get #awaitsUpgrade(): boolean {
+    const older = this.#older;
+    if (!older.isAny || this.#hasStored) return false;
+    return older.isInDirectory || this.survey.history === undefined;
   }
 
   get #affiliation(): Affiliation {
@@ -270,6 +288,7 @@ export class Directory implements DirectoryView {
   review(names: Iterable<string> = []): void {
     const { requests, announcements, hooks } = this;
     if (hooks.schedule.isEnded || !requests.isReady || !announcements.isReady) return;
+    if (this.#reportUpgrade()) return void this.changes.notify();
     const changed = new Set(names);
     const isNew = this.#host === undefined;
     if (isNew && this.#isHolding && this.#needsReplica()) this.#startHost();
@@ -290,6 +309,19 @@ export class Directory implements DirectoryView {
     }
     this.#reportError();
     this.changes.notify();
+  }
+
+  /** @returns whether the directory waits for processes of an earlier release */
+  #reportUpgrade(): boolean {
+    const { path } = this.#directory;
+    const isWaiting = this.#awaitsUpgrade;
+    const message =
+      isWaiting &&
+      !this.#hasReportedUpgrade &&
+      `the data directory ${path} stays as it is, because ${this.#older.reason}`;
+    this.#hasReportedUpgrade = isWaiting;
+    if (message) this.hooks.emit({ type: "storage", code: "upgrade-waiting", path, message });
+    return isWaiting;
   }
 
   #hold(): void {
@@ -339,6 +371,8 @@ export class Directory implements DirectoryView {
       announcements,
       topic: replicasTopic,
       hasFile: true,
+      // Each presence list becomes ready by itself.
+      isHeldBack: () => (this.#older.isReady ? this.#awaitsUpgrade : !this.#hasStored),
       openPort: this.#openPort,
       traits: () => this.#hostTraits(),
       circumstances: () => ({
@@ -458,19 +492,22 @@ export class Directory implements DirectoryView {
     const { process } = announcements.self;
     this.#isAskingToFound = true;
     for (let round = 0; this.#emptyKin !== undefined && !this.changes.isEnded; round++) {
-      const seen = announcements.others;
+      const { others: seen, own } = announcements;
       // An application that passes `copies: 1` has accepted that its machine works alone.
       const needsNoConsent = this.#isWanted((copies) => copies === 1);
       const peers = requests.processes.filter(({ id }) => id !== peer.id).map(({ id }) => id);
-      const wait = needsNoConsent ? undefined : await firstStartWait(hooks, () => announcements.all, peers);
+      const upgrade = own?.upgrade?.founding;
+      const firstStart =
+        needsNoConsent || upgrade ? undefined : await firstStartWait(hooks, () => announcements.all, peers);
+      const wait = typeof upgrade === "object" ? upgrade : firstStart;
       const kin = this.#emptyKin;
       if (kin === undefined || this.changes.isEnded) break;
       this.#founding = wait;
       this.#host?.refresh();
       const isNamed = kin.every(({ founder, error }) => founder === process || error !== undefined);
-      const mayCreateFiles = !hooks.peer(peer.id)!.isObserver || this.#isWanted();
-      if (wait === undefined && isNamed && mayCreateFiles) this.#host?.send({ type: "found" });
-      const own = announcements.own;
+      const mayCreateFiles =
+        !hooks.peer(peer.id)!.isObserver || this.#isWanted() || (upgradesKey in peer && this.hasDatabase);
+      if (wait === undefined && isNamed && mayCreateFiles && !this.#awaitsUpgrade) this.#host?.send({ type: "found" });
       // An address that begins to answer changes no announcement, so that wait needs a timer.
       const pauseMs = wait?.cause === "unanswered" ? repeatDelayMs(round) : Number.POSITIVE_INFINITY;
       const { byQueue } = requests;

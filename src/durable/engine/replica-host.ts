@@ -41,6 +41,8 @@ export interface HostOwner {
   wantedCopies?(): number;
   /** A process has joined or ended: see {@link ReplicaHost.statusOf}. */
   processChanged?(): void;
+  /** Whether the replica must not open its files, or learn anything new. */
+  isHeldBack?(): boolean;
   /** The replica's state or names have changed. */
   changed(): void;
   /** The replica has got or lost a name, or learned of its home. */
@@ -171,7 +173,7 @@ export class ReplicaHost {
   /** Passes on a change of the announcements, or of anything that the owner says. */
   refresh(): void {
     const { hooks, announcements, traits, circumstances } = this.#owner;
-    if (this.#isStopping || hooks.schedule.isEnded || !announcements.isReady) return;
+    if (this.#isStopping || hooks.schedule.isEnded || !announcements.isReady || this.#owner.isHeldBack?.()) return;
     const { others, self } = announcements;
     const suspects = others.filter(({ peer }) => hooks.peer(peer)?.status !== "alive").map(({ process }) => process);
     const view = {
@@ -340,7 +342,7 @@ export class ReplicaHost {
     };
     for (const [name, own] of names) this.#join(name, { ...shared, ...own });
     // A leader's last entries may create names, so they are complete only once it leads, or if it never will.
-    const isComplete = survey.leader !== undefined || !survey.hasMajority;
+    const isComplete = (survey.leader !== undefined || !survey.hasMajority) && !state.upgrade?.isListing;
     if (!this.#isListed && isComplete) {
       this.#isListed = true;
       announce();
@@ -389,7 +391,7 @@ export class ReplicaHost {
         this.#owner.standing?.() ? Promise.resolve(encodeMessage(refusal)) : this.forward(name, bytes, from),
       recover: async ({ call, copies }) => {
         if (this.#wishes.get(name)?.wait !== undefined && this.survey.hasMajority) return await this.#beginAgain(name);
-        const output = await this.#ask((id) => ({ type: "recover", id, call, copies }));
+        const output = await this.#ask((id) => ({ type: "recover", id, call, copies, name }));
         if (output?.type !== "recovered" || output.result === "later") return refusal;
         return output.result === "needless" ? { ok: true } : { ok: true, result: output.result };
       },

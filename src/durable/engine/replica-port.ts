@@ -21,6 +21,14 @@ export type PortOpener = (options: ReplicaOptions, take: (output: Output) => voi
 
 /** Runs a replica without a thread: one in memory, which never waits for a disk, or a simulated one. */
 export function localPort(schedule: Schedule, volume: Volume): PortOpener {
+  return portTo(schedule, (runtime, options) => new Replica(volume, services, runtime, options));
+}
+
+/** Runs whatever stands for a replica on the host's own event loop. */
+export function portTo(
+  schedule: Schedule,
+  create: (runtime: Runtime, options: ReplicaOptions) => Pick<Replica, "handle" | "summaryOf">,
+): PortOpener {
   return (options, take) => {
     const { runner } = schedule;
     const runtime: Runtime = {
@@ -34,7 +42,7 @@ export function localPort(schedule: Schedule, volume: Volume): PortOpener {
         if (!schedule.isEnded) for (const output of outputs) take(output);
       },
     };
-    const replica = new Replica(volume, services, runtime, options);
+    const replica = create(runtime, options);
     let inputs: Input[] = [];
     const deliver = schedule.once(() => {
       const batch = inputs;

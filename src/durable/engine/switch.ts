@@ -5,10 +5,7 @@ import { volumeOf } from "../storage/simulated-volume.ts";
 import { localPort, type PortOpener } from "./replica-port.ts";
 import { threadPort } from "./thread-port.ts";
 
-/** Whether queues and stores use the Raft log. */
-export function usesRaft(): boolean {
-  return process.env.HEARSAY_ENGINE === "raft";
-}
+export { usesRaft } from "../../peer/api/engine-switch.ts";
 
 /** How a peer runs the replica of its data directory. */
 export function portOf({ dataDirectory, schedule }: ExtensionHooks): PortOpener {

@@ -1,10 +1,9 @@
 /** The worker thread of a data directory's replica, so that the application's event loop never waits for a disk. */
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import type { Input, Runtime } from "../deployment/channel.ts";
-import { Replica } from "../deployment/replica.ts";
 import { DiskVolume } from "../storage/disk-volume.ts";
-import { services } from "./services.ts";
 import { asBuffers, Parcel, type ThreadData } from "./thread-messages.ts";
+import { replicaOfDirectory } from "./upgrade.ts";
 
 /** The longest delay that a timer takes. A longer one would ring at once. */
 const timerMaxMs = 2 ** 31 - 1;
@@ -33,7 +32,7 @@ const runtime: Runtime = {
   },
 };
 
-const replica = new Replica(new DiskVolume(path, lockFile), services, runtime, options);
+const replica = replicaOfDirectory(path, new DiskVolume(path, lockFile), runtime, options);
 
 // All that has arrived during a sync shares the next one.
 port.on("message", (first: Input[]) => {

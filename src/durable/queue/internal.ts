@@ -6,6 +6,7 @@
  */
 
 export { firstReaching } from "../../protocol/core/collections/binary-search.ts";
+export { olderReleaseAt } from "../engine/older-processes.ts";
 export { afterElapsed, type CommandOptions, callNameOf } from "./client/client.ts";
 export { errorOf, queueClosedError } from "./client/errors.ts";
 export { heapBudget } from "./client/heap-budget.ts";
@@ -73,7 +74,7 @@ export {
 export { DirectoryStorage } from "./host/directory-storage.ts";
 export type { StoragePolicy } from "./host/storage-policy.ts";
 export { StoredQueues } from "./host/stored-queues.ts";
-export { localQueues, noteWorker, registryOf } from "./local-queues.ts";
+export { localQueues, noteWorker, registryOf, upgradeWaitOf } from "./local-queues.ts";
 export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.ts";
 export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.ts";
 export type { EntryKind } from "./model/entries.ts";

@@ -20,6 +20,8 @@ export interface Registry<Entry> {
   awaitSeats?: () => Promise<void> | undefined;
   /** Set in the same case: what its queues wait for while its deployment has not been founded. */
   explainFirstStart?: () => string | undefined;
+  /** Set in the same case: why it waits for the processes of an earlier release to stop. */
+  explainUpgrade?: () => string | undefined;
   /** Set in the same case: whether the directory has a queue's file, and a holder that will read it. */
   hasHeldFile?: (queue: string) => boolean;
 }
@@ -29,6 +31,20 @@ export function registryOf<Entry extends { snapshot(): LocalQueue }>(peer: Peer)
   if (!(registryKey in peer))
     Object.defineProperty(peer, registryKey, { value: { byName: new Map(), opened: 0, hasWorked: false } });
   return Reflect.get(peer, registryKey);
+}
+
+/** Why this process can't use its directory, or one of its queues, while processes of an earlier release run. */
+export function upgradeWaitOf(peer: Peer): string | undefined {
+  const { byName, explainUpgrade } = registryOf<{ snapshot(): LocalQueue; group: { upgradeWait: string | undefined } }>(
+    peer,
+  );
+  return (
+    explainUpgrade?.() ??
+    byName
+      .values()
+      .map(({ group }) => group.upgradeWait)
+      .find(Boolean)
+  );
 }
 
 /** Records that this process runs jobs, which may keep it busy. */

@@ -6,6 +6,7 @@
  * there after the sync. A successor deletes the token before it reads anything. So whatever the old holder confirms was
  * written before the successor began to read.
  */
+
 import { randomBytes, randomInt } from "node:crypto";
 import {
   closeSync,
@@ -20,6 +21,9 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { fence } from "../../peer/storage/data-directory/fence.ts";
+import { layoutOf } from "../../peer/storage/data-directory/layout.ts";
+import { isLockAt } from "../../peer/storage/data-directory/lock.ts";
 import { removeFile } from "../../peer/storage/remove-file.ts";
 import { asDamage } from "./connection.ts";
 import { DamageError, fencedError, mustHold } from "./damage.ts";
@@ -227,6 +231,7 @@ class DiskFiles implements Files {
   readonly kept: OpenFiles;
   readonly #reserve: Reserve;
   readonly #token: string;
+  readonly #isDataDirectory: boolean;
   /** The token stays open, so that no other file gets its inode, such as its copy in a backup that is restored. */
   #descriptor: number | undefined;
   #inode: bigint | undefined;
@@ -234,13 +239,14 @@ class DiskFiles implements Files {
   /** Fences all earlier holders. */
   constructor(path: string, lockFile: string | undefined) {
     const mustHaveLock = (): void => {
-      if (lockFile !== undefined && !existsSync(lockFile)) throw fencedError(path);
+      if (lockFile !== undefined && !isLockAt(lockFile)) throw fencedError(path);
     };
     const name = newName("holder");
     this.path = path;
     this.kept = new OpenFiles(path);
     this.#reserve = new Reserve(path);
     this.#token = join(path, name);
+    this.#isDataDirectory = lockFile !== undefined && existsSync(layoutOf(path).manifest);
     try {
       mustHaveLock();
       this.#reserve.releaseIfNeeded();
@@ -276,6 +282,11 @@ class DiskFiles implements Files {
     } catch {
       return false;
     }
+  }
+
+  fence(): void {
+    mustHold(this);
+    if (this.#isDataDirectory) this.#reserve.spendOn(() => fence(this.path));
   }
 
   newId(): number {

@@ -71,6 +71,8 @@ export interface Files {
   /** Whether the disk is so full that all space should be returned as soon as possible. */
   readonly isShortOfSpace: boolean;
   isHeld(): boolean;
+  /** Keeps earlier releases out of the directory for good. Storage without a label holds nothing, and needs no fence yet. */
+  fence?(): void;
   /** A positive 31-bit number that other replicas are unlikely to get. */
   newId(): number;
   /** The names of the files. No name is used twice in the life of a log. */

@@ -68,6 +68,7 @@ export class ReplicaStorage implements Storage {
       opened = number === null ? files.draftDatabase() : files.openDatabase(databaseName(number));
       this.#log = log = new CheckedLog(files, recovered);
       this.#connect(opened, number === null ? log.base : undefined);
+      if (this.label !== undefined) files.fence?.();
       this.#removeUnneeded();
       files.adjustReserve(this.#databaseBytes);
     } catch (error) {
@@ -102,6 +103,7 @@ export class ReplicaStorage implements Storage {
   }
 
   setLabel(label: string): void {
+    if (this.label === undefined) this.#files.fence?.();
     this.#log.change({ label });
   }
 

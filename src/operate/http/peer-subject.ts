@@ -1,6 +1,6 @@
 /** A native peer behind an admin endpoint. */
 
-import { registryOf } from "../../durable/queue/internal.ts";
+import { registryOf, upgradeWaitOf } from "../../durable/queue/internal.ts";
 import { HearsayError } from "../../peer/api/errors.ts";
 import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
 import type { Peer } from "../../peer/api/peer.ts";
@@ -38,7 +38,7 @@ export function peerSubject(
   const recent = new RecentMessages();
   const seats = SeatReadiness.of(peer);
   const notReady = (): string[] => {
-    const firstStart = registryOf(peer).explainFirstStart?.();
+    const firstStart = upgradeWaitOf(peer) ?? registryOf(peer).explainFirstStart?.();
     const reasons = [...notInNetwork(peer, watch), ...notStarted(), ...(firstStart === undefined ? [] : [firstStart])];
     return reasons.length > 0 ? reasons : seats.notReady();
   };

@@ -73,6 +73,10 @@ export interface DataDirectory {
   /** The stored `latest` maps, which need no lock. Touches no file yet. */
   openMaps(user: MapFolderUser): MapFolder;
   hasQueueFiles(): boolean;
+  /** Whether its replica has ever had data, even if those files are gone. Never throws. */
+  hasStored?(): boolean;
+  /** The process IDs of the listed processes of releases up to 2.0. Never throws. */
+  olderProcesses?(): number[];
   readLock(): DirectoryLock;
   /** A text that no other directory has, unless it is a copy. A directory that was deleted gets a new one. */
   readId(): string;
@@ -159,6 +163,9 @@ export const keyStores: {
 
 /** Marks a peer that leaves the queue files to other processes. It is global, because a process may load several copies. */
 export const optOutKey = Symbol.for("hearsay.queues.directory.opted-out");
+
+/** Marks an observer that changes queues, and so may upgrade the files of an earlier release. One that looks must not. */
+export const upgradesKey = Symbol.for("hearsay.queues.directory.upgrades");
 
 /** Whether a peer can become its directory's holder. One in a bundle without the queue code can't. */
 export function mayHoldQueues(peer: object): boolean {

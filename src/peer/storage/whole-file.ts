@@ -152,6 +152,11 @@ async function syncFolder(path: string): Promise<void> {
   }
 }
 
+/** Whether an error of a folder's sync only says that the system has no such thing. */
+export function isUnsupportedSync(error: unknown): boolean {
+  return unsupported.includes((error as NodeJS.ErrnoException).code);
+}
+
 /** Rethrows the error of a sync. No flag of Node.js allows a sync that its permission model forbids. */
 export function explainSyncFailure(cause: unknown): never {
   if (!isDenial(cause)) throw cause;

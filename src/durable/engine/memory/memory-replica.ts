@@ -5,6 +5,7 @@
  * It differs from a data directory's in what a process that ends takes with it. There is no disk to wait for, so a group
  * begins as soon as the members are known, recovers by itself, and gives way to any data directory that has the queue.
  */
+
 import { HearsayError } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
@@ -14,6 +15,7 @@ import type { HeldReplica } from "../../queue/endpoint/hosted-name.ts";
 import type { Group } from "../../queue/group/group.ts";
 import { Announcements } from "../announcements.ts";
 import { founderFor } from "../first-start.ts";
+import { OlderProcesses } from "../older-processes.ts";
 import { ReplicaHost } from "../replica-host.ts";
 import { localPort } from "../replica-port.ts";
 import { Departure } from "./departure.ts";
@@ -58,6 +60,7 @@ export class MemoryReplica implements HeldReplica {
   #stopping: Promise<void> | undefined;
   #ending: Promise<void> | undefined;
   #founder: string | undefined;
+  #stopAwaitingOlder: (() => void) | undefined;
   #move: Move | undefined;
   #mayStart = false;
   #isAtRisk = false;
@@ -297,7 +300,16 @@ export class MemoryReplica implements HeldReplica {
     const kin = kinOf(survey);
     const owners = own === undefined || survey.history !== undefined ? [] : kin.filter((one) => !one.isVolunteer);
     this.#founder = owners.length === 0 ? undefined : founderFor({ process, founder: this.#founder }, owners);
-    if (owners.length > 0 && kin.every(({ founder }) => founder === process)) host.send({ type: "found" });
+    if (owners.length === 0 || this.#hooks.isClosing || kin.some(({ founder }) => founder !== process)) return;
+    // A process of an earlier release may have the queue's jobs, and can't hand them over.
+    const older = OlderProcesses.of(this.#peer, this.#hooks);
+    if (!older.isAny) host.send({ type: "found" });
+    else
+      this.#stopAwaitingOlder ??= older.onChange(() => {
+        this.#stopAwaitingOlder!();
+        this.#stopAwaitingOlder = undefined;
+        this.#reviewSoon();
+      });
   }
 
   #considerMove(host: ReplicaHost, survey: Survey): void {

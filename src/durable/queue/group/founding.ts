@@ -65,6 +65,11 @@ export function describeFoundingWait(
         text: `is unknown to the running machines, and waits for a majority of the data directories to say whether it exists${places && ` (missing or unable to write at ${places})`}`,
         remedy: `look for full disks in their logs, or ${startOthers}. If their data is gone for good, run: ${recover}`,
       };
+    case "upgrade":
+      return {
+        text: `waits for a majority of the data directories that an earlier release has used, before it upgrades their files${places && ` (missing at ${places})`}`,
+        remedy: `${startOthers}. If their data is gone for good, run: ${recover}`,
+      };
     case "elsewhere":
       return {
         text: `exists, but no running machine has it${places && ` (its voters were at ${places})`}`,

@@ -1,4 +1,5 @@
 /** One process's view of a queue's members, and its calls to them. */
+import { usesRaft } from "../../../peer/api/engine-switch.ts";
 import { unconfiguredText } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Presence } from "../../../peer/api/maps/shared-maps.ts";
@@ -7,6 +8,7 @@ import type { Peer } from "../../../peer/api/peer.ts";
 import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
 import type { Address } from "../../../protocol/core/model/address.ts";
 import type { Writable } from "../../../protocol/core/writable.ts";
+import { OlderProcesses } from "../../engine/older-processes.ts";
 import { pageMaxBytes } from "../model/pages.ts";
 import { latestFormat, processOf } from "../model/records.ts";
 import { commandFor, contentOf, isStore, titleOf } from "../model/store-name.ts";
@@ -44,6 +46,9 @@ const callTimeoutMs = 30_000;
 /** A call that has waited for half of this time, or at most all of it, casts doubt on the leader. */
 const doubtMs = 1_000;
 const presenceKey = "member";
+/** Followed by a queue's name, it is the topic of its calls. Release 2.0 has the name of the presence list for that. */
+const callPrefix = "\u0001hearsay/calls/";
+const olderCallRefusal = { ok: false, reason: "a later release of Hearsay stores it: upgrade this process" } as const;
 
 const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply);
 const decodeAnswer = <Message extends object>(answer: Bytes | undefined): Message | undefined =>
@@ -123,8 +128,8 @@ export class Group {
     this.schedule = hooks.schedule;
     this.changes = new Condition(hooks.schedule);
     this.ownJobMaxBytes = this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
-    this.#topic = queuePrefix + names.queue;
-    this.#presence = peer.presence(this.#topic);
+    this.#topic = (usesRaft() ? callPrefix : queuePrefix) + names.queue;
+    this.#presence = peer.presence(queuePrefix + names.queue);
     this.#peer = peer;
     this.#listener = listener;
     this.#stallDetector = new StallDetector(peer, {
@@ -142,6 +147,9 @@ export class Group {
       const reply = request === undefined ? refusal : this.#respond(request, origin);
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
+    const stopRefusing = usesRaft()
+      ? hooks.answer(queuePrefix + names.queue, () => encodeReply(olderCallRefusal))
+      : undefined;
     const updates = this.#presence.changes();
     const announceAgain = (): void => {
       const replica = this.#announcement?.replica;
@@ -154,6 +162,7 @@ export class Group {
       stopFollowing?.();
       stopAwaitingPause();
       stopAnswering();
+      stopRefusing?.();
       this.#stallDetector.end();
       void updates.return?.();
     };
@@ -170,6 +179,13 @@ export class Group {
 
   get leader(): ReplicaMember | undefined {
     return this.replicas[0];
+  }
+
+  /** Set if the queue has no leader, and can't get one while processes of an earlier release run. */
+  get upgradeWait(): string | undefined {
+    const { hasFile, term } = this.leader?.replica ?? {};
+    if (hasFile || term || this.changes.isEnded || this.hooks.isClosing || !usesRaft()) return undefined;
+    return OlderProcesses.of(this.#peer, this.hooks).reason;
   }
 
   /** Whether this process has been a member: a replica, a worker or a listener. */
@@ -328,6 +344,8 @@ export class Group {
    */
   explain(reason: string | undefined): string {
     const directory = this.hooks.dataDirectory?.path;
+    const { upgradeWait } = this;
+    if (upgradeWait !== undefined) return upgradeWait;
     if (this.leader === undefined && isStore(this.queue))
       return directory === undefined
         ? "no data directory stores it. Start the service that has one, or give this peer a dataDir"

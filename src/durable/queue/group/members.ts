@@ -1,5 +1,6 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
 
+import { usesRaft } from "../../../peer/api/engine-switch.ts";
 import type { Present } from "../../../peer/api/maps/shared-maps.ts";
 import { queuePrefix } from "../../../peer/api/outbound/queue-name-hints.ts";
 import { isServiceName, servicesMax } from "../../../peer/api/service.ts";
@@ -116,19 +117,36 @@ export interface Member extends Announcement {
 /** A member that stores jobs. */
 export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
 
+/** What release 2.0 is shown of a replica. Its rank is below all that such a release chooses. */
+const barrier: ReplicaTraits = { rank: -1e15, copies: 1, kind: "directory", hasFile: true, isDraining: false };
+
 /**
  * The value of a member's presence entry. A replica of release 1.2 would drop the keys of a store, so the members of a
  * store wrap their announcements, which hides the two releases from each other.
  */
 export function entryValueOf(queue: string, announcement: Announcement): object {
-  return isStore(queue) ? { store: announcement } : announcement;
+  const wrapped = (value: object): object => (isStore(queue) ? { store: value } : value);
+  if (!usesRaft()) return wrapped(announcement);
+  const { name, replica } = announcement;
+  // Release 2.0 does not see the member. It sees a replica that has the queue as a leader that refuses all calls, and so
+  // never leads that queue, or founds it anew.
+  return { member: announcement, ...(replica?.createdAt !== undefined && wrapped({ name, replica: barrier })) };
+}
+
+/** Whether a presence entry is that of a process of release 2.0. */
+export function isOlderEntry(entry: Present): boolean {
+  try {
+    return !("member" in entry.json<object>());
+  } catch {
+    return false;
+  }
 }
 
 /** Parses a presence entry. @returns undefined if the entry is not an announcement */
 export function memberOf(entry: Present): Member | undefined {
   try {
-    const value = entry.json<Announcement & { store: Announcement }>();
-    const announcement = isStore(entry.map.slice(queuePrefix.length)) ? value.store : value;
+    const value = entry.json<Announcement & { store: Announcement; member: Announcement }>();
+    const announcement = usesRaft() ? value.member : isStore(entry.map.slice(queuePrefix.length)) ? value.store : value;
     const { name, maxPayloadBytes, format, rules, listens, replica, worker, stalled } = announcement;
     if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
     const { id, address, zone } = entry.peer;

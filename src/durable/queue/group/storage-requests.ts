@@ -4,6 +4,7 @@
  */
 
 import { processName } from "../../../peer/api/data-directory.ts";
+import { usesRaft } from "../../../peer/api/engine-switch.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Change } from "../../../peer/api/maps/changes.ts";
 import type { Presence, Present } from "../../../peer/api/maps/shared-maps.ts";
@@ -14,7 +15,8 @@ import { isStore } from "../model/store-name.ts";
 import type { QueueOptions } from "../types.ts";
 import { repeatDelayMs } from "./condition.ts";
 
-const listName = "\u0001hearsay/storage";
+/** Release 2.0 must not see these requests, because it would create files for them. */
+const listName = (): string => (usesRaft() ? "\u0001hearsay/requests" : "\u0001hearsay/storage");
 const processKey = "process";
 const tombstonesKeyPrefix = "endings/";
 const queueKeyPrefix = "queue/";
@@ -145,7 +147,7 @@ export class Requests {
   private constructor(peer: Peer, hooks: ExtensionHooks) {
     this.#hooks = hooks;
     this.#self = { id: peer.id, process: processName(hooks.peer(peer.id)!) };
-    this.#presence = peer.presence(listName);
+    this.#presence = peer.presence(listName());
     this.#refreshSoon = hooks.schedule.once(() => hooks.schedule.runner.isolated(() => this.#refresh()));
     const updates = this.#presence.changes();
     // `ready` rejects only if the peer closes.

@@ -80,7 +80,8 @@ export interface UpkeepHead {
 }
 
 /** The head of a change, without its {@link Facts}. For `restore`, see {@link restoreProposal}. */
-export type Head = CommandsHead | ResultsHead | UpkeepHead | { readonly op: "restore" };
+export type Head =
+  CommandsHead | ResultsHead | UpkeepHead | { readonly op: "restore"; readonly isWhole?: true | undefined };
 
 /** Any change of a queue. */
 export interface JobChange {
@@ -173,7 +174,12 @@ export function encodedRecords(records: readonly QueueRecord[]): Encoded {
  * they were added, and a job whose key is taken becomes doubtful.
  *
  * @param records - as `importPages` orders them, or a page of `exportPage`. A `pause` record pauses the queue
+ * @param isWhole - whether the copy is all that the queue has. A retry can have given two of its jobs one key, which both keep
  */
-export function restoreProposal(records: readonly QueueRecord[], maxPayloadBytes: number): Proposal<JobChange> {
-  return proposalOf({ op: "restore", maxPayloadBytes }, encodedRecords(records));
+export function restoreProposal(
+  records: readonly QueueRecord[],
+  maxPayloadBytes: number,
+  isWhole?: true,
+): Proposal<JobChange> {
+  return proposalOf({ op: "restore", maxPayloadBytes, isWhole }, encodedRecords(records));
 }

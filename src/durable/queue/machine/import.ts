@@ -39,13 +39,16 @@ export class Importer {
   readonly #step: Step;
   /** The sender of an `import`. Undefined for a restore. */
   readonly #member: string | undefined;
+  readonly #isWhole: boolean;
   /** The IDs of the page's jobs that were waiting or running. */
   readonly #active = new Set<string>();
   /** The jobs that the page has added as parked, and the schedules that it has added. */
   readonly #parked: Job[] = [];
   readonly #schedules: string[] = [];
 
-  constructor(step: Step, member: string | undefined) {
+  /** @param isWhole - see `restoreProposal` */
+  constructor(step: Step, member: string | undefined, isWhole = false) {
+    this.#isWhole = isWhole;
     this.#step = step;
     this.#member = member;
   }
@@ -91,7 +94,7 @@ export class Importer {
       : jobOf(record, now, Math.max(now, record.dueAt));
     job.at = record.dueAt;
     let list = this.#adopt(job, state);
-    if (list !== lists.doubtful && job.key) {
+    if (list !== lists.doubtful && job.key && !this.#isWhole) {
       const schedule = queue.entries.schedule(job.schedule);
       // The queue has defined the schedule by itself, and has its own next run.
       if (schedule !== undefined && schedule.run.producer !== job.producer && isUnstarted(state)) return "duplicates";

@@ -242,7 +242,8 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
     const records = message?.records ?? [];
     if (head.op === "commands")
       outcome.results = applyBatch(firstRunOf(message as Batch), this.#handlers, step.limits, step.context);
-    else if (head.op === "restore") outcome.imported = new Importer(step, undefined).page(records).imported;
+    else if (head.op === "restore")
+      outcome.imported = new Importer(step, undefined, head.isWhole).page(records).imported;
     else if (head.op === "results") {
       for (const record of records) if (record.type === "result") takeResult(step, head.worker, record);
       if (head.held !== undefined) reconcile(step, head.worker, head.held);

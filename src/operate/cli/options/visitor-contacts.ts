@@ -53,7 +53,10 @@ export async function readVisitorContacts(options: VisitorOptions, visit: Visit)
 /**
  * The network from `--network`, or else the one recorded in the folder's files. Undefined if HEARSAY_NETWORK applies.
  */
-export async function networkFor(folder: DiskFolder, { network }: VisitorOptions): Promise<string | undefined> {
+export async function networkFor(
+  folder: Pick<DiskFolder, "network">,
+  { network }: VisitorOptions,
+): Promise<string | undefined> {
   return network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? undefined : await folder.network());
 }
 

@@ -39,6 +39,8 @@ export type StorageCode =
   | "seats-kept"
   /** A data directory that shares its queues with other machines was started without seeds or peers. */
   | "peers-missing"
+  /** A data directory waits until all processes of an earlier release have stopped. */
+  | "upgrade-waiting"
   /** A job, schedule or setting exceeds the `maxPayloadBytes` of a replica. */
   | "record-too-large"
   /** Jobs are only in the memory of a process that may be about to end. */

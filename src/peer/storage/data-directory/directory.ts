@@ -14,7 +14,8 @@ import { HearsayError } from "../../api/errors.ts";
 import type { StorageReport } from "../../api/events/storage-event.ts";
 import type { MapFolder, MapFolderUser } from "../../api/maps/map-folder.ts";
 import { fileTrouble } from "../file-trouble.ts";
-import type { ProcessEntry } from "./entries.ts";
+import { isOfOlderRelease, type ProcessEntry } from "./entries.ts";
+import { hasStored } from "./fence.ts";
 import { createOnce, directoryError, isDataDirectory, layoutOf, prepareDirectory } from "./layout.ts";
 import { Listing } from "./listing.ts";
 import { isHolderName, passLock, readLock } from "./lock.ts";
@@ -129,7 +130,22 @@ export class DiskDirectory implements DataDirectory {
   }
 
   hasQueueFiles(): boolean {
-    return readdirSync(this.path).some((file) => /\.(?:queue|keys)$|^hearsay(?:\.\d+)?\.(?:db|raft|aside)$/.test(file));
+    return readdirSync(this.path).some((file) =>
+      /\.(?:queue|keys)$|^hearsay(?:\.\d+)?\.(?:db|raft|aside|old|stored)$/.test(file),
+    );
+  }
+
+  hasStored(): boolean {
+    return hasStored(this.path);
+  }
+
+  olderProcesses(): number[] {
+    try {
+      return this.#list.entries().flatMap((entry) => (isOfOlderRelease(entry) ? entry.pid : []));
+    } catch {
+      // The next check reports a directory that can't be read, and the fence looks again.
+      return [];
+    }
   }
 
   readRetiring(): boolean {

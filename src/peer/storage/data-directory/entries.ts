@@ -35,6 +35,13 @@ export interface ProcessEntry extends Contact {
   readonly isPlaceholder?: boolean;
   /** Whether it reads what a process has sent before it ended: see `readToEnd`. */
   readonly readsToEnd?: boolean;
+  /** The latest format of a directory that it can use. Releases up to 2.0 name none. */
+  readonly format?: number | undefined;
+}
+
+/** Whether an entry is that of a process which would use the queue files of format 1. */
+export function isOfOlderRelease(entry: ProcessEntry | undefined): boolean {
+  return entry !== undefined && entry.format === undefined && !entry.isPlaceholder;
 }
 
 /** The file name of a process's entry. */

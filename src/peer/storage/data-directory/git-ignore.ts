@@ -25,8 +25,12 @@ export const gitIgnore: string = `${heading}
 /hearsay.*.draft*
 /hearsay.reserve
 /hearsay.aside/
+/hearsay.stored
+/hearsay.old/
+/hearsay.lock/
+/hearsay.lock.*/
 /secret
-/holder/
+/holder
 /holder.${"[0-9a-f]".repeat(16)}/
 /processes/
 /*.queue
@@ -46,10 +50,14 @@ export const gitIgnore: string = `${heading}
 `;
 
 /** The groups of patterns that the first releases did not write. */
-const laterGroups = [/^\/\*\.keys/, /^\/hearsay\.(?:.*(?:db|raft|holder|draft)|reserve|aside)/];
+const laterGroups = [
+  /^\/\*\.keys/,
+  /^\/hearsay\.(?:.*(?:db|raft|holder|draft)|reserve|aside)/,
+  /^\/(?:hearsay\.(?:stored|old|lock)|holder$)/,
+];
 
 /**
- * Adds the patterns for stores, and for the log and the database, to a `.gitignore` that Hearsay wrote before it had
+ * Adds the patterns for stores, for the log and the database, and for format 2 to a `.gitignore` that Hearsay wrote before it had
  * those. The application's own file, and any lines that a user has added, stay as they are.
  */
 export async function updateGitIgnore(path: string): Promise<void> {

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { link } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { usesRaft } from "../../api/engine-switch.ts";
 import { HearsayError } from "../../api/errors.ts";
 import { readTextFile } from "../../net/platform/text-file.ts";
 import { fileTrouble } from "../file-trouble.ts";
@@ -11,15 +12,21 @@ import { createFolder, writeWhole } from "../whole-file.ts";
 import { gitIgnore, updateGitIgnore } from "./git-ignore.ts";
 import { UnfitFolderError } from "./unfit-folder.ts";
 
-const format = 1;
+/** The format of a directory whose queues and stores are in a log and a database. Until then it has format 1. */
+export const fencedFormat = 2;
 
-/** The paths in a data directory, apart from the lock and the queues' files. */
-export function layoutOf(directory: string): Readonly<Record<"manifest" | "profile" | "secret" | "processes", string>> {
+type Part = "manifest" | "profile" | "secret" | "processes" | "lock" | "olderLock" | "stored";
+
+/** The paths in a data directory, apart from those of its queues and stores. */
+export function layoutOf(directory: string): Readonly<Record<Part, string>> {
   return {
     manifest: join(directory, "hearsay.json"),
     profile: join(directory, "hearsay.profile"),
     secret: join(directory, "secret"),
     processes: join(directory, "processes"),
+    lock: join(directory, "hearsay.lock"),
+    olderLock: join(directory, "holder"),
+    stored: join(directory, "hearsay.stored"),
   };
 }
 
@@ -72,6 +79,8 @@ export async function prepareDirectory(
   const failure = await createOnce(ignorePath, gitIgnore)
     .then(() => updateGitIgnore(ignorePath))
     .catch((error: Error) => error);
+  // A manifest that is written again must not let an older release back in.
+  const format = existsSync(layoutOf(directory).lock) ? fencedFormat : 1;
   await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
   const stored = await networkOfDirectory(directory);
   await createFolder(processes, 0o700);
@@ -173,9 +182,15 @@ export async function networkOfDirectory(directory: string): Promise<string> {
   } catch {
     // Invalid JSON is reported below, like a manifest that lacks its fields.
   }
+  const format = usesRaft() ? fencedFormat : 1;
   if (typeof stored?.format === "number" && stored.format > format)
     throw new Error(`it has format ${stored.format}, and this release reads up to ${format}`);
-  if (stored?.format === format && typeof stored.network === "string" && stored.network !== "") return stored.network;
+  if (
+    (stored?.format === 1 || stored?.format === format) &&
+    typeof stored.network === "string" &&
+    stored.network !== ""
+  )
+    return stored.network;
   throw new Error(
     `${manifest} is damaged, or is another program's. It holds no jobs: delete it to have it written again`,
   );

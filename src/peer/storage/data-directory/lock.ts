@@ -4,30 +4,43 @@
  *
  * So the lock is one empty file that is only ever renamed, to `holder/<generation>.<holder>`. Of all processes that
  * have read the same name, only one can rename it. That needs no space either, so it works on a full disk.
+ *
+ * The fence renames that folder to `hearsay.lock`, which it may do between any two steps of another process.
  */
 
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import type { DirectoryLock } from "../../api/data-directory.ts";
+import { usesRaft } from "../../api/engine-switch.ts";
 import { removeFile } from "../remove-file.ts";
-import { removeIfPossible } from "./layout.ts";
+import { layoutOf, removeIfPossible } from "./layout.ts";
 
 const free = "free";
 const lockName = /^([0-9a-f]{16})\.(.*)$/s;
 const holderName = /^[0-9a-f]{32}-[0-9a-z]+$/;
 
-const folderOf = (directory: string): string => join(directory, "holder");
 const nameOf = ({ generation, holder = free }: DirectoryLock): string => `${generation}.${holder}`;
 const holderIn = (name: string): string => lockName.exec(name)![2]!;
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
+
+function folderOf(directory: string): string {
+  const { lock, olderLock } = layoutOf(directory);
+  const isFenced = existsSync(lock) || (usesRaft() && statSync(olderLock, { throwIfNoEntry: false })?.isFile());
+  return isFenced ? lock : olderLock;
+}
+
+/** Whether the lock is still as {@link lockFileOf} has named it. */
+export function isLockAt(lockFile: string): boolean {
+  return existsSync(lockFile) || existsSync(join(layoutOf(dirname(dirname(lockFile))).lock, basename(lockFile)));
+}
 
 /** Whether a text has the form of `processName`, and so can be a part of the lock's file name. */
 export function isHolderName(text: string): boolean {
   return holderName.test(text);
 }
 
-/** The path that exists for as long as the lock is as given. */
+/** The path of the lock, if it is as given. */
 export function lockFileOf(directory: string, lock: DirectoryLock): string {
   return join(folderOf(directory), nameOf(lock));
 }
@@ -44,10 +57,12 @@ export function readLock(directory: string): DirectoryLock {
 
 /** @returns false if the lock has changed since it was read. @throws the errors of Node.js */
 export function passLock(directory: string, lock: DirectoryLock, holder: string | undefined): boolean {
+  const folder = folderOf(directory);
   try {
-    renameSync(lockFileOf(directory, lock), lockFileOf(directory, { ...lock, holder }));
+    renameSync(join(folder, nameOf(lock)), join(folder, nameOf({ ...lock, holder })));
     return true;
   } catch (error) {
+    if (folder !== folderOf(directory)) return passLock(directory, lock, holder);
     if (codeOf(error) === "ENOENT") return false;
     throw error;
   }
@@ -66,6 +81,7 @@ function findLock(directory: string): DirectoryLock | undefined {
   try {
     names = readdirSync(folder).filter((name) => lockName.test(name));
   } catch (error) {
+    if (folder !== folderOf(directory)) return findLock(directory);
     if (codeOf(error) === "ENOENT") return undefined;
     throw error;
   }

@@ -101,6 +101,8 @@ export type Cause =
   | "udp-blocked"
   /** Clock skew exceeds 1 s (warning) or 5 s (problem). */
   | "clock-off"
+  /** Processes of an earlier release have a data directory or an open queue, so this release waits. */
+  | "older-release"
   /** A queue has too few replicas to run its jobs. */
   | "missing-copies"
   /** A queue's replicas have left their jobs to others that are out of reach. */

@@ -1,7 +1,7 @@
 /** Checks the queues and stores of the network for `hearsay doctor`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { QueueListing, QueueStatus } from "../../../../durable/queue/index.ts";
-import { contentOf, listQueuesAndStoresWithin, titleOf } from "../../../../durable/queue/internal.ts";
+import { contentOf, listQueuesAndStoresWithin, olderReleaseAt, titleOf } from "../../../../durable/queue/internal.ts";
 import { confirmationMs, surveyedTroubles, surveyQueue } from "../../../../durable/queue-admin/survey.ts";
 import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
@@ -38,6 +38,9 @@ export async function checkQueues(
     return new Map(await Promise.all(listings.map(examine)));
   };
   try {
+    const older = await olderReleaseAt(peer);
+    const remedy = "stop all processes with a data directory or a queue before you start any of this release";
+    if (older !== undefined) findings.problem("queues", { cause: "older-release", text: older.reason, remedy });
     const first = await sample();
     const isHealthy = [...first.values()].every(({ troubles, gap }) => troubles.length === 0 && gap === undefined);
     const second = isHealthy ? first : await sleep(confirmationMs, undefined, { ref: false }).then(sample);

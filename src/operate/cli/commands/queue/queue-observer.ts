@@ -1,11 +1,14 @@
 /** Decides how a command reaches queues and stores: through a data directory, through the network, or in copied files. */
 
+import { existsSync } from "node:fs";
 import { hasReplicaFiles } from "../../../../durable/engine/rescue/new-directory.ts";
-import { usesRaft } from "../../../../durable/engine/switch.ts";
-import { DiskFolder, listQueuesAndStoresWithin, storeDirectory } from "../../../../durable/queue/internal.ts";
+import { listQueuesAndStoresWithin, olderReleaseAt, storeDirectory } from "../../../../durable/queue/internal.ts";
+import { upgradesKey } from "../../../../peer/api/data-directory.ts";
+import { usesRaft } from "../../../../peer/api/engine-switch.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
-import { directoryError, isDataDirectory, mustOwn } from "../../../../peer/storage/data-directory/layout.ts";
+import { directoryError, isDataDirectory, layoutOf, mustOwn } from "../../../../peer/storage/data-directory/layout.ts";
+import { ProcessList } from "../../../../peer/storage/data-directory/processes.ts";
 import { usageFailure } from "../../failure.ts";
 import { type ObserverOptions, observe } from "../../observer.ts";
 import { type DirectoryUse, hasAddresses, readSomeContacts } from "../../options/contacts.ts";
@@ -13,7 +16,7 @@ import { networkFor } from "../../options/visitor-contacts.ts";
 import type { Output } from "../../terminal/output.ts";
 import { takeTerminal } from "../../terminal/shutdown-signal.ts";
 import { isSetAside, withCopyOf } from "./aside-folder.ts";
-import { readFolder } from "./copied-files.ts";
+import { copiedFilesIn, serveFiles } from "./copied-files.ts";
 
 /** What a command does to queues. */
 export interface QueueUse {
@@ -29,17 +32,23 @@ export interface QueueUse {
 export async function withQueueObserver(
   options: ObserverOptions,
   use: QueueUse,
-  work: (peer: Peer, output: Output) => Promise<number>,
+  command: (peer: Peer, output: Output) => Promise<number>,
 ): Promise<number> {
+  const work = async (peer: Peer, output: Output): Promise<number> => {
+    const older = await olderReleaseAt(peer);
+    if (older?.isOnly) throw new HearsayError("failed", `${older.reason}. Until then, use the command of that release`);
+    return await command(peer, output);
+  };
   const { access, name, unfinished } = use;
   const run = { ...takeTerminal(options), options, unfinished };
   const alone = { ...run, needsNeighbor: false };
   const contacts = await readSomeContacts(options, access);
   const { dataDir, ...addresses } = contacts;
   if (dataDir === undefined) return observe(contacts, run, work);
-  const folder = new DiskFolder(dataDir, { report() {} });
+  const folder = copiedFilesIn(dataDir);
   const stored = folder.queues();
   const asHolder = (peer: Peer, output: Output): Promise<number> => {
+    if (access !== "read") Object.defineProperty(peer, upgradesKey, { value: true });
     storeDirectory(peer);
     return work(peer, output);
   };
@@ -59,7 +68,8 @@ export async function withQueueObserver(
     );
     return observe({ seeds: [], peers: [], dataDir, network }, alone, asHolder);
   }
-  if (isDataDirectory(dataDir)) return observe(contacts, alone, asHolder);
+  const isOnlyRead = access === "read" && stored.length > 0 && (await awaitsUpgrade(dataDir));
+  if (isDataDirectory(dataDir) && !isOnlyRead) return observe(contacts, alone, asHolder);
   const network = await networkFor(folder, options);
   const names = name === undefined ? stored : stored.includes(name) ? [name] : [];
   // Only a change makes the folder a data directory. It may be a backup, or may await an application of another network.
@@ -77,21 +87,23 @@ export async function withQueueObserver(
     if (exitCode !== undefined) return exitCode;
   }
   return observe({ seeds: [], peers: [], network }, alone, async (peer, output) => {
-    const queues = readFolder(peer, folder);
-    for (const queue of names) {
-      try {
-        await queues.store(queue);
-      } catch (error) {
-        // One unusable file must not hide the others from a listing.
-        if (name !== undefined || !(error instanceof HearsayError) || error.code !== "storage") throw error;
-        output.warning(error.message);
-      }
+    for (const error of await serveFiles(peer, folder, names)) {
+      // One unusable file must not hide the others from a listing.
+      if (name !== undefined) throw error;
+      output.warning(error.message);
     }
     return work(peer, output);
   });
 }
 
-function mustOwnFiles(path: string, folder: DiskFolder): void {
+/** Whether a data directory still belongs to an earlier release, and no process runs on it. Opening it would upgrade it. */
+async function awaitsUpgrade(path: string): Promise<boolean> {
+  if (!usesRaft() || !isDataDirectory(path) || existsSync(layoutOf(path).lock)) return false;
+  const running = await new ProcessList(path).running().catch(() => []);
+  return running.length === 0;
+}
+
+function mustOwnFiles(path: string, folder: ReturnType<typeof copiedFilesIn>): void {
   try {
     for (const file of folder.queues().map((queue) => folder.pathOf(queue))) mustOwn(file, file, false);
   } catch (error) {
