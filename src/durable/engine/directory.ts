@@ -105,7 +105,7 @@ export class Directory implements DirectoryView {
         close: () => this.#close(),
         handOver: () => this.#departure.passLead(),
         checkFiles: () => this.#checkFiles(),
-        openNewFiles: () => this.review(),
+        openNewFiles: () => this.#host ?? this.review(),
       },
       traits: () => this.#processTraits(),
       // A draining process with open queues still takes the lock, because it may have results to store, and be the

@@ -65,6 +65,9 @@ interface Joined {
 /** A leader in memory keeps its clients until a data directory has its jobs, so its rank is below that of any term. */
 const memoryRank = -(2 ** 40);
 
+/** How many seconds a replica may take to close its files. */
+const stopMaxS = 10;
+
 /** How many replicas each peer has started, which keeps their IDs apart. */
 const startsByPeer = new WeakMap<Peer, number>();
 
@@ -225,9 +228,24 @@ export class ReplicaHost {
 
   /** Stops the replica at once. Calls that it has not answered go to the next one. */
   stop(): Promise<void> {
+    if (this.#isStopping) return this.stopped;
     this.send({ type: "stop" });
     this.#isStopping = true;
+    this.#awaitStop(stopMaxS);
     return this.stopped;
+  }
+
+  /**
+   * A disk that hangs must not keep the process from ending, or the files from their next holder, which fences this one.
+   * The wait counts down in steps, so that a stall of this process uses up only one.
+   */
+  #awaitStop(leftS: number): void {
+    const { hooks } = this.#owner;
+    if (leftS > 0) return void this.#cleanUps.push(hooks.schedule.after(1_000, () => this.#awaitStop(leftS - 1)));
+    const path = hooks.dataDirectory?.path ?? "";
+    const message = `cannot close the files in ${path}: the disk is not responding`;
+    hooks.emit({ type: "storage", code: "file-unusable", path, message });
+    this.#finish();
   }
 
   #take(output: Output): void {

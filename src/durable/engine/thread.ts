@@ -1,5 +1,5 @@
 /** The worker thread of a data directory's replica, so that the application's event loop never waits for a disk. */
-import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
 import type { Input, Runtime } from "../deployment/channel.ts";
 import { DiskVolume } from "../storage/disk-volume.ts";
 import { asBuffers, Parcel, type ThreadData } from "./thread-messages.ts";
@@ -34,10 +34,16 @@ const runtime: Runtime = {
 
 const replica = replicaOfDirectory(path, new DiskVolume(path, lockFile), runtime, options);
 
+let inputs: Input[] = [];
+
+function handleInputs(): void {
+  const batch = inputs;
+  inputs = [];
+  replica.handle(asBuffers(batch));
+}
+
 // All that has arrived during a sync shares the next one.
-port.on("message", (first: Input[]) => {
-  const inputs = first;
-  for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port))
-    for (const input of next.message as Input[]) inputs.push(input);
-  replica.handle(asBuffers(inputs));
+port.on("message", (parcel: Input[]) => {
+  if (inputs.length === 0) setImmediate(handleInputs);
+  for (const input of parcel) inputs.push(input);
 });
