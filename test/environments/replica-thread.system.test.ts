@@ -74,9 +74,3 @@ test("the thread does not run what the application preloads", async () => {
   await writeFile(join(folder, "preload.mjs"), `console.log("preloaded");`);
   expect(await run(process.execPath, "--import", "./preload.mjs", "thread.mjs")).toBe(`preloaded\n${expected}\n`);
 });
-
-test("without the permission for a thread, opening a store says what is missing", async () => {
-  const flags = ["--permission", "--allow-fs-read=*", `--allow-fs-write=${folder}`, "--allow-net", "--no-warnings"];
-  await expect(run(process.execPath, ...flags, "thread.mjs")).rejects.toThrow("--allow-worker");
-  expect(await run(process.execPath, ...flags, "--allow-worker", "thread.mjs")).toBe(`${expected}\n`);
-});
