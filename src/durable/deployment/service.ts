@@ -159,6 +159,8 @@ export interface ServerContext<Change = unknown, Outcome = unknown> {
 export interface Summary {
   /** The `status` of the resource, for metrics and warnings. */
   readonly status: unknown;
+  /** What must stay in force even if the resource begins again without its data. It is small, and changes rarely. */
+  readonly rules?: unknown;
   /** Whether a draining leader should stay a little, because other draining processes have results to report. */
   readonly awaitsResults?: boolean | undefined;
   /** Whether any worker has jobs. One that is not draining yet may begin to before another replica starts. */

@@ -45,6 +45,7 @@ export interface HostOwner {
   isHeldBack?(): boolean;
   /** The replica's state or names have changed. */
   changed(): void;
+  summaryChanged?(): void;
   /** The replica has got or lost a name, or learned of its home. */
   namesChanged?(name: string): void;
   /** Lets the replica create a name whose home is gone for good. */
@@ -300,6 +301,7 @@ export class ReplicaHost {
     if (joined === undefined) return;
     joined.summary = summary;
     joined.endpoint.statusChanged();
+    this.#owner.summaryChanged?.();
     // A replica in memory also hands over when its queue is closed or moves, and then follows the jobs.
     if (this.#owner.peer.isDraining || !this.#owner.hasFile) joined.endpoint.group.changes.notify();
   }

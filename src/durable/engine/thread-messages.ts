@@ -12,7 +12,24 @@ export interface ThreadData {
   readonly options: ReplicaOptions;
 }
 
-/** The messages of one `postMessage`. */
+/** What one `postMessage` carries. */
+export interface Posted<Message> {
+  readonly messages: Message[];
+  /** See {@link clockOrigin}. */
+  readonly clockOrigin: number;
+}
+
+const { bigint: nanoseconds } = process.hrtime;
+
+/**
+ * This thread's `Date.now()` minus a monotonic clock that all threads share. It differs between two threads only if one of
+ * them has replaced `Date`, as the fake timers of a test do.
+ */
+export function clockOrigin(): number {
+  return Date.now() - Number(nanoseconds() / 1_000_000n);
+}
+
+/** Collects the messages of one `postMessage`. */
 export class Parcel {
   readonly #messages: (Input | Output)[] = [];
   readonly #transferred: ArrayBuffer[] = [];
@@ -26,7 +43,8 @@ export class Parcel {
   }
 
   post(to: Pick<Worker, "postMessage">): void {
-    to.postMessage(this.#messages, this.#transferred);
+    const posted: Posted<Input | Output> = { messages: this.#messages, clockOrigin: clockOrigin() };
+    to.postMessage(posted, this.#transferred);
   }
 }
 

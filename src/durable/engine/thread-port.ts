@@ -3,7 +3,7 @@ import { Worker } from "node:worker_threads";
 import { afterMicrotasks } from "../../peer/net/platform/next-turn.ts";
 import type { Input, Output } from "../deployment/channel.ts";
 import type { PortOpener } from "./replica-port.ts";
-import { asBuffers, Parcel, type ThreadData } from "./thread-messages.ts";
+import { asBuffers, Parcel, type Posted, type ThreadData } from "./thread-messages.ts";
 import { threadSource } from "./thread-source.ts";
 
 /**
@@ -35,8 +35,8 @@ export function threadPort(path: string, lockFile: () => string): PortOpener {
         return { type: "relock" };
       }
     };
-    worker.on("message", (outputs: Output[]) => {
-      for (const output of asBuffers(outputs)) {
+    worker.on("message", ({ messages }: Posted<Output>) => {
+      for (const output of asBuffers(messages)) {
         if (("id" in output && output.type !== "call") || (output.type === "state" && !hasOpened)) count(-1);
         hasOpened ||= output.type === "state";
         if (!isEnded) take(output);

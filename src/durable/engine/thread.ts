@@ -2,18 +2,23 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { Input, Runtime } from "../deployment/channel.ts";
 import { DiskVolume } from "../storage/disk-volume.ts";
-import { asBuffers, Parcel, type ThreadData } from "./thread-messages.ts";
+import { asBuffers, clockOrigin, Parcel, type Posted, type ThreadData } from "./thread-messages.ts";
 import { replicaOfDirectory } from "./upgrade.ts";
 
 /** The longest delay that a timer takes. A longer one would ring at once. */
 const timerMaxMs = 2 ** 31 - 1;
+/** Smaller differences between the clocks of two threads come from reading one after the other. */
+const readingMs = 50;
 
 const port = parentPort!;
 const { path, lockFile, options } = workerData as ThreadData;
 
+/** How far the application's `Date` is ahead of this thread's. The application must see its jobs follow its own clock. */
+let aheadMs = 0;
+
 const runtime: Runtime = {
   monotonicMs: () => performance.now(),
-  wallMs: () => Date.now(),
+  wallMs: () => Date.now() + aheadMs,
   after(delayMs, code) {
     const dueAt = performance.now() + delayMs;
     const ring = (): void => {
@@ -43,7 +48,9 @@ function handleInputs(): void {
 }
 
 // All that has arrived during a sync shares the next one.
-port.on("message", (parcel: Input[]) => {
+port.on("message", (posted: Posted<Input>) => {
+  const differenceMs = posted.clockOrigin - clockOrigin();
+  aheadMs = Math.abs(differenceMs) < readingMs ? 0 : differenceMs;
   if (inputs.length === 0) setImmediate(handleInputs);
-  for (const input of parcel) inputs.push(input);
+  for (const input of posted.messages) inputs.push(input);
 });

@@ -12,6 +12,12 @@ export interface MemoryOptions {
   readonly maxBytes?: number | undefined;
 }
 
+/** The pause and the settings of a queue. */
+export interface QueueRules {
+  readonly isPaused: boolean;
+  readonly settings: object;
+}
+
 /** What a replica in memory announces besides the traits of all replicas. */
 export interface MemoryTraits {
   readonly options: MemoryOptions;
@@ -19,6 +25,8 @@ export interface MemoryTraits {
   readonly isVolunteer?: boolean | undefined;
   /** Whether it has the queue. A leader has not while the queue is obliterated and unused. */
   readonly hasQueue?: boolean | undefined;
+  /** Set by a leader: see `standing-rules.ts`. */
+  readonly rules?: QueueRules | undefined;
   /** Set by a leader: the replicas of which it has heard that they drain. It gives those no vote any more. */
   readonly leaving?: readonly string[] | undefined;
   /** Set by a leader while others drain: whether a job that is running could crash each voter that stays. */

@@ -23,6 +23,7 @@ import { copiesIn, kinOf, knowsMost, type MemoryOptions, type MemoryTraits, memo
 import { directoriesAmong, directoryLeaderOf, Move } from "./move.ts";
 import { AutomaticRecovery } from "./recovery.ts";
 import { QueueVolume, sharedMemoryOf } from "./shared-memory.ts";
+import { StandingRules } from "./standing-rules.ts";
 
 /** How long a replica that has moved its queue tells the others so. One that has missed it repeats the import. */
 const tellMovedMs = 5_000;
@@ -53,6 +54,7 @@ export class MemoryReplica implements HeldReplica {
   readonly #endpoint: Endpoint;
   readonly #group: Group;
   readonly #announcements: Announcements;
+  readonly #rules: StandingRules;
   readonly #createdAt: number;
   readonly #reviewSoon: () => void;
   #use: MemoryUse;
@@ -97,6 +99,7 @@ export class MemoryReplica implements HeldReplica {
     this.#endpoint = endpoint;
     this.#group = group;
     this.#use = use;
+    this.#rules = new StandingRules(group);
     this.#createdAt = schedule.clockMs();
     this.#reviewSoon = schedule.once(() => schedule.runner.isolated(() => this.#review()));
     this.#announcements = new Announcements(peer, hooks, memoryPrefix + group.queue);
@@ -215,6 +218,7 @@ export class MemoryReplica implements HeldReplica {
       mayCreate: !isUnused,
       isUnused,
     });
+    this.#rules.follow(kinOf(survey).find((one) => one === survey.leader));
     this.#considerFirstStart(host, survey);
     this.#considerMove(host, survey);
     this.#watchRisk(host);
@@ -246,16 +250,23 @@ export class MemoryReplica implements HeldReplica {
       }),
       standing: () => {
         const stage = this.#move?.stage;
-        return stage === "copying" ? "refusing" : stage === "withdrawn" ? stage : undefined;
+        return stage === "copying" || this.#rules.isRestoring ? "refusing" : stage === "withdrawn" ? stage : undefined;
       },
       wantedCopies: () => this.#use.options.copies,
       changed: this.#reviewSoon,
       processChanged: this.#reviewSoon,
+      summaryChanged: () => {
+        const isLeading = host.state?.leadership !== undefined;
+        const { rules } = (announcements.own ?? {}) as MemoryTraits;
+        if (isLeading && JSON.stringify(this.#rules.announced(host)) !== JSON.stringify(rules)) this.#reviewSoon();
+      },
       // Only files on a disk can be taken by another process, and only a thread can stop unasked.
       take() {},
     });
     const copies = (): number => copiesIn(host.survey, this.#use.options);
-    const recovery = new AutomaticRecovery({ queue, hooks, host, own: () => announcements.own, copies });
+    const isOver = (): boolean => this.hasStopped || (host.survey.leader ?? announcements.own) !== announcements.own;
+    const onEmpty = (): void => void this.#rules.restore(host, isOver).then(this.#reviewSoon);
+    const recovery = new AutomaticRecovery({ queue, hooks, host, own: () => announcements.own, copies, onEmpty });
     return { host, recovery, volume };
   }
 
@@ -275,6 +286,7 @@ export class MemoryReplica implements HeldReplica {
       leaving: isLeading
         ? this.#announcements.others.flatMap(({ id, isDraining }) => (isDraining ? id : []))
         : undefined,
+      rules: isLeading ? this.#rules.announced(this.#running!.host) : undefined,
       isAtRisk: this.#isAtRisk || undefined,
       hasMoved: this.#hasMoved || undefined,
     };

@@ -26,6 +26,8 @@ export interface RecoveryParts {
   readonly host: ReplicaHost;
   own(): Host | undefined;
   copies(): number;
+  /** This replica is about to continue the group without a copy. */
+  onEmpty(): void;
 }
 
 /** The voters that a recovery would give up. */
@@ -108,6 +110,7 @@ export class AutomaticRecovery {
     this.#cancelWait = undefined;
     if (!this.#isDue(survey)) return;
     this.#asked = { own: own()!, loss: this.#lossOf(survey) };
+    if (!own()!.hasData) this.#parts.onEmpty();
     // Nothing waits for the reply. The announcements show the result, and the wait begins again if there is none.
     host.send({ type: "recover", id: 0, call: `automatic ${++this.#calls}`, copies: copies() });
     this.review();

@@ -109,7 +109,9 @@ class JobServer implements Server, Host {
   }
 
   summary(): Summary {
-    return { status: this.#status(), ...this.#leader?.workers.summary };
+    const { state, entries } = this.queue;
+    const rules = { isPaused: state.isPaused, settings: entries.settings };
+    return { status: this.#status(), rules, ...this.#leader?.workers.summary };
   }
 
   end(): void {

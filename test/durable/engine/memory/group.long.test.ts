@@ -17,6 +17,24 @@ async function group(count: number, options = {}) {
   return { ...world, all, codes, status: () => world.network.until(world.client.status()) };
 }
 
+test("two standbys that continue alone keep the pause and the limits", async () => {
+  const { network, all, client } = await group(5);
+  const rateLimit = { max: 5, perMs: 60_000 };
+  await network.until(Promise.all([client.configure({ rateLimit }), client.pause()]));
+  await network.advance(2_000);
+  network.partition(all.slice(3).map(({ peer }) => peer));
+  await network.advance(20_000);
+  const { queue } = all[4];
+  let runs = 0;
+  queue.work(() => void runs++);
+  await network.until(Promise.all(numbers(20).map(() => queue.add("a"))));
+  await network.advance(5_000);
+  expect([runs, await network.until(queue.settings())]).toEqual([0, { rateLimit }]);
+  await network.until(queue.resume());
+  await network.advance(5_000);
+  expect(runs).toBe(5);
+});
+
 describe("a first start", () => {
   test("needs no time to pass in a lone process with one copy", async () => {
     const network = await createTestNetwork({ peers: 1 });
