@@ -136,7 +136,8 @@ export function entryValueOf(queue: string, announcement: Announcement): object 
 /** Whether a presence entry is that of a process of release 2.0. */
 export function isOlderEntry(entry: Present): boolean {
   try {
-    return !("member" in entry.json<object>());
+    // The list also has the troubles of a queue, under another key.
+    return entry.key === "member" && !("member" in entry.json<object>());
   } catch {
     return false;
   }
