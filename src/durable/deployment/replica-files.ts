@@ -81,7 +81,6 @@ export class ReplicaFiles {
   #cancelRetry: (() => void) | undefined;
   #draws = 0;
   #damagedAt = Number.NEGATIVE_INFINITY;
-  #isFenced = false;
   #isClosed = false;
 
   constructor(parts: FileParts) {
@@ -189,7 +188,7 @@ export class ReplicaFiles {
     if (this.isBusy || this.running !== undefined) return;
     // A holder that is about to stop has no time to open them, but must still write them.
     this.#replacement.writeAgain(this.label.history);
-    if (this.error === undefined || this.#isFenced) this.open();
+    if (this.error === undefined || this.errorKind === "fenced") this.open();
   }
 
   /** Commits all that is applied to the database, and closes the files. */
@@ -228,9 +227,10 @@ export class ReplicaFiles {
     this.#cancelRetry?.();
     if (isBug(error)) this.#reportFault(error);
     // Only the host knows whether this process may take the files again.
-    this.#isFenced = error instanceof FencedError;
-    if (this.#isFenced) emit({ type: "fenced" });
-    else if (!this.#isClosed)
+    if (error instanceof FencedError) {
+      this.errorKind = "fenced";
+      emit({ type: "fenced" });
+    } else if (!this.#isClosed)
       this.#cancelRetry = runtime.after(backoffMs(this.#failures++, retryFirstMs, retryMaxMs), () =>
         run(() => this.open()),
       );

@@ -65,7 +65,6 @@ export class Directory implements DirectoryView {
   #isHolding = false;
   /** {@link isOneOfSeveral} when the replica started. Reading it for each view would cost a system call. */
   #wasOneOfSeveral = false;
-  #isFenced = false;
   #threadError: string | undefined;
   #isSettled = false;
   #founder: string | undefined;
@@ -176,7 +175,7 @@ export class Directory implements DirectoryView {
   }
 
   get error(): string | undefined {
-    const { error } = this.replica ?? {};
+    const error = this.replica?.errorKind === "fenced" ? undefined : this.replica?.error;
     return (
       this.#holder.failure ??
       this.#threadError ??
@@ -270,7 +269,7 @@ export class Directory implements DirectoryView {
     // Calls wait for space, and other machines stand in for a disk that fails. But the start must show a wrong volume.
     const { errorKind } = this.#host?.state ?? {};
     const isFatal = errorKind === "foreign" || (errorKind !== "full" && !this.survey.hasMajority);
-    if (error && !this.#isFenced && isFatal) throw new HearsayError("storage", error);
+    if (error && isFatal) throw new HearsayError("storage", error);
   }
 
   async whenOpen(): Promise<boolean> {
@@ -346,7 +345,6 @@ export class Directory implements DirectoryView {
 
   #startHost(): void {
     if (this.#host !== undefined || !this.#isHolding || this.changes.isEnded || this.#threadError !== undefined) return;
-    this.#isFenced = false;
     this.#neighbors = "";
     try {
       this.#wasOneOfSeveral = this.isOneOfSeveral;
@@ -386,15 +384,13 @@ export class Directory implements DirectoryView {
       giveUpHome: (name) => this.#homes.giveUp(name),
       take: (output) => {
         if (output.type === "stopped") this.#threadFailed(output.error!);
-        if (output.type !== "fenced" || this.#isFenced) return;
-        this.#isFenced = true;
-        this.#holder.checkNow();
+        // If the lock can't be taken back at once, the next regular check tries again.
+        if (output.type === "fenced" && this.#host?.state?.errorKind !== "fenced") this.#holder.checkNow();
       },
     });
   }
 
   #changed(): void {
-    this.#isFenced &&= this.#host?.state?.error !== undefined;
     this.changes.notify();
     this.#departure.changed();
   }
@@ -561,7 +557,7 @@ export class Directory implements DirectoryView {
     const { error } = this;
     const { path } = this.#directory;
     const before = this.#reported.get("files");
-    if (this.#holder.state === "failing" || this.#isFenced || error === before) return;
+    if (this.#holder.state === "failing" || this.replica?.errorKind === "fenced" || error === before) return;
     if (error === undefined && this.replica === undefined) return;
     if (!this.#isHolding && !this.requests.hasOpenQueues) return;
     if (error === undefined) this.#reported.delete("files");

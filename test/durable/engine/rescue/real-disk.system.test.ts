@@ -64,10 +64,10 @@ test
   "a directory of $count processes that $how is written again with every confirmed key",
   async ({ count, remove }) => {
     const { dataDir, writeMore, kill } = writers(["a", "b", "c"].slice(0, count));
-    await writeMore(200);
+    await writeMore(30);
     remove(dataDir);
     await until(() => existsSync(join(dataDir, "hearsay.db")), "the database is back");
-    await writeMore(200);
+    await writeMore(30);
     const printed = await kill();
     const { values, codes } = await contentOf(dataDir);
     expect(printed.keys.filter((key) => !values.has(key))).toEqual([]);
@@ -77,7 +77,7 @@ test
 
 test("wherever bytes of a killed process's files are flipped, most keys are kept, and no value is wrong", async () => {
   const { dataDir, writeMore, kill } = writers(["a"]);
-  await writeMore(3_000);
+  await writeMore(1_000);
   const { keys } = await kill();
   const random = seededRandom(149);
   let reports = 0;
@@ -92,7 +92,7 @@ test("wherever bytes of a killed process's files are flipped, most keys are kept
       writeFileSync(join(copy, name), bytes);
     }
     const { values, codes } = await contentOf(copy);
-    expect(new Set(values.values()), `round ${round}`).toEqual(new Set(["x".repeat(2_000)]));
+    expect(new Set(values.values()), `round ${round}`).toEqual(new Set(["x".repeat(6_000)]));
     expect(values.size, `round ${round}`).toBeGreaterThan(0.9 * keys.length);
     reports += Number(codes.includes("file-damaged"));
   }

@@ -8,6 +8,6 @@ peer.on("storage", ({ code }) => console.log(code));
 peer.on("queue-trouble", () => {});
 const keys = await openKeys(peer, "app");
 for (let number = 0; ; number++) {
-  await keys.set(`${name}/${number}`, "x".repeat(2_000), { waitMs: 60_000 });
+  await keys.set(`${name}/${number}`, "x".repeat(6_000), { waitMs: 60_000 });
   console.log(`${name}/${number}`);
 }
