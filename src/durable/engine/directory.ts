@@ -110,6 +110,7 @@ export class Directory implements DirectoryView {
       // A draining process with open queues still takes the lock, because it may have results to store, and be the
       // directory's last process.
       isWilling: () => !this.#hasOptedOut && !this.#awaitsUpgrade && (!peer.isDraining || requests.hasOpenQueues),
+      hasData: (holder) => this.announcements.others.some(({ process, hasData }) => process === holder && hasData),
       siblings: () => this.siblings,
     });
     const publish = (): void => this.publishTraits();

@@ -66,6 +66,8 @@ export class DiskVolume implements Volume {
   #lockFile: string | undefined;
   /** Those of the last storage. */
   #kept: OpenFiles | undefined;
+  /** Whether the next storage must continue those files. The deletion may still be going on while it reads them. */
+  #resumes = false;
 
   /**
    * @param lockFile - a path that exists only while this process has the directory's lock: see `lockFileOf`. Without
@@ -77,12 +79,15 @@ export class DiskVolume implements Volume {
   }
 
   async open(): Promise<Storage> {
-    const files = this.#take();
+    const resumed = this.#resumes ? this.#kept : undefined;
+    const files = resumed === undefined ? this.#take() : new DiskFiles(this.#path, this.#lockFile, resumed);
     try {
       const storage = new ReplicaStorage(files);
       this.#kept = files.kept;
+      this.#resumes = false;
       return storage;
     } catch (error) {
+      if (resumed !== undefined) throw lacksFiles(resumed) ? fencedError(this.#path) : error;
       files.kept.close();
       throw error;
     }
@@ -132,6 +137,7 @@ export class DiskVolume implements Volume {
 
   writeAgain(note: string): void {
     const kept = this.#kept;
+    this.#resumes = kept !== undefined;
     if (kept === undefined || !lacksFiles(kept)) return;
     // The other holder must have stopped before its files are judged.
     const files = new DiskFiles(this.#path, this.#lockFile);
@@ -143,15 +149,17 @@ export class DiskVolume implements Volume {
         openKept: (name) => kept.read(name),
         openPresent: (name) => openSource(join(this.#path, name)),
       });
+      if (names.length === 0) this.end();
       if (hasStrangers) this.#setAside(files, "superseded", note);
       for (const name of names) {
         removeFile(join(this.#path, `${name}-shm`));
         kept.copy(name, () => this.#mustHaveLock());
       }
+    } catch (error) {
+      throw (error as NodeJS.ErrnoException).code === "ENOENT" ? fencedError(this.#path) : error;
     } finally {
       files.close();
     }
-    this.end();
   }
 
   relock(lockFile: string): void {
@@ -237,13 +245,13 @@ class DiskFiles implements Files {
   #inode: bigint | undefined;
 
   /** Fences all earlier holders. */
-  constructor(path: string, lockFile: string | undefined) {
+  constructor(path: string, lockFile: string | undefined, kept: OpenFiles = new OpenFiles(path)) {
     const mustHaveLock = (): void => {
       if (lockFile !== undefined && !isLockAt(lockFile)) throw fencedError(path);
     };
     const name = newName("holder");
     this.path = path;
-    this.kept = new OpenFiles(path);
+    this.kept = kept;
     this.#reserve = new Reserve(path);
     this.#token = join(path, name);
     this.#isDataDirectory = lockFile !== undefined && existsSync(layoutOf(path).manifest);
@@ -300,7 +308,10 @@ class DiskFiles implements Files {
   open(name: string): ReadableFile | undefined {
     const descriptor = openIfPresent(join(this.path, name), "r+");
     if (descriptor === undefined) return undefined;
-    this.kept.add(name);
+    if (!this.kept.add(name)) {
+      closeSync(descriptor);
+      return undefined;
+    }
     return {
       get size() {
         return fstatSync(descriptor).size;
@@ -322,10 +333,12 @@ class DiskFiles implements Files {
       try {
         writeAt(descriptor, bytes, 0);
         syncFile(descriptor);
+        // A segment that was deleted before it was read would be missing from the log that this one continues.
+        if (lacksFiles(this.kept) || !this.kept.add(name, draft)) throw fencedError(this.path);
         this.#rename(draft, name);
-        this.#whileHeld(() => this.kept.add(name));
         return new DiskSegment(descriptor, bytes.length, this.#reserve);
       } catch (error) {
+        this.kept.delete(name);
         closeSync(descriptor);
         removeFile(draft);
         throw error;
@@ -344,8 +357,12 @@ class DiskFiles implements Files {
     mustHold(this);
     const database = DiskDatabase.open(path, this.#reserve);
     if (database !== undefined) {
-      for (const file of [name, `${name}-wal`]) this.kept.add(file);
-      return database;
+      // SQLite may have deleted the WAL that was kept, and begun another.
+      this.kept.delete(`${name}-wal`);
+      this.kept.add(`${name}-wal`);
+      if (this.kept.add(name)) return database;
+      database.close();
+      throw fencedError(this.path);
     }
     // Deleting the `-shm` file would be quicker, but the stopped process would corrupt the database when it goes on.
     const draft = this.draftDatabase();

@@ -8,6 +8,16 @@ import { ignoreFailure, type Source } from "./files.ts";
 
 const copyStepBytes = 2 ** 20;
 
+interface KeptFile {
+  readonly descriptor: number;
+  readonly inode: bigint;
+}
+
+function openKept(path: string): KeptFile | undefined {
+  const descriptor = openIfPresent(path, "r");
+  return descriptor === undefined ? undefined : { descriptor, inode: fstatSync(descriptor, { bigint: true }).ino };
+}
+
 function sourceOf(descriptor: number, close: () => void): Source {
   return {
     size: fstatSync(descriptor).size,
@@ -23,12 +33,12 @@ export function openSource(path: string): Source | undefined {
 }
 
 /** Replaces a file, durably and as one step. */
-export function placeFile(path: string, write: (descriptor: number) => void): void {
+export function placeFile(path: string, write: (descriptor: number, draft: string) => void): void {
   const draft = join(dirname(path), `hearsay.${randomBytes(8).toString("hex")}.draft`);
   const descriptor = createFile(draft);
   try {
     try {
-      write(descriptor);
+      write(descriptor, draft);
       syncFile(descriptor);
     } finally {
       closeSync(descriptor);
@@ -43,7 +53,7 @@ export function placeFile(path: string, write: (descriptor: number) => void): vo
 /** Closing any descriptor of a database drops SQLite's locks on it, so these are closed only after its connection. */
 export class OpenFiles {
   readonly #folder: string;
-  readonly #files = new Map<string, { readonly descriptor: number; readonly inode: bigint }>();
+  readonly #files = new Map<string, KeptFile>();
 
   constructor(folder: string) {
     this.#folder = folder;
@@ -53,10 +63,16 @@ export class OpenFiles {
     return [...this.#files.keys()];
   }
 
-  add(name: string): void {
-    const descriptor = this.#files.has(name) ? undefined : openIfPresent(join(this.#folder, name), "r");
-    if (descriptor !== undefined)
-      this.#files.set(name, { descriptor, inode: fstatSync(descriptor, { bigint: true }).ino });
+  /**
+   * Does nothing if a file of that name is open already.
+   *
+   * @param path - where the file is now, if it has yet to get its name
+   * @returns false if it is missing
+   */
+  add(name: string, path: string = join(this.#folder, name)): boolean {
+    const file = this.#files.get(name) ?? openKept(path);
+    if (file !== undefined) this.#files.set(name, file);
+    return file !== undefined;
   }
 
   delete(name: string): void {
@@ -85,13 +101,21 @@ export class OpenFiles {
    */
   copy(name: string, check: () => void): void {
     const source = this.read(name);
-    placeFile(join(this.#folder, name), (descriptor) => {
-      for (let offset = 0; offset < source.size; offset += copyStepBytes)
-        writeAt(descriptor, source.read(offset, copyStepBytes), offset);
-      check();
-    });
+    let copy: KeptFile | undefined;
+    try {
+      placeFile(join(this.#folder, name), (descriptor, draft) => {
+        for (let offset = 0; offset < source.size; offset += copyStepBytes)
+          writeAt(descriptor, source.read(offset, copyStepBytes), offset);
+        // The deletion may still be going on, and take the copy as soon as it has its name.
+        copy = openKept(draft);
+        check();
+      });
+    } catch (error) {
+      if (copy !== undefined) closeSync(copy.descriptor);
+      throw error;
+    }
     this.delete(name);
-    this.add(name);
+    this.#files.set(name, copy!);
   }
 
   close(): void {

@@ -104,6 +104,22 @@ test.skipIf(process.platform === "win32")(
   },
 );
 
+test.skipIf(process.platform === "win32").each(["raft", "db"])(
+  "a deletion that goes on after the files were written again, and takes the %s file, loses no entry",
+  async (ending) => {
+    const { folder, volume, storage } = await begun();
+    store(storage, "b");
+    await sync(storage);
+    for (const name of readdirSync(folder)) rmSync(join(folder, name));
+    storage.close();
+    volume.writeAgain("");
+    rmSync(join(folder, readdirSync(folder).findLast((name) => name.endsWith(ending))!));
+    await expect(volume.open()).rejects.toThrow(FencedError);
+    volume.writeAgain("");
+    expect([rowsOf(await open(volume)), volume.asides()]).toEqual([["a", "b"], []]);
+  },
+);
+
 test("a successor continues in place after an idle holder, and on a copy after one in a transaction", async () => {
   const { folder, volume, storage: idle } = await begun();
   expect(rowsOf(idle)).toEqual(["a"]);

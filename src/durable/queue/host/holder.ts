@@ -63,6 +63,8 @@ export interface HolderParts {
   traits(): ProcessTraits;
   /** Whether this process would take a free lock. */
   isWilling(): boolean;
+  /** Whether gossip shows that a process runs a replica that has data. */
+  hasData?(process: string): boolean;
   /** The other processes of the directory. */
   siblings(): Published<ProcessTraits>[];
 }
@@ -184,6 +186,7 @@ export class Holder {
     const { requests, directory } = this.#parts;
     const { generation, holder } = this.#known ?? lock;
     if (generation === lock.generation || holder === lock.holder || holder === directory.self) return false;
+    if (holder !== undefined && this.#parts.hasData?.(holder)) return true;
     return [...requests.byQueue.values()].flat().some(({ process, stored }) => stored && process === holder);
   }
 

@@ -45,3 +45,17 @@ test("what a newcomer has stored in the emptied directory is imported", async ()
   await world.network.advance(30_000);
   expect([await world.contentOf(keys), world.asidesOf("a")]).toEqual([{ old: 1, new: 2 }, ["superseded-1"]]);
 });
+
+test("the other processes of a deleted directory leave it to the holder, even if that stalls for a moment", async () => {
+  const world = await machines({ dataDir: "a", peers: 3 });
+  const keys = await world.open(world.peers[0]!);
+  await world.until(keys.set("old", 1));
+  await world.network.advance(10_000);
+  const holder = world.peers.find((peer) => directoryOf(peer).host !== undefined)!;
+  world.network.freeze(holder);
+  world.disk("a").wipe();
+  await world.network.advance(3_000);
+  world.network.thaw(holder);
+  await world.network.advance(10_000);
+  expect([await world.contentOf(keys), world.asidesOf("a")]).toEqual([{ old: 1 }, []]);
+});
