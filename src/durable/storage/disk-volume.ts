@@ -66,7 +66,10 @@ export class DiskVolume implements Volume {
   #lockFile: string | undefined;
   /** Those of the last storage. */
   #kept: OpenFiles | undefined;
-  /** Whether the next storage must continue those files. The deletion may still be going on while it reads them. */
+  /**
+   * Set once the owner has called {@link writeAgain}. Those files then stay open until {@link end}, and the next storage
+   * must continue them. A deletion may first show as any error, and may still be going on while they are read again.
+   */
   #resumes = false;
 
   /**
@@ -84,7 +87,7 @@ export class DiskVolume implements Volume {
     try {
       const storage = new ReplicaStorage(files);
       this.#kept = files.kept;
-      this.#resumes = false;
+      files.kept.outlivesStorage = this.#resumes;
       return storage;
     } catch (error) {
       if (resumed !== undefined) throw lacksFiles(resumed) ? fencedError(this.#path) : error;
@@ -137,7 +140,7 @@ export class DiskVolume implements Volume {
 
   writeAgain(note: string): void {
     const kept = this.#kept;
-    this.#resumes = kept !== undefined;
+    this.#resumes = true;
     if (kept === undefined || !lacksFiles(kept)) return;
     // The other holder must have stopped before its files are judged.
     const files = new DiskFiles(this.#path, this.#lockFile);
@@ -338,7 +341,7 @@ class DiskFiles implements Files {
         this.#rename(draft, name);
         return new DiskSegment(descriptor, bytes.length, this.#reserve);
       } catch (error) {
-        this.kept.delete(name);
+        if (!this.kept.isInPlace(name)) this.kept.delete(name);
         closeSync(descriptor);
         removeFile(draft);
         throw error;
@@ -402,7 +405,7 @@ class DiskFiles implements Files {
     const descriptor = this.#descriptor;
     if (descriptor === undefined) return;
     // A directory that is being deleted may lose the token first, and the other files a moment later.
-    if (this.isHeld() && !lacksFiles(this.kept)) this.kept.close();
+    if (!this.kept.outlivesStorage && this.isHeld() && !lacksFiles(this.kept)) this.kept.close();
     this.#descriptor = undefined;
     ignoreFailure(() => closeSync(descriptor));
     ignoreFailure(() => removeFile(this.#token));

@@ -52,6 +52,8 @@ export function placeFile(path: string, write: (descriptor: number, draft: strin
 
 /** Closing any descriptor of a database drops SQLite's locks on it, so these are closed only after its connection. */
 export class OpenFiles {
+  /** Whether they stay open after their storage has been closed. */
+  outlivesStorage = false;
   readonly #folder: string;
   readonly #files = new Map<string, KeptFile>();
 

@@ -120,6 +120,19 @@ test.skipIf(process.platform === "win32").each(["raft", "db"])(
   },
 );
 
+test.skipIf(process.platform === "win32")(
+  "files that are deleted between two attempts to open them come back",
+  async () => {
+    const { folder, volume, storage } = await begun();
+    storage.close();
+    volume.writeAgain("");
+    (await volume.open()).close();
+    for (const name of readdirSync(folder)) rmSync(join(folder, name));
+    volume.writeAgain("");
+    expect(rowsOf(await open(volume))).toEqual(["a"]);
+  },
+);
+
 test("a successor continues in place after an idle holder, and on a copy after one in a transaction", async () => {
   const { folder, volume, storage: idle } = await begun();
   expect(rowsOf(idle)).toEqual(["a"]);

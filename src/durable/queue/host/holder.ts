@@ -90,6 +90,8 @@ export class Holder {
   #checks = 0;
   /** The value of `DataDirectory.restores` when this process last checked its lock. */
   #restores = 0;
+  /** That value, and the number of the check, when this process last noticed a deletion. */
+  #deletion = { restores: 0, checks: Number.NEGATIVE_INFINITY };
 
   constructor(parts: HolderParts) {
     const { hooks, requests, directory } = parts;
@@ -185,9 +187,20 @@ export class Holder {
   #awaitsRestore(lock: DirectoryLock): boolean {
     const { requests, directory } = this.#parts;
     const { generation, holder } = this.#known ?? lock;
-    if (generation === lock.generation || holder === lock.holder || holder === directory.self) return false;
-    if (holder !== undefined && this.#parts.hasData?.(holder)) return true;
+    if (holder === directory.self) return false;
+    const hasData = holder !== undefined && this.#parts.hasData?.(holder) === true;
+    // A deletion may also take the holder's socket and leave its lock, which looks like the end of the holder.
+    if (hasData && holder === lock.holder) return this.#hasJustBeenDeleted;
+    if (generation === lock.generation || holder === lock.holder) return false;
+    if (hasData) return true;
     return [...requests.byQueue.values()].flat().some(({ process, stored }) => stored && process === holder);
+  }
+
+  /** Whether this process has lost its own listing within the last two checks. A deletion takes time, and may be repeated. */
+  get #hasJustBeenDeleted(): boolean {
+    const { isListed, restores } = this.#parts.directory;
+    if (!isListed || restores !== this.#deletion.restores) this.#deletion = { restores, checks: this.#checks };
+    return this.#checks <= this.#deletion.checks + 2;
   }
 
   async #waitForRestore(lock: DirectoryLock): Promise<void> {
@@ -206,7 +219,8 @@ export class Holder {
     // chance at the lock, because they have no other access to their queues.
     for (let waitedMs = 0; directory.hasUnreachableElders && waitedMs < pauseMinMs; waitedMs += precedenceMs)
       await this.#pause(precedenceMs);
-    if (this.changes.isEnded || !isWilling() || !directory.passLock(lock, directory.self)) return;
+    if (this.changes.isEnded || !isWilling() || this.#awaitsRestore(lock)) return;
+    if (!directory.passLock(lock, directory.self)) return;
     this.#writable.replaced = lock.holder ?? this.replaced;
     requests.setTraits(traits());
   }
