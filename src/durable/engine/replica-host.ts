@@ -171,6 +171,8 @@ export class ReplicaHost {
   }
 
   send(input: Input): void {
+    // It would make the replica open its files, which only a view may allow.
+    if (input.type === "relock" && this.#view === "") return;
     if (!this.#isStopping) this.#port.send(input);
   }
 

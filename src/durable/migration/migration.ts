@@ -395,7 +395,8 @@ export class Migration implements Driven {
       );
     if (state.history === undefined || state.error !== undefined) return;
     this.#write(() => {
-      if (state.hasData && !this.#hasStored) directory.markStored();
+      // A directory that was deleted while in use has lost its mark.
+      if (state.hasData && !directory.hasStored()) directory.markStored();
       this.#hasStored ||= state.hasData;
       if (!this.#isPutAway) folder.putAway();
       this.#isPutAway = true;

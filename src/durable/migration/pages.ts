@@ -3,28 +3,33 @@ import { proposalOf, type Restore } from "../keys/machine/changes.ts";
 import { restoreProposal } from "../queue/machine/changes.ts";
 import { type Item, isJob, shifted, type WholeJob } from "../queue/model/export-items.ts";
 import { pageMaxBytes } from "../queue/model/pages.ts";
-import { type QueueRecord, recordBytes } from "../queue/model/records.ts";
+import {
+  defaultAttempts,
+  defaultMaxCrashes,
+  type QueueRecord,
+  recordBytes,
+  settingsOf,
+} from "../queue/model/records.ts";
 import { isStore } from "../queue/model/store-name.ts";
 import type { Contents, HeldJob } from "./contents.ts";
 
 /** A store of 2.0 keeps each lock as a key that begins with this character. Its version is the fencing token. */
 const lockPrefix = "\0";
+const lostWorkerError = "its worker crashed or became unreachable";
 
 /** What the pages of a copy depend on. */
 export interface PageOptions {
   /** How far the deployment's clock is ahead of the copy's. */
   readonly shiftMs: number;
+  /** The copy's clock. */
+  readonly now: number;
   /** False if the name is in use already, so that the copy is only added to what it has. */
   readonly isWhole: boolean;
 }
 
 /** The changes for one copy, of which there is at least one. */
-export function pagesOf(
-  name: string,
-  contents: Contents,
-  { shiftMs, isWhole }: PageOptions,
-): Iterator<Uint8Array, void> {
-  return isStore(name) ? storePages(contents, shiftMs) : queuePages(contents, shiftMs, isWhole);
+export function pagesOf(name: string, contents: Contents, options: PageOptions): Iterator<Uint8Array, void> {
+  return isStore(name) ? storePages(contents, options.shiftMs) : queuePages(contents, options);
 }
 
 /** Fills pages with groups of records. A group stays together, however large it is. */
@@ -65,10 +70,10 @@ function storePages({ keys, highestVersion: floor }: Contents, shiftMs: number):
   });
 }
 
-function queuePages(contents: Contents, shiftMs: number, isWhole: boolean): Iterator<Uint8Array, void> {
+function queuePages(contents: Contents, { shiftMs, now, isWhole }: PageOptions): Iterator<Uint8Array, void> {
   function* groups(): Iterable<readonly QueueRecord[]> {
     yield [{ type: "pause", ...contents.pause }];
-    for (const old of itemsOf(contents)) {
+    for (const old of itemsOf(contents, now)) {
       const item = shiftMs === 0 ? old : shifted(old, shiftMs);
       if (!isJob(item)) yield [item];
       else yield item.state === undefined ? [item.record] : [item.record, item.state];
@@ -84,7 +89,7 @@ function queuePages(contents: Contents, shiftMs: number, isWhole: boolean): Iter
  * The queue acts on each page as it arrives, so the order matters. Settings come first, or the default retention would
  * delete finished jobs. A parked job follows the holder of its key, and a schedule its next run.
  */
-function* itemsOf(contents: Contents): Iterable<Item> {
+function* itemsOf(contents: Contents, now: number): Iterable<Item> {
   const entries = [...contents.entries.values().filter(({ value }) => value !== "")];
   const isSchedule = ({ name }: { readonly name: string }): boolean => name.startsWith("schedule:");
   const isParked = ({ state }: HeldJob): number => Number(state?.extension?.dedupeRole === "parked");
@@ -92,7 +97,7 @@ function* itemsOf(contents: Contents): Iterable<Item> {
     (one, other) => isParked(one) - isParked(other) || Math.abs(one.turn) - Math.abs(other.turn),
   );
   yield* entries.filter((entry) => !isSchedule(entry));
-  for (const job of jobs) yield wholeJobOf(job);
+  for (const job of jobs) yield afterCrash(wholeJobOf(job), now);
   yield* entries.filter(isSchedule);
 }
 
@@ -105,4 +110,25 @@ function wholeJobOf({ record, state, attributes = [], turn }: HeldJob): WholeJob
     state: extension === undefined ? state : { ...state!, extension },
     attributes: attributes.filter(({ name, value }) => name.startsWith("log:") || (name !== "payload" && value !== "")),
   };
+}
+
+/**
+ * The worker of a running job has ended with its release, so the attempt counts as a crash, as after any restart. A claim
+ * of BullMQ has stalled instead, which uses no attempt.
+ */
+function afterCrash(job: WholeJob, now: number): WholeJob {
+  const { record, state } = job;
+  if (state?.phase !== "running" && state?.phase !== "detached") return job;
+  const crashes = state.crashes + 1;
+  if (state.extension?.leaseMs) {
+    const extension = { ...state.extension, token: "", isStalled: true };
+    const attempts = Math.max(0, state.attempts - 1);
+    return { ...job, state: { ...state, phase: "waiting", detail: "", attempts, crashes, at: now, extension } };
+  }
+  const { attempts = defaultAttempts, maxCrashes = defaultMaxCrashes } = settingsOf(record);
+  const isLast = state.attempts >= attempts || crashes >= maxCrashes;
+  const outcome = isLast
+    ? ({ phase: "failed", detail: lostWorkerError } as const)
+    : ({ phase: "waiting", detail: "" } as const);
+  return { ...job, state: { ...state, ...outcome, crashes, at: now } };
 }

@@ -147,7 +147,11 @@ export class Receiver {
         name: this.name,
         transfer,
         number: 0,
-        options: { shiftMs: Math.abs(shiftMs) < toleranceMs ? 0 : shiftMs, isWhole: destination.isWhole },
+        options: {
+          now: Math.floor(message.now),
+          shiftMs: Math.abs(shiftMs) < toleranceMs ? 0 : shiftMs,
+          isWhole: destination.isWhole,
+        },
       });
     } else if (message.type === "page" && request?.type === "askPage" && request.number === message.number) {
       const number = request.number + 1;

@@ -5,7 +5,7 @@
 import { pathToFileURL } from "node:url";
 
 const { entries, options } = JSON.parse(process.argv[2]);
-const [{ createPeer }, { listQueues, openQueue }, { openKeys }] = await Promise.all(
+const [{ createPeer }, { listQueues, openQueue, recoverQueue }, { openKeys }] = await Promise.all(
   entries.map((path) => import(pathToFileURL(path))),
 );
 const peer = await createPeer({ network: "shop", listen: { host: "127.0.0.1" }, maxPauseMs: 60_000, ...options });
@@ -40,6 +40,7 @@ const calls = {
     const { replicas } = (await listQueues(peer)).find((one) => one.name === name);
     return { replicas, services: [...new Set(voting.voters.flatMap(({ services }) => services))] };
   },
+  recover: async (name) => recoverQueue(await openQueue(peer, name)),
   close: () => peer.close(),
 };
 

@@ -73,6 +73,7 @@ describe("three directories", () => {
       message: expect.stringContaining("waits for a majority of the data directories that an earlier release has used"),
     });
     expect(readdirSync(world.folders.get("b"))).not.toContain("hearsay.old");
+    expect(world.events).toEqual([]);
     await world.until(recoverQueue(mail, { copies: 1 }));
     expect([await count(world, "b", "mail"), await count(world, "b", "other")]).toEqual([5, 2]);
   });

@@ -10,6 +10,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createSecret } from "../../../src/peer/net/security/secret.ts";
 import { buildRelease, hasRelease, lastRelease } from "../../../tools/build/release.ts";
+import { restoreDirectory } from "../../released/restore-directory.ts";
 import { killedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 const secret = createSecret();
@@ -198,6 +199,27 @@ describe.skipIf(!hasRelease(lastRelease))("an upgrade from the last release", { 
     await old.stop();
     expect((await early.call("read", "mail")).jobs).toHaveLength(21);
     expect(formatOf(dataDir)).toBe(2);
+  });
+
+  test("neither serves a directory empty whose database was deleted, nor imports its old files again", async () => {
+    const dataDir = restoreDirectory("test/released/2.0/shop-alone/a");
+    const first = await start("new", { dataDir });
+    await first.call("add", "tickets", 60_000);
+    await expect.poll(() => importedIn(dataDir).length, patience).toBe(8);
+    await first.stop();
+    for (const name of readdirSync(dataDir)) if (/\.(?:raft|db)/.test(name)) rmSync(join(dataDir, name));
+
+    const next = await start("new", { dataDir });
+    await expect(next.call("add", "tickets", 3_000)).rejects.toThrow("exists, but no running machine has it");
+    expect(next.events).toMatchObject([{ message: expect.stringContaining("its log and its database are missing") }]);
+    await next.call("recover", "tickets");
+    expect((await next.call("read", "sessions")).keys).toEqual([]);
+  });
+
+  test("exports the file of one voter of three only as incomplete", async () => {
+    const words = ["keys", "export", "sessions", "--data-dir", restoreDirectory("test/released/2.0/shop-of-three/a")];
+    await expect(hearsay(...words)).rejects.toThrow("--allow-incomplete");
+    expect((await hearsay(...words, "--allow-incomplete")).stdout).toContain("user/ann");
   });
 
   test("converts nothing for a command that only reads", async () => {
