@@ -42,11 +42,29 @@ async function make(deployment: Deployment, machine: Machine, calls: readonly Ke
 }
 
 /**
+ * An idle leader stalls, and is cut off meanwhile. When it goes on, nothing has told it of its successor, and it is asked
+ * for a key that the successor has written. The model checks its answer.
+ */
+async function askDeposedLeader(deployment: Deployment): Promise<void> {
+  const leader = deployment.find("leader");
+  const write = deployment.load.uncontended(0);
+  await deployment.idle(500);
+  const [heal, thaw] = [strike(deployment, "partition", [leader]), strike(deployment, "freeze", [leader])];
+  await make(deployment, deployment.machines.find((one) => one !== leader)!, [write]);
+  deployment.send(leader, [{ kind: "get", key: write.key!, callTimeoutMs: 1_000 }]);
+  await thaw();
+  await deployment.wait(1_000);
+  await heal();
+  await expectHealth(deployment);
+}
+
+/**
  * The leader's machine fails while it holds one lock, and another machine a second. The others must soon write again
  * and get the first lock, and the second must outlast the failover.
  */
 export async function failover(deployment: Deployment, { how }: OperationOf<"failover">): Promise<void> {
   const { cluster, machines, clients, dice, load } = deployment;
+  if (!isOldEngine()) await askDeposedLeader(deployment);
   const leader = deployment.find("leader");
   const others = [...machines, ...clients].filter((one) => one !== leader);
   const hold = (key: string): KeyCall => ({ kind: "lock", key, waitMs: 30_000 });
