@@ -39,6 +39,8 @@ import { wishFor } from "./wishes.ts";
 export const replicasTopic = "\u0001hearsay/replicas";
 /** A process that has run for this long is assumed to be a service, and not a short-lived script. */
 const settledMs = 5_000;
+/** How long opening waits for the network's announcements. After that, only an event reports unusable files. */
+const joinMaxMs = 1_000;
 /** How long a listing waits for the holder, which may be stalled or have another secret. It then lists what is known. */
 const openMaxMs = 30_000;
 
@@ -262,8 +264,10 @@ export class Directory implements DirectoryView {
     this.#startHost();
     if (this.#threadError !== undefined) throw new HearsayError("storage", this.#threadError);
     this.review([name]);
-    // Before the peer has joined, the replica can't know whether it may use its files.
-    if (!this.announcements.isReady || !this.requests.isReady) return;
+    // Before the peer has joined, the replica can't know whether it may use its files. With a neighbor, that is soon.
+    const hasJoined = (): boolean => this.announcements.isReady && this.requests.isReady;
+    if (!hasJoined() && this.hasDatabase && !this.peer.isAlone) await this.hooks.schedule.runner.settle(hasJoined, joinMaxMs);
+    if (!hasJoined()) return;
     await holder.changes.until(() => this.#host === undefined || this.#host.state !== undefined);
     // A process that has just lost the lock is a client, and the next holder serves its request.
     const error = this.#host?.state?.error && this.error;

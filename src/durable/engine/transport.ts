@@ -45,13 +45,15 @@ export class Transport {
   readonly #flushSoon: () => void;
   readonly #stopAnswering: () => void;
   #cancelHold: (() => void) | undefined;
-  #lastMessage = 0;
+  #lastMessage: number;
   #isEnded = false;
 
   constructor(hooks: ExtensionHooks, topic: string, owner: TransportOwner) {
     this.#hooks = hooks;
     this.#topic = topic;
     this.#owner = owner;
+    // A receiver may still have a part of a message from this peer's previous replica, so the numbers must not repeat.
+    this.#lastMessage = (hooks.schedule.clockMs() * 1_024) >>> 0;
     this.#flushSoon = hooks.schedule.once(() => this.#flush());
     this.#stopAnswering = hooks.answer(topic, ({ origin, payload }) => {
       this.#take(origin, payload);
