@@ -5,7 +5,12 @@ import type { Edit } from "./edits.ts";
 import { isMachinePlan, type MachinePlan } from "./machines/plan.ts";
 
 function bug(violates: Guarantee, foundBy: number, file: string, from: string, to: string, ...more: Edit[]) {
-  return { workload: "keys" as const, violates, foundBy, edits: [{ file: `src/durable/${file}.ts`, from, to }, ...more] };
+  return {
+    workload: "keys" as const,
+    violates,
+    foundBy,
+    edits: [{ file: `src/durable/${file}.ts`, from, to }, ...more],
+  };
 }
 
 /** The plans of machines that have this word in an operation. */

@@ -266,7 +266,8 @@ export class Directory implements DirectoryView {
     this.review([name]);
     // Before the peer has joined, the replica can't know whether it may use its files. With a neighbor, that is soon.
     const hasJoined = (): boolean => this.announcements.isReady && this.requests.isReady;
-    if (!hasJoined() && this.hasDatabase && !this.peer.isAlone) await this.hooks.schedule.runner.settle(hasJoined, joinMaxMs);
+    if (!hasJoined() && this.hasDatabase && !this.peer.isAlone)
+      await this.hooks.schedule.runner.settle(hasJoined, joinMaxMs);
     if (!hasJoined()) return;
     await holder.changes.until(() => this.#host === undefined || this.#host.state !== undefined);
     // A process that has just lost the lock is a client, and the next holder serves its request.

@@ -4,7 +4,7 @@ import { Transport } from "../../../src/durable/engine/transport.ts";
 
 test("the fragments of a restarted replica don't complete a message of its predecessor", () => {
   const [payloads, received] = [[], []];
-  let respond;
+  let respond: (question: object) => unknown;
   const transportAt = (clockMs: number) => {
     const hooks = {
       maxPayloadBytes: 2_048,
