@@ -121,7 +121,7 @@ function afterCrash(job: WholeJob, now: number): WholeJob {
   if (state?.phase !== "running" && state?.phase !== "detached") return job;
   const crashes = state.crashes + 1;
   if (state.extension?.leaseMs) {
-    const extension = { ...state.extension, token: "", isStalled: true };
+    const extension = { ...state.extension, token: "", isStalled: true, placement: "first" } as const;
     const attempts = Math.max(0, state.attempts - 1);
     return { ...job, state: { ...state, phase: "waiting", detail: "", attempts, crashes, at: now, extension } };
   }
