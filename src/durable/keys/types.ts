@@ -82,8 +82,8 @@ export interface LockOptions {
   /** Ends the wait with `aborted`. It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * How long the lock outlasts its last renewal, and so how long others wait for a holder that is frozen or cut off. It
-   * ends sooner if the holder has provably exited. At least 1,000. Default: the peer's `maxPauseMs`, and at least 8,000.
+   * How long the lock outlasts its last renewal, and so how long others wait for a killed holder. At least 1,000.
+   * Default 8,000. Raise it if the holder may block its event loop for seconds.
    */
   readonly ttlMs?: number | undefined;
 }
