@@ -98,6 +98,7 @@ export class ReplicaHost {
   #lastRequest = 0;
   #view = "";
   #isListed = false;
+  #lastLeader: string | undefined;
   #isStopping = false;
 
   constructor(owner: HostOwner) {
@@ -347,9 +348,13 @@ export class ReplicaHost {
     const { services, isDraining = false, isOffering, isRetiring } = traits();
     const isVoter = survey.isVoter(state.id);
     const isLeading = state.leadership !== undefined && standing?.() !== "withdrawn";
+    // A leader that is cut off steps down before the failure detector knows why. Its clients would then send `status`
+    // to a voter that they can't reach either, so they stay with it until another replica leads or explains.
+    this.#lastLeader = survey.leader?.id ?? this.#lastLeader;
+    const standsIn = this.#lastLeader === state.id && survey.leader === undefined && survey.hasMajority;
     const shared: Omit<ReplicaTraits, "copies"> = {
       // Clients call the lowest rank. A later leader outranks an earlier one that has not noticed its successor.
-      rank: isLeading ? (hasFile ? 0 : memoryRank) - state.term : explains ? 0 : isVoter ? 1 : 2,
+      rank: isLeading ? (hasFile ? 0 : memoryRank) - state.term : explains || standsIn ? 0 : isVoter ? 1 : 2,
       term: isLeading ? state.term : 0,
       kind: hasFile ? "directory" : "temporary",
       hasFile,

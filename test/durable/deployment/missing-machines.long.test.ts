@@ -61,3 +61,24 @@ test("a disk that was full takes a large value as soon as it works again", async
   disk("a").volume.isFull = false;
   expect(await until(writing)).toBeGreaterThan(0);
 });
+
+test.each([0, 1, 2])("a leader that is cut off answers `status`, also after %i handovers", async (handovers) => {
+  const { peers, start, queueAt, until, network } = await deployment();
+  const machines = await Promise.all(peers.map(async (peer, at) => ({ peer, queue: await queueAt(peer), at })));
+  await until(machines[0]!.queue.add("mail"));
+  const findLeader = async () => {
+    await network.advance(5_000);
+    const { leader } = await until(machines[0]!.queue.status());
+    return machines.find(({ peer }) => peer.id === leader)!;
+  };
+  for (let done = 0; done < handovers; done++) {
+    const machine = await findLeader();
+    await until(machine.peer.drain());
+    machine.peer = start("abc"[machine.at]!);
+    machine.queue = await queueAt(machine.peer);
+  }
+  const { peer, queue } = await findLeader();
+  network.partition([peer]);
+  await expect(until(queue.add("mail"))).rejects.toMatchObject({ code: "timeout" });
+  expect((await until(queue.status())).counts.waiting).toBe(1);
+});
