@@ -112,7 +112,12 @@ export class Replica {
 
   /** What the `summary` outputs will say next. Only a host on the same thread can ask. */
   summaryOf(name: string): Summary | undefined {
-    return this.#servers.summaryOf(name);
+    try {
+      return this.#servers.summaryOf(name);
+    } catch {
+      // The files may be fenced or damaged. That must not hit the host, and the replica finds it when it next reads them.
+      return undefined;
+    }
   }
 
   /** Runs code, and then all the work that follows from it. */

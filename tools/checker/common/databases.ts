@@ -15,6 +15,14 @@ import type { Dice } from "./dice.ts";
 import type { History, LineOf } from "./history.ts";
 import type { Entry } from "./lines.ts";
 
+/** The folders in which the checker has damaged a file. A replica finds a damaged row only when it reads that row. */
+const damaged = new WeakSet<object>();
+
+/** Keeps a disk's database out of the comparisons, until its replica has set the files aside. */
+export function noteDamage({ volume }: VirtualDisk): void {
+  damaged.add(volume.replicaFiles);
+}
+
 function directoryOf(peer: Peer): Directory | undefined {
   const directory: unknown = DirectoryStorage.of(peer);
   return directory instanceof Directory ? directory : undefined;
@@ -51,6 +59,7 @@ export function copyOf(peer: Peer): Entry | undefined {
   if (own?.history === undefined || !own.hasData || !directory!.survey.isVoter(own.id)) return undefined;
   const log = idOfHistory(own.history);
   const { files } = (directory!.hooks.dataDirectory as VirtualDirectory).simulatedDisk;
+  if (damaged.has(files) && !files.keys().some((name) => name.includes("/damaged"))) return undefined;
   const number = databasesAmong([...files.keys()]).at(-1);
   const database = number === undefined || own.error ? undefined : databaseOf(files.get(databaseName(number))!);
   if (database === undefined || database.isTransaction) return { event: "copy", log };
@@ -97,4 +106,5 @@ export function damageReplica(disk: VirtualDisk, dice: Dice): void {
   while (at < content.length >> 1 && content[at] === 0) at++;
   content[at]! ^= 1 << dice.between(0, 7);
   disk.writeReplicaFile(name, content);
+  noteDamage(disk);
 }

@@ -171,9 +171,13 @@ export async function diverge(deployment: Deployment, { by, role }: OperationOf<
   await make(deployment, losers[0]!, [mark]);
   deployment.hasLoad = false;
   await deployment.wait(7_000);
+  /** Whether such a key of the winner keeps the loser's out depends on the moment of the import. */
+  const expiring = new Set<string>();
   const lastingAt = async (machine: Machine): Promise<KeySighting[]> => {
     const [list] = await make(deployment, machine, [{ kind: "list", prefix: "" }]);
-    return list!.settled!.found!.filter(({ ttlMs }) => ttlMs === undefined);
+    const found = list!.settled!.found!;
+    if (machine === winners[0]) for (const { key, ttlMs } of found) if (ttlMs !== undefined) expiring.add(key);
+    return found.filter(({ key, ttlMs }) => ttlMs === undefined && !expiring.has(key));
   };
   const [wanted, lost] = [await lastingAt(winners[0]!), await lastingAt(losers[0]!)];
   const earlierKeys = new Set(load.keys);

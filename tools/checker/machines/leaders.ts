@@ -1,5 +1,6 @@
 /** Follows who leads and who votes, so that faults can be aimed, and so that a history shows it. */
 import type { VoterStatus } from "../../../src/durable/queue/index.ts";
+import { isOldEngine } from "../old-engine.ts";
 import type { MachineCluster } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 
@@ -31,7 +32,8 @@ export class Leaders {
   observe(): void {
     for (const machine of this.#cluster.machines) {
       const { status } = machine.local ?? {};
-      if (status === undefined) {
+      // The directories of another service may say what the queue waits for, and their voters are not the queue's.
+      if (status === undefined || (!isOldEngine() && machine.kind === "neighbor")) {
         this.#seen.delete(machine);
         continue;
       }

@@ -12,6 +12,7 @@ import {
 import { type Backup, VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
 import type { DiskFaults } from "../common/cluster.ts";
+import { noteDamage } from "../common/databases.ts";
 import type { Application } from "../common/host.ts";
 import { ownLibrary } from "../common/library.ts";
 import type { Outage, Plan, Slot } from "../common/plan.ts";
@@ -35,7 +36,10 @@ function diskOf(volume: VirtualVolume): Disk<Backup> {
     files: disk.replicaFiles.filter((name) => !name.includes("/")),
     read: (name) => disk.readReplicaFile(name),
     syncedBytes: (name) => volume.replicaFiles.get(name)!.syncedSize,
-    write: (name, content) => disk.writeReplicaFile(name, content),
+    write(name, content) {
+      if (name.endsWith(".db") && !disk.readReplicaFile(name).equals(content)) noteDamage(disk);
+      disk.writeReplicaFile(name, content);
+    },
     wipe: () => disk.wipe(),
     backUp: () => disk.backUp(),
     restore: (backup) => disk.restore(backup),
