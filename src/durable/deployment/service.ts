@@ -165,6 +165,8 @@ export interface Summary {
   readonly awaitsResults?: boolean | undefined;
   /** Whether any worker has jobs. One that is not draining yet may begin to before another replica starts. */
   readonly hasRunningJobs?: boolean | undefined;
+  /** Whether each voter in memory that stays runs jobs, which might crash them all. */
+  readonly areAllVotersBusy?: boolean | undefined;
   /** Whether the draining worker of another process runs jobs that its handlers await, or may ask for more. */
   readonly servesAwaitedJobs?: boolean | undefined;
 }

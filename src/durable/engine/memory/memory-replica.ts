@@ -65,7 +65,7 @@ export class MemoryReplica implements HeldReplica {
   #stopAwaitingOlder: (() => void) | undefined;
   #move: Move | undefined;
   #mayStart = false;
-  #isAtRisk = false;
+  #isWatchingRisk = false;
   #hasMoved = false;
   #hasToldMoved = false;
 
@@ -221,7 +221,7 @@ export class MemoryReplica implements HeldReplica {
     this.#rules.follow(kinOf(survey).find((one) => one === survey.leader));
     this.#considerFirstStart(host, survey);
     this.#considerMove(host, survey);
-    this.#watchRisk(host);
+    this.#watchRisk();
     if (this.#move === undefined) recovery.review();
     else recovery.end();
     host.refresh();
@@ -292,17 +292,28 @@ export class MemoryReplica implements HeldReplica {
     };
   }
 
-  /** A leader that stays alone runs no new jobs. Until it has finished its last ones, those that drain keep their copies. */
-  #watchRisk(host: ReplicaHost): void {
-    const isAtRisk = (): boolean => {
-      const { leader, hosts } = host.survey;
-      const isAlone = hosts.length > 1 && hosts.every((one) => (one === leader) === stays(one));
-      const isLeading = leader !== undefined && leader === this.#announcements.own;
-      return isLeading && isAlone && this.#use.options.copies > 1 && this.#endpoint.worker.running > 0;
-    };
-    const before = this.#isAtRisk;
-    this.#isAtRisk = isAtRisk();
-    if (this.#isAtRisk && !before) void this.#group.changes.until(() => !isAtRisk()).then(this.#reviewSoon);
+  /**
+   * Jobs may crash every replica that stays. One of those is given no new jobs, and until it has finished its last ones,
+   * the replicas that drain keep their copies.
+   */
+  get #isAtRisk(): boolean {
+    const host = this.#running?.host;
+    if (host?.state?.leadership === undefined) return false;
+    const { others } = this.#announcements;
+    if (others.every(stays)) return false;
+    if (others.some(stays)) return host.summaryOf(this.#group.queue)?.areAllVotersBusy === true;
+    return !this.departure.isDraining && this.#use.options.copies > 1 && this.#endpoint.worker.running > 0;
+  }
+
+  #watchRisk(): void {
+    if (this.#isWatchingRisk || !this.#isAtRisk) return;
+    this.#isWatchingRisk = true;
+    void this.#group.changes
+      .until(() => !this.#isAtRisk)
+      .then(() => {
+        this.#isWatchingRisk = false;
+        this.#reviewSoon();
+      });
   }
 
   /** All replicas that see each other name the same founder first. Groups that begin apart are joined when they meet. */

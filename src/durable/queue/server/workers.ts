@@ -79,7 +79,9 @@ export class Workers {
     const { queue, context } = this.#host;
     const links = [...this.links.values()];
     const busy = links.filter(({ name, awaited }) => awaited === undefined && queue.busyAt(name) > 0);
+    const { reserved } = reserveOf(this.#host);
     return {
+      areAllVotersBusy: reserved !== undefined && queue.busyAt(reserved) > 0,
       awaitsResults: busy.some(({ client }) => client.worker === "stopped"),
       hasRunningJobs: busy.length > 0,
       servesAwaitedJobs: links.some(({ name, awaited }) => awaited !== undefined && name !== context.self),

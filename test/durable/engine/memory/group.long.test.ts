@@ -183,6 +183,23 @@ test("a job that crashes each worker leaves a copy of the others", async () => {
   expect(await network.until(listed(client, "delayed"))).toEqual(["kept"]);
 });
 
+test.each([2, 3, 4])("the idle one of %i replicas drains only once another is idle too", async (count) => {
+  const { network, all, add } = await group(count);
+  const [busy, finish] = [new Set(), Promise.withResolvers()];
+  for (const one of all) one.queue.work(() => busy.add(one) && finish.promise, { concurrency: 1 });
+  await network.advance(2_000);
+  await add(numbers(count).map(String));
+  await network.advance(1_000);
+  const idle = all.filter((one) => !busy.has(one));
+  expect(idle).toHaveLength(1);
+  let hasDrained = false;
+  const drain = idle[0].peer.drain().then(() => (hasDrained = true));
+  await network.advance(5_000);
+  expect(hasDrained).toBe(false);
+  finish.resolve(undefined);
+  await network.until(drain, { limitMs: 3_000 });
+});
+
 describe("two groups of one queue", () => {
   test("run each job once after a partition in which both have continued", async () => {
     const { network, all, add, runs, counts } = await group(4);
