@@ -28,6 +28,8 @@ export interface View {
   readonly hasContacts: boolean;
   /** Whether the data directory has recorded that it shares its deployment with others. */
   readonly isOneOfSeveral?: boolean | undefined;
+  /** The processes among `others` that have had this same directory. Their replicas have ended, or are about to. */
+  readonly predecessors?: readonly string[] | undefined;
   /** Whether the process is about to give up the files, so that another voter should lead. */
   readonly isExiting: boolean;
   /** See `ServerContext.isWindingDown`. Default: it is if all voters drain. */

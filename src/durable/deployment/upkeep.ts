@@ -189,7 +189,7 @@ export class Upkeep {
     const { resources } = this.#parts.driver.state;
     const { settings } = resources;
     const voters = this.#voterRecords(survey);
-    const running = survey.kin.filter(({ error }) => error === undefined).length;
+    const running = survey.kin.filter((one) => !one.error && !view.predecessors?.includes(one.process)).length;
     const copies = view.hasContacts || running > 1 ? severalCopies : settings.copies;
     const highest = (this.votersMax + 1) / 2;
     const copiesMax = this.operatorsCopies ?? settings.copiesMax;

@@ -382,6 +382,9 @@ export class Directory implements DirectoryView {
       circumstances: () => ({
         isExiting: this.#departure.isExiting,
         isOneOfSeveral: this.#wasOneOfSeveral,
+        predecessors: this.announcements.others.flatMap(({ peer: id, process }) =>
+          this.isLocal({ id, process }) ? process : [],
+        ),
         adoptFrom: mergedOptions([...this.requests.byQueue.values()].flat()).adoptFrom,
         founding: this.#founding,
       }),

@@ -34,7 +34,10 @@ export interface HostOwner {
   readonly hasFile: boolean;
   readonly openPort: PortOpener;
   traits(): HostTraits;
-  circumstances(): Pick<View, "isExiting" | "isOneOfSeveral" | "adoptFrom" | "founding" | "isWindingDown">;
+  circumstances(): Pick<
+    View,
+    "isExiting" | "isOneOfSeveral" | "predecessors" | "adoptFrom" | "founding" | "isWindingDown"
+  >;
   /** Set while the replica gives its data to another deployment. It then takes no calls, and at last attracts none. */
   standing?(): "refusing" | "withdrawn" | undefined;
   /** The `copies` that this process asks for, if each replica has its own. Users are told when those differ. */

@@ -1,7 +1,9 @@
 /** What the checker adds for the Raft log. */
+import { readFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
 import { databasesAreIdentical } from "../../../tools/checker/common/databases.ts";
 import { History } from "../../../tools/checker/common/history.ts";
+import { simulateDirectories } from "../../../tools/checker/directories/simulate.ts";
 import { drawStorePlan } from "../../../tools/checker/keys/draw-plan.ts";
 import { operationsByKey } from "../../../tools/checker/keys/porcupine.ts";
 import { simulateStore } from "../../../tools/checker/keys/simulate.ts";
@@ -40,4 +42,9 @@ test("a run compares the databases of all voters, and its history can be exporte
   expect(operationsByKey(run).get("single-0")).toContainEqual(
     expect.objectContaining({ input: { op: "get" }, output: expect.objectContaining({ ok: true, value: 1 }) }),
   );
+});
+
+test("a holder that takes its deleted directory back from a newcomer keeps its jobs, and needs one copy", async () => {
+  const plan = JSON.parse(readFileSync(new URL("returning-holder.json", import.meta.url), "utf8"));
+  expect((await simulateDirectories(plan)).violations).toEqual([]);
 });

@@ -60,6 +60,8 @@ export class Replacement {
   readonly #stepper: Stepper;
   /** The storage that is being filled. */
   #storage: Storage | undefined;
+  /** Whether the last files that this replica has opened are an attempt of its own. */
+  #isUnfinished = false;
   #isEnded = false;
 
   constructor(parts: ReplacementParts) {
@@ -74,7 +76,13 @@ export class Replacement {
 
   /** See `Volume.writeAgain`. @param history - that of the last files, which wins over any that have taken their place */
   writeAgain(history: History | undefined): void {
-    this.#parts.volume.writeAgain(JSON.stringify({ winner: history } satisfies Note));
+    const { volume } = this.#parts;
+    // A newcomer may have lost the lock while it replaced its own files. The ones that return take their place, and must
+    // not be deleted as its unfinished attempt.
+    if (!this.#isUnfinished && volume.hasLostFiles())
+      for (const { path, replace, winner } of notesOf(volume))
+        if (replace !== undefined) this.#markReplaced(path, winner);
+    volume.writeAgain(JSON.stringify({ winner: history } satisfies Note));
   }
 
   /** Like `Volume.open`, after {@link writeAgain}. */
@@ -82,6 +90,7 @@ export class Replacement {
     const { volume, run, emit } = this.#parts;
     this.writeAgain(history);
     const pending = notesOf(volume).find(({ replace }) => replace !== undefined);
+    this.#isUnfinished = pending !== undefined;
     if (pending === undefined) return await volume.open();
     const { path, replace, winner } = pending;
     const { damage, ...known } = replace!;
@@ -96,7 +105,8 @@ export class Replacement {
           : await this.#stepper.run(this.#afterDamage(path, storage, known));
       if (label.history !== undefined) storage.setLabel(JSON.stringify(label));
       await new Promise<void>((resolve, reject) => storage.sync((error) => (error ? reject(error) : resolve())));
-      volume.setNote(path, winner && JSON.stringify({ winner } satisfies Note));
+      this.#markReplaced(path, winner);
+      this.#isUnfinished = false;
       const message = `the files of this data directory are damaged (${damage}), and were set aside as ${path}. ${outcome}`;
       if (damage !== undefined) run(() => emit({ type: "report", code: "file-damaged", path, message }));
       return storage;
@@ -112,6 +122,10 @@ export class Replacement {
     this.#isEnded = true;
     this.#stepper.end();
     this.#storage?.close();
+  }
+
+  #markReplaced(path: string, winner: History | undefined): void {
+    this.#parts.volume.setNote(path, winner && JSON.stringify({ winner } satisfies Note));
   }
 
   /** @returns the label of the new storage, and what has become of the data */
