@@ -111,7 +111,9 @@ test("a job that was running runs again after a restore, as the same attempt", a
   finish.resolve();
   await old.peer.drain();
   await run(0, "restore saved --data-dir new");
-  expect((await run(0, "queue list --data-dir new --json")).events()).toMatchObject([{ name: "mail", counts: { waiting: 1 } }]);
+  expect((await run(0, "queue list --data-dir new --json")).events()).toMatchObject([
+    { name: "mail", counts: { waiting: 1 } },
+  ]);
   const restored = await openQueue((await start("new")).peer, "mail");
   const job = await new Promise((resolve) => restored.work((one) => resolve([one.text(), one.attempt])));
   expect(job).toEqual(["hello", 1]);

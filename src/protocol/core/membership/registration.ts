@@ -295,8 +295,9 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
     seed.leaseEndsAt = now + leaseMs;
     // A seed that was only asked for contacts, or probed, has registered this peer too. If that lease ended, the seed
     // would remove a living peer, which would still count the seed towards its majority.
+    // Its first renewal has no jitter, because one more random number would change the join of each saved scenario.
+    seed.askAt = now + (seed.isChosen ? this.#renewalPause(leaseMs) : longestPauseOf(leaseMs));
     seed.isChosen = true;
-    seed.askAt = now + this.#renewalPause(leaseMs);
     const { id, address } = this.self.contact;
     const others = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));
     // A seed keeps one id per address, so it lists another peer at the registered address only to report it.
@@ -364,9 +365,13 @@ export class Registration extends PendingExchanges<SeedRequest, RegistrationEven
    * that peers that start together do not renew together.
    */
   #renewalPause(leaseMs: number): number {
-    const longest = Math.floor((leaseMs * 2) / 3);
+    const longest = longestPauseOf(leaseMs);
     return longest - this.io.random.below(Math.ceil(longest / 10) + 1);
   }
+}
+
+function longestPauseOf(leaseMs: number): number {
+  return Math.floor((leaseMs * 2) / 3);
 }
 
 function unasked(address: Address): Seed {
