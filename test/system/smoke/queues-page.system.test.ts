@@ -152,6 +152,8 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
     // These letters are also shortcuts.
     await page.keyboard.type("quiet Zoë");
     await check();
+    // The payload was JSON, so the page asks before it saves plain text.
+    confirmNext();
     await click("Save");
     await shows("Payload 10 B Edit quiet Zoë");
     await click("Run now");
@@ -179,6 +181,8 @@ describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, o
       Attempts: "3",
     };
     for (const [name, value] of Object.entries(values)) await page.getByLabel(name, { exact: true }).fill(value);
+    // The page asks first, because the payload looks like broken JSON.
+    confirmNext();
     await click("Add");
     await page.getByText("The payload of a BullMQ job must be JSON.").waitFor();
     expectRefusals(400);
