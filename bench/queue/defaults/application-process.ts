@@ -31,7 +31,8 @@ export class ApplicationProcess {
   /** Whether it is the holder of its data directory. */
   get hasQueueFiles(): boolean {
     const folder = `/proc/${this.pid}/fd`;
-    return readdirSync(folder).some((fd) => unlessGone(() => readlinkSync(`${folder}/${fd}`))?.endsWith(".queue"));
+    const paths = readdirSync(folder).flatMap((fd) => unlessGone(() => readlinkSync(`${folder}/${fd}`)) ?? []);
+    return paths.some((path) => /\.(?:queue|raft)$/.test(path));
   }
 
   /** Runs a command. @throws BenchError if the process ends, as it does when a command fails */
