@@ -1,10 +1,6 @@
 /** Chooses between the two engines of queues and stores, while there are two. */
 
-/** Whether queues and stores use the Raft log. A browser has no variables, and Deno may deny them. */
+/** Whether queues and stores use the Raft log. */
 export function usesRaft(): boolean {
-  try {
-    return process.env.HEARSAY_ENGINE === "raft";
-  } catch {
-    return false;
-  }
+  return true;
 }
