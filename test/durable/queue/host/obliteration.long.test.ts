@@ -17,7 +17,7 @@ const endsAfter = (...delaysMs: number[]) =>
   (["kill", "drain"] as const).flatMap((end) => delaysMs.map((delayMs) => [end, delayMs] as const));
 
 async function threeReplicas(machines = 3) {
-  const world = new DirectoryWorld(machines, { founders: 3 });
+  const world = new DirectoryWorld(machines, { first: 3 });
   const processes = [await world.start(0), await world.start(1), await world.start(2)] as const;
   await world.advance(3_000);
   const mail = await processes[0].open();

@@ -17,7 +17,7 @@ import { hooksOf, listed, sleep } from "../support/world.ts";
  *   asks for it, so two machines in reach of each other would otherwise go back to two copies, and need a majority
  */
 async function machines(count: number, options: QueueOptions = {}, isSplit = false) {
-  const world = new DirectoryWorld(5, { founders: Math.min(count, 3) });
+  const world = new DirectoryWorld(5, { first: Math.min(count, 3) });
   const processes: DirectoryProcess[] = [];
   const handles = [];
   for (let index = 0; index < count; index++) {

@@ -3,7 +3,6 @@
 import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
 import { openQueue } from "../../../../src/durable/queue/entry/open-queue.ts";
 import { localQueues } from "../../../../src/durable/queue/local-queues.ts";
-import { isCatalog } from "../../../../src/durable/queue/model/catalog-entry.ts";
 import type { Queue, QueueOptions } from "../../../../src/durable/queue/types.ts";
 import type { Peer } from "../../../../src/peer/api/peer.ts";
 import type { Outage } from "../../../../tools/checker/common/plan.ts";
@@ -40,15 +39,15 @@ export class DirectoryWorld {
 
   /**
    * @param syncMs - how long a sync takes on each disk
-   * @param founders - how many of the machines found the deployment. The others are added later, or never
+   * @param first - how many of the machines take part in the first start. The others are added later, or never
    */
-  constructor(machines = 1, { syncMs = 1, founders = machines } = {}) {
+  constructor(machines = 1, { syncMs = 1, first = machines } = {}) {
     const slots = Array.from({ length: machines * processesMax }, (_none, slot) => ({
       concurrency: 0,
       directory: slot % machines,
     }));
     const directories = Array.from({ length: machines }, () => syncMs);
-    this.#named = founders;
+    this.#named = first;
     const named = () => (machines === 1 ? 0 : this.#named);
     this.#unusedSlots = [...slots.keys()];
     this.#cluster = new DirectoryCluster(
@@ -128,11 +127,6 @@ export class DirectoryWorld {
   /** The numbers of the processes that have held a directory, in order. */
   holders(directory = 0): number[] {
     return tenuresOf(this.#cluster.history, directory).map(({ holder }) => holder.number);
-  }
-
-  /** The queues that have a file in a directory. */
-  files(directory = 0): string[] {
-    return [...this.#cluster.volumes[directory]!.files.keys()].filter((queue) => !isCatalog(queue)).sort();
   }
 
   /**

@@ -6,7 +6,7 @@ import { createTestNetwork } from "../../../../src/index.ts";
 /**
  * Starts these machines, each with the queue "mail" open.
  *
- * @param seeds - with one, three empty machines that reach no other found the queue again
+ * @param seeds - with one, three empty machines that reach no other begin a deployment of their own
  */
 export async function machines(
   names: string,
@@ -14,7 +14,7 @@ export async function machines(
   latencyMs: [number, number] = [1, 2],
   seeds = 0,
 ) {
-  // Later machines join through a peer without a queue. With a seed, fewer than three would found no deployment.
+  // Later machines join through a peer without a queue. With a seed, fewer than three would begin no deployment.
   const first = names === "" ? { peers: 1 } : { dataDir: [...names] };
   const network = await createTestNetwork({ ...first, latencyMs, seeds });
   const running = new Map();

@@ -18,9 +18,7 @@ import {
   type TestPeerOptions,
 } from "../../../../src/index.ts";
 import { type ExtensionHooks, extensionKey } from "../../../../src/peer/api/extension.ts";
-import { addPeerOn, type TestDisk } from "./disk.ts";
-
-export { addPeerOn, diskWith, TestDisk } from "./disk.ts";
+import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.ts";
 
 export const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
 export const scheduleOf = (peer: Peer) => hooksOf(peer).schedule;
@@ -46,23 +44,20 @@ export async function listed(queue: Queue, state: JobListState) {
 export interface ProcessOptions extends QueueOptions {
   /** The name of a virtual data directory. */
   readonly dataDir?: string | undefined;
-  /** Gives the process a data directory in which the queue's file is on this disk. */
-  readonly disk?: TestDisk | undefined;
 }
 
 /** Starts a peer with the data directory that the options name, if any. @returns it, and the options of its queue */
 export function addProcess(
   network: TestNetwork,
-  { dataDir, disk, ...options }: ProcessOptions,
+  { dataDir, ...options }: ProcessOptions,
   peerOptions: TestPeerOptions = {},
 ) {
-  const peer = disk ? addPeerOn(network, { mail: disk }, peerOptions) : network.addPeer({ dataDir, ...peerOptions });
-  return { peer, options };
+  return { peer: network.addPeer({ dataDir, ...peerOptions }), options };
 }
 
 /**
  * A network with one client of the queue, whose peer outlives all others. They join through its address, because with a
- * seed, fewer than three data directories would found no deployment.
+ * seed, fewer than three data directories would begin no deployment.
  */
 export async function queueWorld(options: TestNetworkOptions = {}) {
   const network = await createTestNetwork({ peers: 1, latencyMs: [1, 5], ...options });
@@ -102,8 +97,9 @@ export async function queueWorld(options: TestNetworkOptions = {}) {
     events,
     runs,
     start,
-    /** Starts a replica. It keeps its jobs in memory, unless it gets a `dataDir` or a `disk`. */
+    /** Starts a replica. It keeps its jobs in memory, unless it gets a `dataDir`. */
     replica: (more: ProcessOptions = {}, skewMs = 0) => start({ store: true, ...more }, skewMs),
+    disk: (dataDir: string) => diskOf(network, dataDir),
     add: (payloads: string[], how?: AddOptions) =>
       network.until(Promise.all(payloads.map((one) => client.add(one, how)))),
     counts: () => network.until(client.counts()),
