@@ -2,7 +2,6 @@
 import type { Guarantee } from "./common/checks/violation.ts";
 import type { Edit } from "./edits.ts";
 
-const claims = "src/durable/queue/leader/commands/leader-claims.ts";
 const schedulers = "src/integrations/bullmq/schedulers.ts";
 
 function bullBug(violates: Guarantee, foundBy: number, edit: Edit) {
@@ -11,17 +10,6 @@ function bullBug(violates: Guarantee, foundBy: number, edit: Edit) {
 
 /** The bugs, keyed by their names for `--plant`. `planted-bugs.ts` explains the fields. */
 export const bullmqBugs = {
-  "ignored-renewal": bullBug("leases hold", 1, {
-    file: claims,
-    from: "?.renew(idOf(job.record), now + leaseMs);",
-    to: ";",
-  }),
-  "unfenced-token": bullBug("one token finishes", 13, { file: claims, from: "stored === token", to: "true" }),
-  "unasked-promotion": bullBug("no early start", 35, {
-    file: "src/durable/queue/model/job-index.ts",
-    from: "> 0 && isOfBullmq(record)",
-    to: "> 0 && false",
-  }),
   "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
     from: "if (old.isPending) return old.nextAt;",

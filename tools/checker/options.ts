@@ -6,7 +6,6 @@ import { exitFine, exitUsage } from "../../src/operate/cli/exit-codes.ts";
 import { countValue, durationValue } from "../../src/operate/cli/options/values.ts";
 import { lastRelease } from "../build/release.ts";
 import { recordedWorkloads } from "./compare/record.ts";
-import { isOldEngine } from "./old-engine.ts";
 import { plantedBugs } from "./planted-bugs.ts";
 import { type SubjectName, subjectNames } from "./programs/subjects/index.ts";
 import { raftBugs } from "./raft/bugs.ts";
@@ -103,16 +102,12 @@ function describeCommand(): Command {
         "print the first frame or event that differs",
     )
     .addOption(
-      flag(
-        "--release <commit>",
-        `compare this commit instead of the working tree, or run machines on ${lastRelease.version}`,
-      ).conflicts(["upgradeFrom", "plant"]),
+      flag("--release <commit>", "compare this commit instead of the working tree").conflicts(["upgradeFrom", "plant"]),
     )
     .addOption(
-      flag(
-        "--upgrade-from <version>",
-        "machines start with this release, and return to it. In peers, shards and --real, half of the processes run it",
-      ).choices([lastRelease.version]),
+      flag("--upgrade-from <version>", "in peers and shards, half of the processes run this release").choices([
+        lastRelease.version,
+      ]),
     )
     .option(
       "--plant <bug>",
@@ -153,7 +148,7 @@ const sideFlags = ["compare", "release", "plant"] as const;
 const modes = {
   simulated: {
     name: "simulated plans",
-    flags: [...runFlags, ...shrinkFlags, "plan", "trace", "release", "upgradeFrom"],
+    flags: [...runFlags, ...shrinkFlags, "plan", "trace", "upgradeFrom"],
   },
   swarm: { name: "the workload swarm", flags: [...runFlags, ...shrinkFlags] },
   raft: { name: "the workload raft", flags: ["runs", "plant", "keepGoing"] },
@@ -210,7 +205,7 @@ export function parseOptions(): Options {
       refuse(`${rules.name} needs one of the workloads ${rules.workloads.join(", ")}, not ${workload}`);
     refuseFlagsOutside(rules);
     // A saved plan has a workload of its own, so `plans.ts` checks it after reading the file.
-    if (rules === modes.simulated && given.plan === undefined) checkVersions(options, workload);
+    if (given.plan === undefined) checkVersions(options, workload);
   }
   if ((given.plan ?? given.trace) !== undefined && options.workloads.length > 1)
     refuse("--plan and --trace need a single workload");
@@ -230,14 +225,10 @@ function workloadsOf({ workload, plant, compare, real, upgradeFrom, for: limitMs
   return limitMs === undefined || real || upgradeFrom ? ["peers"] : [];
 }
 
-/** Exits if the flags ask for another version, with which the workload's simulated plans can't run. */
-export function checkVersions({ release, upgradeFrom }: Options, workload: AnyWorkload): void {
-  if (!isOldEngine() && (release ?? upgradeFrom) !== undefined && workload !== "peers")
-    refuse(`queues and stores can't run together with those of ${lastRelease.version}, so only the workload peers can`);
-  if (release !== undefined && (workload !== "machines" || release !== lastRelease.version))
-    refuse(`outside a comparison, --release needs the workload machines and the value ${lastRelease.version}`);
-  if (upgradeFrom !== undefined && !["machines", "peers", "shards"].includes(workload))
-    refuse("--upgrade-from needs the workload machines, peers or shards, or --real");
+/** Exits if the flags ask for another version, with which the workload's plans can't run. */
+export function checkVersions({ upgradeFrom }: Options, workload: AnyWorkload): void {
+  if (upgradeFrom !== undefined && workload !== "peers" && workload !== "shards")
+    refuse(`--upgrade-from needs the workload peers or shards, because queues and stores upgrade in one full stop`);
 }
 
 /** The arguments that choose the same code to run: its versions, its planted bug, and real processes. */

@@ -38,7 +38,7 @@ export function runsOf({ runs, plan, trace }: Options): number {
 /** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
 export function* plansOf(options: Options, workload: AnyWorkload): Iterable<Drawn> {
   const saved = options.plan === undefined ? undefined : readPlan(options.plan);
-  if (saved !== undefined && !options.real) checkVersions(options, workloadOf(saved));
+  if (saved !== undefined) checkVersions(options, workloadOf(saved));
   const bug = plantedBugs[options.plant ?? ""];
   let randomSeed = options.randomSeed ?? saved?.randomSeed ?? 1;
   for (let left = runsOf(options); left > 0; left--, randomSeed++) {

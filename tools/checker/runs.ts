@@ -23,9 +23,9 @@ async function simulatedRunner(options: Options, folder: string, workload: AnyWo
   const fail = (error: Error): never => refuse(error.message);
   const [entry, script] = [workload === "swarm" ? "swarm-thread" : "thread", join(folder, "thread.mjs")];
   const limits = await bundle(`tools/checker/${entry}.ts`, script, plantedBugs[options.plant ?? ""]?.edits).catch(fail);
-  const release = options.release ?? options.upgradeFrom;
+  const release = options.upgradeFrom;
   const url = release && (await bundleRelease(folder).catch(fail));
-  const library = url ? { url, release, isUpgraded: options.upgradeFrom !== undefined } : undefined;
+  const library = url ? { url, release } : undefined;
   const pool = new SimulatorPool(script, options.threads);
   return { limits, run: (plan, trace) => pool.run(plan, trace, library), close: () => pool.close() };
 }

@@ -35,9 +35,9 @@ async function run(
   if (isBullPlan(plan)) return simulateBullmq(plan);
   if (isStorePlan(plan)) return simulateStore(plan);
   if (isDirectoryPlan(plan)) return simulateDirectories(plan);
-  const other = library && { ...(await import(library.url)), release: library.release };
-  if (!isMachinePlan(plan)) return other === undefined ? simulate(plan) : simulateMixedPeers(plan, other);
-  return simulateMachines(plan, other, library?.isUpgraded);
+  if (isMachinePlan(plan)) return simulateMachines(plan);
+  if (library === undefined) return simulate(plan);
+  return simulateMixedPeers(plan, { ...(await import(library.url)), release: library.release });
 }
 
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {

@@ -2,19 +2,16 @@
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
-import { deploymentBugs } from "../../../tools/checker/deployment-bugs.ts";
 import { applyEdits } from "../../../tools/checker/edits.ts";
 import { jobMachineBugs } from "../../../tools/checker/job-machine/bugs.ts";
 import { keyMachineBugs } from "../../../tools/checker/key-machine/bugs.ts";
 import { plantedBugs } from "../../../tools/checker/planted-bugs.ts";
 import { raftBugs } from "../../../tools/checker/raft/bugs.ts";
 import { swarmBugs } from "../../../tools/checker/swarm-bugs.ts";
-import { consensusBugs } from "../../../tools/checker/voter-rule-bugs.ts";
 import { silentChanges } from "../../tools/silent-changes.ts";
 
 test.each([
-  ...Object.entries({ ...plantedBugs, ...deploymentBugs }).map(([name, { edits }]) => [name, edits] as const),
-  ...Object.entries(consensusBugs).map(([name, { edits }]) => [`${name}, in the consensus alone`, edits] as const),
+  ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),
   ...Object.entries(raftBugs).map(([name, { edits }]) => [`${name}, in Raft`, edits] as const),
   ...Object.entries(keyMachineBugs).map(
     ([name, { edits }]) => [`${name}, in the state machine of stores`, edits] as const,

@@ -53,8 +53,8 @@ test.each([
   ["--real --workload shards", "--real needs one of the workloads peers, queues, not shards"],
   ["--real --plant freeze", "--plant does not apply to --real"],
   ["--compare HEAD --workload machines", "fingerprints needs one of the workloads swarm, peers, queues, not machines"],
-  ["--workload queues --upgrade-from 2.0", "--upgrade-from needs the workload machines, peers or shards"],
-  ["--release 2.0", "--release needs the workload machines"],
+  ["--workload queues --upgrade-from 2.0", "--upgrade-from needs the workload peers or shards"],
+  ["--release 2.0", "--release does not apply to simulated plans"],
   ["--workload peers queues --trace history", "--plan and --trace need a single workload"],
   ["--shrink-for 1s", "--shrink-for needs --shrink, --out or --for"],
 ])("%s is refused", async (line, message) => {

@@ -1,6 +1,6 @@
 /** What the checker adds for the Raft log. */
 import { readFileSync } from "node:fs";
-import { beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { databasesAreIdentical } from "../../../tools/checker/common/databases.ts";
 import { History } from "../../../tools/checker/common/history.ts";
 import { simulateDirectories } from "../../../tools/checker/directories/simulate.ts";
@@ -8,11 +8,6 @@ import { drawStorePlan } from "../../../tools/checker/keys/draw-plan.ts";
 import { operationsByKey } from "../../../tools/checker/keys/porcupine.ts";
 import { simulateStore } from "../../../tools/checker/keys/simulate.ts";
 import { workloads } from "../../../tools/checker/workloads.ts";
-
-beforeEach(() => {
-  vi.stubEnv("HEARSAY_ENGINE", "raft");
-  return () => vi.unstubAllEnvs();
-});
 
 const bare = { randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 0, slots: [], steps: [] };
 

@@ -5,7 +5,6 @@ import type { Peer } from "../../../src/peer/api/peer.ts";
 import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualNetwork } from "../../../src/sim/network.ts";
 import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../../../src/sim/virtual-peer.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { copyOf } from "./databases.ts";
 import type { Application, Command, Host } from "./host.ts";
 import type { Library } from "./library.ts";
@@ -74,7 +73,7 @@ export class VirtualHost implements Host {
         monotonicMs: () => this.#clockMs,
         nextTurn: () => {
           // An alarm of the core waits for a turn. The network must stop for that, or an idle one would run past it.
-          if (!isOldEngine()) options.onActivity();
+          options.onActivity();
           return this.#sleepUntil(Math.max(network.now + 1, this.#busyUntil));
         },
       },

@@ -2,7 +2,6 @@
 
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { queueOf } from "./app.ts";
 import {
   allTenures,
@@ -166,20 +165,11 @@ export function* callsResume(history: History): Iterable<Violation> {
       [toMs, toMs + checkIntervalMs],
     ]),
   ];
-  // A new leader takes only `add` until each worker has told it which jobs it runs.
-  const takeovers = allTenures(history).map(({ from }) => from.at);
-  const awaitedWorkers = history.processes
-    .filter(({ slot }) => slot.concurrency > 0)
-    .flatMap((worker) => freezesOf(history, worker))
-    .flatMap(([fromMs, toMs]) =>
-      takeovers.flatMap((atMs): Span[] => (atMs >= fromMs - promptMs(history) && atMs <= toMs ? [[atMs, toMs]] : [])),
-    );
   for (const { name, plan, caller, called, settled = caller.exited ?? last } of history.calls.values()) {
     // A lock waits for its holder.
     if (settled.at - called.at <= promptMs(history) || plan.kind === "lock") continue;
     const freezes = freezesOf(history, caller).map(([from, to]): Span => [from, to + checkIntervalMs]);
-    const workers = plan.kind === "add" || !isOldEngine() ? [] : awaitedWorkers;
-    const waitedMs = longestCalmMs([...disturbances, ...freezes, ...workers], [called.at, settled.at]);
+    const waitedMs = longestCalmMs([...disturbances, ...freezes], [called.at, settled.at]);
     if (waitedMs > promptMs(history))
       yield violation("prompt takeover", `${name} waited ${waitedMs} ms without a cause`, called, settled);
   }

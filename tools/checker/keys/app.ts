@@ -8,7 +8,6 @@ import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
 import type { KeySighting, Result } from "../common/lines.ts";
-import { isOldEngine, oldCopyOf } from "../old-engine.ts";
 import { lockTtlsMs } from "./load.ts";
 import type { KeyCall } from "./plan.ts";
 
@@ -159,8 +158,6 @@ export class KeysApp implements Application {
 
   /** Reads only local state, because a request could wake a store that has stalled, and so hide the bug. */
   #report(): void {
-    const copy = isOldEngine() ? oldCopyOf(this.#peer, storeName) : undefined;
-    if (copy !== undefined) this.#host.record(copy);
     const unused = { members: [], owner: undefined, latest: {}, presence: [], presenceByChanges: [], inUse: {} };
     this.#host.record({ event: "state", ...unused, queue: localStoreOf(this.#peer) });
   }

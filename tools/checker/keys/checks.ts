@@ -2,7 +2,6 @@
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { databasesAreIdentical } from "../common/databases.ts";
 import { isBefore, type LineOf } from "../common/history.ts";
-import { isOldEngine } from "../old-engine.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
 import { callsOf, resultOf, type StoreRun } from "./conditions.ts";
 import { leasesHold, locksBecomeFree, oneHolderAtATime } from "./lock-checks.ts";
@@ -14,10 +13,7 @@ const isRefill = ({ text }: LineOf<"storage">): boolean => /the other voters fil
 
 /** Whether a line reports that a copy of the store has lost to another, or was taken for a deleted one. */
 export function isSetAside(line: LineOf): line is LineOf<"storage"> {
-  if (line.event !== "storage") return false;
-  return isOldEngine()
-    ? /^the store .* was set aside as /.test(line.text)
-    : line.code === "file-set-aside" && !isRefill(line);
+  return line.event === "storage" && line.code === "file-set-aside" && !isRefill(line);
 }
 
 /** A copy of the store is set aside only after a split, or a second first start. */

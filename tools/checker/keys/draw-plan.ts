@@ -15,7 +15,6 @@ import { drawMachinePlan } from "../machines/draw-plan.ts";
 import type { Load } from "../machines/load.ts";
 import type { Fault, MachinePlan, Operation, Role } from "../machines/plan.ts";
 import { drawServices } from "../machines/services.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { loadOf } from "./load.ts";
 import type { StorePlan, StoreWorkload } from "./plan.ts";
 
@@ -83,8 +82,8 @@ function drawDirectories(dice: Dice, load: Load): DirectoryPlan {
 /** Half of these plans are about the operations of `machines`, and the others about what is special in a store. */
 function drawMachines(dice: Dice): MachinePlan {
   const { neighbors: _neighbors, ...plan } = drawUntil(dice, drawMachinePlan, suitsAStore);
-  if (!isOldEngine() && dice.oneIn(5)) return { ...plan, ...drawDiskAccidents(dice) };
-  if (!isOldEngine() && dice.oneIn(10)) return { ...plan, ...drawTwoServices(dice) };
+  if (dice.oneIn(5)) return { ...plan, ...drawDiskAccidents(dice) };
+  if (dice.oneIn(10)) return { ...plan, ...drawTwoServices(dice) };
   if (dice.oneIn(2)) return { ...plan, operations: plan.operations.slice(0, plan.machines > 3 ? 1 : 2) };
   const machines = dice.pick([1, 2, 3, 3, 3, 3, 3, 5]);
   const first = drawOperation(dice, machines);

@@ -3,7 +3,6 @@ import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-direc
 import type { Dice } from "../common/dice.ts";
 import type { ProcessRecord } from "../common/history.ts";
 import type { Load } from "../machines/load.ts";
-import { isOldEngine } from "../old-engine.ts";
 import type { KeyCall, StoreWorkload } from "./plan.ts";
 
 /** Each write that times out doubles the orders that the model must try, and each `set` hides the loss of the last. */
@@ -13,7 +12,7 @@ const callTimeoutMs = 6_000;
 /** The documented default of a lock's `ttlMs`: the holder's `maxPauseMs`, and at least 8 s. */
 export function defaultLockTtlMsOf({ slot }: ProcessRecord): number {
   const hasDirectory = slot.store === "directory" || "directory" in slot;
-  return isOldEngine() ? 8_000 : Math.max(8_000, slot.maxPauseMs ?? (hasDirectory ? defaultMaxPauseMs : 0));
+  return Math.max(8_000, slot.maxPauseMs ?? (hasDirectory ? defaultMaxPauseMs : 0));
 }
 
 /** The locks for which all processes compete, with their option `ttlMs`. */

@@ -9,7 +9,6 @@ import { playFaults, strike } from "../machines/faults.ts";
 import { aloneMs, expectHealth, expectService } from "../machines/health.ts";
 import type { Machine } from "../machines/machine.ts";
 import type { OperationOf } from "../machines/plan.ts";
-import { isOldEngine, oldTableOf } from "../old-engine.ts";
 import { storeName } from "./app.ts";
 import { isSetAside } from "./checks.ts";
 import { defaultLockTtlMsOf } from "./load.ts";
@@ -64,7 +63,7 @@ async function askDeposedLeader(deployment: Deployment): Promise<void> {
  */
 export async function failover(deployment: Deployment, { how }: OperationOf<"failover">): Promise<void> {
   const { cluster, machines, clients, dice, load } = deployment;
-  if (!isOldEngine()) await askDeposedLeader(deployment);
+  await askDeposedLeader(deployment);
   const leader = deployment.find("leader");
   const others = [...machines, ...clients].filter((one) => one !== leader);
   const hold = (key: string): KeyCall => ({ kind: "lock", key, waitMs: 30_000 });
@@ -106,12 +105,8 @@ export async function interrupt(deployment: Deployment, operation: OperationOf<"
   if (floods) await flood(deployment, leader);
   const before = new Map(machines.map((machine) => [machine, machine.storedBytes]));
   await end();
-  const isStaging = ({ isUp, process }: Machine): boolean =>
-    isUp &&
-    !process!.host.virtual.process.frozen &&
-    (oldTableOf(process!.host.virtual.peer, storeName)?.stagedBytes ?? 0) > 0;
   const isFilling = (machine: Machine): boolean => machine.storedBytes > (before.get(machine) ?? 0) + ballast.bytes;
-  await deployment.wait(2 * aloneMs, () => machines.some(isOldEngine() ? isStaging : isFilling));
+  await deployment.wait(2 * aloneMs, () => machines.some(isFilling));
   await playFaults(deployment, faults);
 }
 
@@ -191,7 +186,7 @@ export async function diverge(deployment: Deployment, { by, role }: OperationOf<
   const isKept = ({ key, value, version }: KeySighting): boolean =>
     found.some((one) => one.key === key && one.value === value && one.version >= version);
   const isWinners = ({ key }: KeySighting): boolean => wanted.some((one) => one.key === key);
-  const imported = by === "founding" && !isOldEngine() ? lost.filter((one) => !isWinners(one)) : [];
+  const imported = by === "founding" ? lost.filter((one) => !isWinners(one)) : [];
   const pairsOf = (keys: readonly KeySighting[]): string =>
     keys.map(({ key, value }) => `${key} = ${value}`).join(", ");
   const others = found.filter((one) => !isWinners(one));

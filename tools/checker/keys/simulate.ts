@@ -19,7 +19,6 @@ import { isMachinePlan, type MachinePlan } from "../machines/plan.ts";
 import { expectEqualCopies, expectQuiet } from "../machines/quiet.ts";
 import { perform } from "../machines/simulate.ts";
 import type { Software } from "../machines/software.ts";
-import { isOldEngine } from "../old-engine.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
 import { KeysApp, localStoreOf } from "./app.ts";
 import { coverageOf, violationsOf } from "./checks.ts";
@@ -129,7 +128,7 @@ async function finish(deployment: Deployment, plan: StorePlan): Promise<void> {
   cluster.record(0, { event: "phase", phase: "probe" });
   deployment.send(machines[0]!, lastCallsOf(plan));
   await expect(lastCallsSucceed, plan.store === "locks" ? "a lock becomes free" : "a majority is enough");
-  if (!isOldEngine()) await expectQuiet(deployment);
+  await expectQuiet(deployment);
   await expectEqualCopies(deployment);
   cluster.record(0, { event: "phase", phase: "shutdown" });
   await deployment.stop([...machines, ...clients, ...deployment.neighbors], "drain");

@@ -125,7 +125,7 @@ export async function recover(
   deployment.note(`the recovery on machine ${machine.slot} gives ${JSON.stringify(result)}`);
   // A neighbor that leads a recovery has the only seat, until it has filled the machines.
   deployment.leaders.observe();
-  deployment.leaders.seatedNeighbor = undefined;
+  deployment.leaders.votingNeighbor = undefined;
 }
 
 /** Replaces each machine by an empty one. Like a rollout, it looks at the processes, and not at the voters. */

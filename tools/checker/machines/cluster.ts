@@ -20,8 +20,7 @@ const serviceOf = (kind: MachineKind): string => (kind === "neighbor" ? "blog" :
 export class MachineCluster extends VirtualCluster {
   /** All machines so far, including those that were removed. */
   readonly machines: Machine[] = [];
-  /** Whether a process that starts now gets the name of its service. */
-  hasNames: boolean;
+  readonly #hasNames: boolean;
   readonly #software: Software;
   readonly #slots: Slot[];
   readonly #launches: Launch[] = [];
@@ -33,7 +32,7 @@ export class MachineCluster extends VirtualCluster {
     super({ ...plan, slots, queue: { copies: 2 } }, ownMachineLibrary, (peer, host) => this.#startApp(peer, host));
     this.#software = software;
     this.#slots = slots;
-    this.hasNames = (plan.neighbors ?? 0) > 0 && !plan.isUnnamed;
+    this.#hasNames = (plan.neighbors ?? 0) > 0;
   }
 
   addMachine(syncMs: number, kind: MachineKind): Machine {
@@ -79,12 +78,11 @@ export class MachineCluster extends VirtualCluster {
     const machine = this.machines[slot]!;
     const address = lacksPort ? addressOf(slot, ephemeralPortMin + number) : machine.address;
     const contact = { id: self.contact.id, address };
-    const service = this.hasNames ? serviceOf(machine.kind) : undefined;
+    const service = this.#hasNames ? serviceOf(machine.kind) : undefined;
     const entry = { contact, maxPauseMs: defaultMaxPauseMs, secret: "given", startedAt: self.epoch, service };
     const user: VirtualDirectoryUser = {
       sleep: (forMs) => host.sleep(forMs),
       systemCall: (takesMs) => host.sleep(takesMs),
-      record: (event) => event.did === "write" && machine.noteSync(event.queue),
       get process() {
         return host.virtual.process;
       },

@@ -67,11 +67,6 @@ export class Deployment {
     this.#syncMaxMs = plan.syncMaxMs;
   }
 
-  /** Whether any neighbors have names. */
-  get followsSeatRules(): boolean {
-    return this.neighbors.length === 0 || this.cluster.hasNames;
-  }
-
   note(text: string): void {
     this.cluster.record(0, { event: "note", text });
   }

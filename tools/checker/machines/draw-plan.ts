@@ -5,7 +5,6 @@
  */
 
 import { Dice } from "../common/dice.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { drawChurn, drawDeletions, isChurnSeed, isDeletionSeed } from "./deletions.ts";
 import { drawDiskAccidents } from "./draw-disks.ts";
 import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.ts";
@@ -33,8 +32,8 @@ function drawDeployment(dice: Dice, randomSeed: number): Pick<MachinePlan, "mach
   if (isDeletionSeed(randomSeed)) return drawDeletions(randomSeed);
   if (isChurnSeed(randomSeed)) return drawChurn(dice);
   if (isServiceSeed(randomSeed)) return drawServices(dice);
-  if (!isOldEngine() && randomSeed % 20 === 13) return drawServices(dice);
-  if (!isOldEngine() && randomSeed % 10 === 9) return drawDiskAccidents(dice);
+  if (randomSeed % 20 === 13) return drawServices(dice);
+  if (randomSeed % 10 === 9) return drawDiskAccidents(dice);
   return [2, 5, 7, 8].includes(randomSeed % 10) ? drawSeatChanges(dice) : drawChanges(dice, randomSeed % 10 === 0);
 }
 

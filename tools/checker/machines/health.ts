@@ -67,13 +67,13 @@ export async function expectHealth(deployment: Deployment): Promise<void> {
 
 /** Since the queue was last healthy, it has not depended on a directory of another service. */
 function checkNeighbors(deployment: Deployment): void {
-  const seated = deployment.leaders.seatedNeighbor;
-  if (seated !== undefined && deployment.followsSeatRules)
-    deployment.report("voters are maintained", `machine ${seated.slot} has voted, although its service is another`);
+  const neighbor = deployment.leaders.votingNeighbor;
+  if (neighbor !== undefined)
+    deployment.report("voters are maintained", `machine ${neighbor.slot} has voted, although its service is another`);
 }
 
 function problemOf(deployment: Deployment, wanted: number): string | undefined {
-  const { machines, neighbors, hasShrunk, followsSeatRules } = deployment;
+  const { machines, neighbors, hasShrunk } = deployment;
   const locals = machines.map(({ local }) => local);
   const status = [...locals, ...neighbors.map(({ local }) => local)].find((local) => local?.status)?.status;
   if (status === undefined || locals.some((local) => local?.leader !== status.leader))
@@ -82,15 +82,14 @@ function problemOf(deployment: Deployment, wanted: number): string | undefined {
   if (locals.some((local) => local?.fileError)) return "a file is still not written";
   const voters = status.voting?.voters ?? [];
   const dedicated = machines.filter(({ kind }) => kind === "dedicated");
-  const eligible = !followsSeatRules ? [...machines, ...neighbors] : dedicated.length >= 3 ? dedicated : machines;
+  const eligible = dedicated.length >= 3 ? dedicated : machines;
   const present = eligible.filter(({ address }) => voters.some((one) => one.isPresent && one.address === address));
-  // Two machines beside a neighbor may have three voters: a machine that they have had, or an unnamed neighbor.
+  // Two machines beside a neighbor may have three voters, if they have once had a third.
   const sizes = machines.length !== 2 || neighbors.length === 0 ? [wanted] : [wanted, 3];
   const hasSize =
     sizes.includes(voters.length) || (hasShrunk && voters.length === machines.length && machines.length === 2);
   const isFull = present.length >= Math.min(wanted, machines.length);
-  // Without names, neighbors get the other seats.
-  if (isFull && (hasSize || (!followsSeatRules && present.length === 3))) return undefined;
+  if (isFull && hasSize) return undefined;
   return `${machines.length} machines have the voters ${JSON.stringify(voters)}`;
 }
 

@@ -1,6 +1,5 @@
 /** Follows who leads and who votes, so that faults can be aimed, and so that a history shows it. */
 import type { VoterStatus } from "../../../src/durable/queue/index.ts";
-import { isOldEngine } from "../old-engine.ts";
 import type { MachineCluster } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 
@@ -16,8 +15,8 @@ export class Leaders {
   lists: (Machine | undefined)[][] = [];
   /** The sizes of the binding lists that leaders have had. */
   readonly bindingSizes: Set<number> = new Set();
-  /** A directory of another service that has had a seat, since {@link forgetEarlier}. */
-  seatedNeighbor: Machine | undefined;
+  /** A directory of another service that has had a vote, since {@link forgetEarlier}. */
+  votingNeighbor: Machine | undefined;
   readonly #cluster: MachineCluster;
   readonly #seen = new Map<Machine, string>();
   readonly #places = new Map<string, Machine | undefined>();
@@ -33,7 +32,7 @@ export class Leaders {
     for (const machine of this.#cluster.machines) {
       const { status } = machine.local ?? {};
       // The directories of another service may say what the queue waits for, and their voters are not the queue's.
-      if (status === undefined || (!isOldEngine() && machine.kind === "neighbor")) {
+      if (status === undefined || machine.kind === "neighbor") {
         this.#seen.delete(machine);
         continue;
       }
@@ -51,7 +50,7 @@ export class Leaders {
         if (status.voting?.needsMajority) this.bindingSizes.add(list.length);
       }
       this.lists.push(list);
-      if (leads) this.seatedNeighbor ??= voters && list.find((one) => one?.kind === "neighbor");
+      if (leads) this.votingNeighbor ??= voters && list.find((one) => one?.kind === "neighbor");
       const names = list.map(
         (one, index) => `${one?.slot ?? "gone"}${voters ? `:${voters[index]!.id.slice(0, 8)}` : ""}`,
       );
@@ -64,7 +63,7 @@ export class Leaders {
   /** Keeps only the present leader and its voters. Call it when the queue is healthy. */
   forgetEarlier(): void {
     this.lists = [];
-    this.seatedNeighbor = undefined;
+    this.votingNeighbor = undefined;
     this.#seen.clear();
     this.observe();
   }

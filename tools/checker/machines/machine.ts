@@ -5,13 +5,12 @@ import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
 import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
-import { type Inode, VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
+import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
 import { damageReplica } from "../common/databases.ts";
 import type { Dice } from "../common/dice.ts";
 import type { ProcessRecord } from "../common/history.ts";
 import { addressOf } from "../common/virtual-cluster.ts";
 import type { VirtualHost } from "../common/virtual-host.ts";
-import { isOldEngine } from "../old-engine.ts";
 import type { MachineLibrary } from "./library.ts";
 
 /**
@@ -39,8 +38,6 @@ export class Machine {
   volume: VirtualVolume;
   /** The application's latest process. */
   process: MachineProcess | undefined;
-  /** How many chunks of a file have been synced. */
-  readonly #synced = new WeakMap<Inode, number>();
 
   constructor(slot: number, syncMs: number, kind: MachineKind) {
     this.slot = slot;
@@ -66,37 +63,21 @@ export class Machine {
 
   /** The size of the files in its directory. */
   get storedBytes(): number {
-    const { files, replicaFiles } = this.volume;
-    if (!isOldEngine()) return replicaFiles.values().reduce((sum, { size }) => sum + size, 0);
-    return [...files.values()].flatMap(({ chunks }) => chunks).reduce((sum, { length }) => sum + length, 0);
+    return this.volume.replicaFiles.values().reduce((sum, { size }) => sum + size, 0);
   }
 
   /** Whether a database that was set aside has this text. */
   hasSetAside(text: string): boolean {
-    const { aside, replicaFiles } = this.volume;
-    if (isOldEngine()) return aside.values().some((content) => Buffer.from(content).includes(text));
-    return replicaFiles
+    return this.volume.replicaFiles
       .entries()
       .some(([name, file]) => /\/.*\.db$/.test(name) && Buffer.from(databaseOf(file).serialize()).includes(text));
   }
 
-  /** Notes that a queue's file has been synced. */
-  noteSync(queue: string): void {
-    const file = this.volume.files.get(queue);
-    if (file !== undefined) this.#synced.set(file, file.chunks.length);
-  }
-
   /** Drops all unsynced data, or only its tail. */
   losePower(dice: Dice): void {
-    if (!isOldEngine())
-      return void new VirtualDisk(this.volume).losePower((rest) =>
-        rest.subarray(0, dice.oneIn(2) ? dice.between(0, rest.length) : 0),
-      );
-    for (const [queue, file] of this.volume.files) {
-      const unsynced = Buffer.concat(file.chunks.splice(this.#synced.get(file) ?? file.chunks.length));
-      if (dice.oneIn(2)) file.chunks.push(unsynced.subarray(0, dice.between(0, unsynced.length)));
-      this.noteSync(queue);
-    }
+    new VirtualDisk(this.volume).losePower((rest) =>
+      rest.subarray(0, dice.oneIn(2) ? dice.between(0, rest.length) : 0),
+    );
   }
 
   loseDisk(): void {
@@ -105,12 +86,7 @@ export class Machine {
 
   /** Flips a bit in the first half of one file. In the last write, that would look like a power loss. */
   damageDisk(dice: Dice): void {
-    if (!isOldEngine()) return void damageReplica(new VirtualDisk(this.volume), dice);
-    for (const [queue, { chunks }] of this.volume.files) {
-      const content = Buffer.concat(chunks);
-      content[dice.between(0, content.length >> 1)]! ^= 1 << dice.between(0, 7);
-      this.volume.files.set(queue, { chunks: [content] });
-    }
+    damageReplica(new VirtualDisk(this.volume), dice);
   }
 
   /** Like `cp -r`: it takes all that a directory stores, but nothing of its processes. */

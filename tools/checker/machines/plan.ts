@@ -24,8 +24,6 @@ export interface Fault {
 
 /** The operations on two services, which `services.ts` draws and plays. */
 type ServiceOperation =
-  /** Gives both services their names, in a rolling restart. */
-  | { readonly do: "name-services" }
   /** Partitions that divide both services. In each, the first machine may restart. */
   | {
       readonly do: "split-services";
@@ -39,8 +37,8 @@ type ServiceOperation =
       readonly isFirst: boolean;
       readonly losesDisks: boolean;
     }
-  /** Each machine is replaced by an empty one. With `returns`, the only machine then drains, and its previous disk starts. */
-  | { readonly do: "replace-service"; readonly stopsFirst: boolean; readonly returns?: boolean };
+  /** Each machine is replaced by an empty one. */
+  | { readonly do: "replace-service"; readonly stopsFirst: boolean };
 
 /** Deletes a second queue while machines are away. See `deletions.ts`. */
 interface DeletionOperation {
@@ -142,8 +140,6 @@ export interface MachinePlan extends Plan {
   readonly machines: number;
   /** The number of older machines that run another service. With any, both services have names. */
   readonly neighbors?: number;
-  /** Whether the services get their names only from an operation. */
-  readonly isUnnamed?: boolean;
   /** How long a sync takes on the slowest disk. */
   readonly syncMaxMs: number;
   readonly operations: readonly Operation[];

@@ -1,11 +1,10 @@
-/** The plans in which a named service of one to three machines shares its network with another, and their operations. */
+/** The plans in which a named service of two or three machines shares its network with another, and their operations. */
 
 import type { Dice } from "../common/dice.ts";
-import { isOldEngine } from "../old-engine.ts";
-import { inTurn, readyMs, recover, restart } from "./changes.ts";
+import { inTurn, readyMs } from "./changes.ts";
 import type { Deployment } from "./deployment.ts";
 import { drawCommon } from "./draw-faults.ts";
-import { aloneMs, expectWait } from "./health.ts";
+import { aloneMs } from "./health.ts";
 import type { Machine } from "./machine.ts";
 import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
 
@@ -14,42 +13,20 @@ export function isServiceSeed(randomSeed: number): boolean {
   return randomSeed >= 810_000 && randomSeed < 820_000;
 }
 
-/** Draws a deployment and its operations. One in three begins without names. */
-export function drawServices(dice: Dice): Pick<MachinePlan, "machines" | "neighbors" | "isUnnamed" | "operations"> {
-  const sizes = isOldEngine() ? [1, 2, 2, 2, 3] : [2, 2, 3];
-  const [machines, neighbors, isUnnamed] = [dice.pick(sizes), dice.between(2, 3), isOldEngine() && dice.oneIn(3)];
+/** Draws a deployment and its operations. */
+export function drawServices(dice: Dice): Pick<MachinePlan, "machines" | "neighbors" | "operations"> {
+  const [machines, neighbors] = [dice.pick([2, 2, 3]), dice.between(2, 3)];
   const drawHow = (): "power-loss" | "drain" => dice.pick(["power-loss", "drain"]);
   // Two machines that have once had a third are not to be stopped first within ten minutes, so each plan has one way.
   const stopsFirst = !dice.oneIn(4);
   const draw = (): Operation => {
     const forMs = dice.repeat(1, 2, () => dice.pick([500, 8_000, 30_000, 30_000]));
     const split = { do: "split-services", forMs, restarts: dice.oneIn(3) ? drawHow() : undefined } as const;
-    const returns = machines === 1 && forMs.length === 2;
-    const replace = {
-      do: "replace-service",
-      stopsFirst: machines === 2 ? stopsFirst : dice.oneIn(2),
-      returns,
-    } as const;
+    const replace = { do: "replace-service", stopsFirst: machines === 2 ? stopsFirst : dice.oneIn(2) } as const;
     const stop = { do: "stop-services", how: drawHow(), isFirst: dice.oneIn(2), losesDisks: !dice.oneIn(3) } as const;
-    return { ...drawCommon(dice), ...dice.pick([split, machines === 1 ? replace : split, replace, stop]) };
+    return { ...drawCommon(dice), ...dice.pick([split, split, replace, stop]) };
   };
-  const naming: Operation[] = isUnnamed ? [{ do: "name-services", ...drawCommon(dice) }] : [];
-  return { machines, neighbors, isUnnamed, operations: [...naming, ...dice.repeat(1, 3, draw)] };
-}
-
-/** Plays `name-services`. */
-export async function nameServices(deployment: Deployment, operation: Operation): Promise<void> {
-  deployment.cluster.hasNames = true;
-  const isOwnFirst = deployment.dice.oneIn(2);
-  if (isOwnFirst) await restart(deployment, operation);
-  for (const neighbor of deployment.neighbors) {
-    await deployment.stop([neighbor], "drain");
-    deployment.start(neighbor);
-    await deployment.wait(readyMs);
-  }
-  if (!isOwnFirst) await restart(deployment, operation);
-  await deployment.wait(readyMs);
-  deployment.leaders.forgetEarlier();
+  return { machines, neighbors, operations: dice.repeat(1, 3, draw) };
 }
 
 /** Plays `split-services`. */
@@ -119,22 +96,5 @@ export async function replaceService(deployment: Deployment, operation: Operatio
     await deployment.stop([old], "drain");
     deployment.remove([old]);
     if (operation.stopsFirst) await deployment.boot(deployment.add(1));
-    if (operation.stopsFirst && deployment.machines.length === 1) await recoverFromLentCopies(deployment);
-    if (operation.returns) await returnTo(deployment, old);
   }
-}
-
-async function returnTo(deployment: Deployment, previous: Machine): Promise<void> {
-  await deployment.wait(readyMs);
-  await deployment.stop(deployment.machines, "drain");
-  deployment.machines = [previous];
-  await deployment.boot([previous]);
-  await recoverFromLentCopies(deployment);
-}
-
-/** The only voter has drained without a successor. The queue must wait, and its recovery must lose no job. */
-async function recoverFromLentCopies(deployment: Deployment): Promise<void> {
-  const [machine] = deployment.machines as [Machine];
-  await expectWait(deployment, machine);
-  await recover(deployment, machine, {}, [-1, -1]);
 }

@@ -7,7 +7,6 @@ import type { Call } from "../common/plan.ts";
 import type { CheckReport } from "../common/run.ts";
 import { errorsHaveCauses } from "../directories/job-checks.ts";
 import { diverge, failover, interrupt } from "../keys/operations.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { transitMs } from "../queues/conditions.ts";
 import { isSuccess } from "../queues/jobs.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
@@ -23,7 +22,7 @@ import {
   reboot,
   script,
 } from "./accidents.ts";
-import { blueGreen, clone, dedicate, grow, move, readyMs, restart, rolling, shrink } from "./changes.ts";
+import { blueGreen, clone, dedicate, grow, move, restart, rolling, shrink } from "./changes.ts";
 import { coverageOf, delayedJobsStay, likeASingleServer, noEarlyStart, noRepeats, owedJobs } from "./checks.ts";
 import { comeback } from "./comeback.ts";
 import { churn, deleteTenant } from "./deletions.ts";
@@ -32,25 +31,14 @@ import { fill, restoreAll, restoreDisk, rot } from "./disks.ts";
 import { playFaults } from "./faults.ts";
 import { checkCopies, expectHealth } from "./health.ts";
 import { halfFill, refound, stall } from "./incomplete-copies.ts";
-import { type MachineLibrary, ownMachineLibrary } from "./library.ts";
+import { ownMachineLibrary } from "./library.ts";
 import { monthMs, sturdy } from "./load.ts";
 import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
 import { expectEqualCopies, expectQuiet, recordDatabases } from "./quiet.ts";
-import { nameServices, replaceService, splitServices, stopServices } from "./services.ts";
+import { replaceService, splitServices, stopServices } from "./services.ts";
 import { weekly } from "./software.ts";
 
 type Play<Kind extends Operation["do"]> = (deployment: Deployment, operation: OperationOf<Kind>) => Promise<void>;
-
-const seatOperations: readonly Operation["do"][] = [
-  "evict",
-  "lose-replacement",
-  "comeback",
-  "half-fill",
-  "refound",
-  "stall",
-  "dedicate",
-];
-const isAboutSeats = (operation: Operation): boolean => seatOperations.includes(operation.do);
 
 /** Each operation, with the number of machines that it needs. */
 const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: number, play: Play<Kind>] } = {
@@ -59,7 +47,6 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   reboot: [1, reboot],
   "crash-loop": [1, crashLoop],
   "clock-jump": [1, clockJump],
-  "name-services": [1, nameServices],
   "split-services": [1, splitServices],
   "stop-services": [1, stopServices],
   "replace-service": [1, replaceService],
@@ -93,25 +80,16 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   fill: [1, fill],
 };
 
-/**
- * Runs a plan in the simulator.
- *
- * @param upgrades - whether the machines go from `library` to these sources before the plan's operations, and back after
- *   them
- */
+/** Runs a plan in the simulator. */
 export async function simulateMachines(
   plan: MachinePlan,
-  library: MachineLibrary = ownMachineLibrary,
-  upgrades = false,
 ): Promise<Pick<CheckReport, "violations" | "history"> & { coverage: Coverage; shortLists: number[] }> {
-  const deployment = new Deployment(plan, library);
+  const deployment = new Deployment(plan, ownMachineLibrary);
   const { history } = deployment.cluster;
   try {
     await found(deployment, plan);
     const weeklyAt = await nextWeeklyRun(deployment);
-    if (upgrades) await upgrade(deployment, plan);
     for (const operation of plan.operations) await perform(deployment, operation);
-    if (upgrades) await rollBack(deployment, library);
     await finish(deployment, weeklyAt);
   } catch (error) {
     if (!(error instanceof Stalled)) throw error;
@@ -141,40 +119,6 @@ async function found(deployment: Deployment, { machines: count, neighbors = 0 }:
   const tick: Call = { kind: "schedule", key: "tick", everyMs: 10_000, ...sturdy };
   deployment.send(deployment.machines[0]!, [tick, load.uncontended(monthMs)]);
   await expectHealth(deployment);
-}
-
-/** A rolling upgrade, sometimes of a deployment that has shrunk. It must need no recovery. */
-async function upgrade(deployment: Deployment, plan: MachinePlan): Promise<void> {
-  const { dice } = deployment;
-  const common = { role: dice.pick(["leader", "follower"]), gapMs: dice.pick([0, 1_000, 8_000]) };
-  // The operations on seats need several machines, and a lone one would keep its second copy on a neighbor.
-  const to = deployment.neighbors.length > 0 || plan.operations.some(isAboutSeats) ? 3 : dice.pick([1, 3]);
-  if (dice.oneIn(4)) await perform(deployment, { do: "shrink", to, ...common });
-  deployment.note("the upgrade begins");
-  await deploy(deployment, ownMachineLibrary, common);
-  deployment.retired = { machines: [], atMs: 0 };
-}
-
-/** A rolling return to the last release. */
-async function rollBack(deployment: Deployment, library: MachineLibrary): Promise<void> {
-  const { dice } = deployment;
-  deployment.note("the rollback begins");
-  await deploy(deployment, library, { role: dice.pick(["leader", "follower"]), gapMs: dice.pick([0, 1_000, 8_000]) });
-}
-
-async function deploy(
-  deployment: Deployment,
-  library: MachineLibrary,
-  common: Pick<Operation, "role" | "gapMs">,
-): Promise<void> {
-  const { dice, machines, neighbors } = deployment;
-  deployment.library = library;
-  for (const neighbor of neighbors) {
-    await deployment.stop([neighbor], "drain");
-    deployment.start(neighbor);
-    await deployment.wait(readyMs);
-  }
-  await perform(deployment, { do: machines.length === 3 && dice.oneIn(3) ? "blue-green" : "restart", ...common });
 }
 
 /** Performs an operation, and waits until the queue has repaired itself. */
@@ -213,10 +157,8 @@ async function finish(deployment: Deployment, weeklyAt: number): Promise<void> {
   else if (Math.abs(movedMs) > transitMs(history))
     deployment.report("dates are kept", `the weekly schedule has moved by ${movedMs} ms`);
   await deployment.expect("calls settle", () => [...callsSettle(history)][0]?.message);
-  if (!isOldEngine()) {
-    await expectQuiet(deployment);
-    await expectEqualCopies(deployment);
-  }
+  await expectQuiet(deployment);
+  await expectEqualCopies(deployment);
   cluster.record(0, { event: "phase", phase: "shutdown" });
   await deployment.stop([...machines, ...deployment.neighbors], "drain");
 }

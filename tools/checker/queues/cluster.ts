@@ -18,7 +18,6 @@ import { ownLibrary } from "../common/library.ts";
 import type { Outage, Plan, Slot } from "../common/plan.ts";
 import { addressOf, VirtualCluster } from "../common/virtual-cluster.ts";
 import { VirtualHost, type VirtualHostOptions } from "../common/virtual-host.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { type Disk, diskFaultsOf } from "./disk.ts";
 import { mountsDirectory } from "./volumes.ts";
 
@@ -31,7 +30,6 @@ export type StartQueueApp = (peer: Peer, host: VirtualHost, slot: Slot, nowMs: n
 /** The files of a volume's replica, without those that were set aside. */
 function diskOf(volume: VirtualVolume): Disk<Backup> {
   const disk = new VirtualDisk(volume);
-  if (isOldEngine()) return disk;
   return {
     files: disk.replicaFiles.filter((name) => !name.includes("/")),
     read: (name) => disk.readReplicaFile(name),

@@ -2,7 +2,6 @@
 
 import { hadOutage } from "../common/checks/conditions.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { copiesOf, repairMs, replicasOf, steadyReplicas } from "./conditions.ts";
 import { isDamaged, isDeletedWith, recoveryOf } from "./volumes.ts";
 
@@ -24,10 +23,7 @@ function hasContacts({ slot, spawned }: ProcessRecord): boolean {
  */
 function absentSlots(history: History, fromMs: number, toMs: number): number[] {
   const steady = steadyReplicas(history, fromMs, toMs).filter(hasContacts);
-  const fullDisks =
-    !isOldEngine() || copiesOf(history).max > 1
-      ? history.outages.filter(({ outage }) => outage.do === "full-disk")
-      : [];
+  const fullDisks = history.outages.filter(({ outage }) => outage.do === "full-disk");
   return votingSlotsOf(history).filter(
     (slot) =>
       !steady.some(({ spawned }) => spawned.slot === slot) ||

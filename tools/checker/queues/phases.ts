@@ -11,7 +11,6 @@ import { copiesAreEqual, databasesAreIdentical } from "../common/databases.ts";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import type { Call } from "../common/plan.ts";
 import type { WorkloadChecks } from "../common/run.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.ts";
 import { farMs } from "./client.ts";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.ts";
@@ -205,7 +204,7 @@ function* replicasConverge(history: History): Iterable<Violation> {
   const status = statusOf(history);
   const lastResult = history.lines.findLast(({ event }) => event === "settled");
   // Where a directory has the queue, the replicas in memory become clients.
-  const directories = isOldEngine() ? 0 : users.filter(({ slot }) => slot.store === "directory").length;
+  const directories = users.filter(({ slot }) => slot.store === "directory").length;
   const replicas = directories || users.filter(({ slot }) => slot.store).length;
   for (const { number, spawned, state } of users) {
     const wrong = (text: string): Violation =>

@@ -4,10 +4,8 @@ import { computedMs, detectionMs } from "../common/checks/conditions.ts";
 import { isDeclaredPause } from "../common/checks/outages.ts";
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { dueTimesOf, skewMs } from "./clocks.ts";
 import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.ts";
-import { copiesOfJob } from "./copies.ts";
 import { callsOf, type JobRecord, jobsOf } from "./jobs.ts";
 import { mayBeLimited } from "./limits.ts";
 import { mayLackMajority } from "./majorities.ts";
@@ -15,8 +13,6 @@ import { withoutOutages } from "./outages.ts";
 
 /** How long a due job may wait next to an idle worker: half of the time for which a new leader waits for a member. */
 const stallMaxMs = detectionMs / 2;
-/** How long a new leader waits for the report of a worker. Not imported, so that a longer wait would be news. */
-const takeoverMs = 10_000;
 const never = Number.POSITIVE_INFINITY;
 
 /**
@@ -42,14 +38,14 @@ function stallOf(
   pauses: readonly LineOf<"outage">[],
   lacksMajority: (fromMs: number, toMs: number) => boolean,
 ): Violation | undefined {
-  const { name, id, adds, runs, removes, displacers } = job;
+  const { name, adds, runs, removes, displacers } = job;
+  // A job that never starts is left to the check for lost jobs.
+  if (runs.length === 0) return undefined;
   const dueMs = dueByMs(history, job);
   if (dueMs === undefined || removes.length + displacers.length > 0) return undefined;
-  if (wasSentToDeadWorker(history, job, dueMs)) return undefined;
-  const end = runs[0]?.began ?? history.phases.shutdown ?? history.last;
+  const end = runs[0]!.began;
   if (callsOf(history, "pause").some(({ called }) => isBefore(called, end))) return undefined;
   const boundMs = stallMaxMs + transitMs(history);
-  let known: Violation | undefined;
   for (let fromMs = dueMs; fromMs + boundMs < end.at; fromMs += 1_000) {
     const toMs = fromMs + boundMs + computedMs(history.processes, fromMs, fromMs + boundMs);
     const isUp = ({ ready, closed, exited }: ProcessRecord): boolean =>
@@ -62,48 +58,12 @@ function stallOf(
     );
     if (toMs >= end.at || worker === undefined || replicas.length < copiesOf(history).max) continue;
     if (lacksMajority(fromMs, toMs)) continue;
-    // A job that never starts is left to the check for lost jobs.
-    const isHeld = isOldEngine()
-      ? copiesOfJob(history, id).some(
-          ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
-        )
-      : runs.length > 0;
     const heldSlots = history.processes.filter(isPaused).reduce((sum, { slot }) => sum + slot.concurrency, 0);
-    if (!isHeld || wasDisturbed(history, fromMs, toMs) || mayBeLimited(history, fromMs, toMs, heldSlots)) continue;
+    if (wasDisturbed(history, fromMs, toMs) || mayBeLimited(history, fromMs, toMs, heldSlots)) continue;
     const message = `${name} waits from ${fromMs} ms while peer ${worker.number} is idle`;
-    const found = violation("no idle worker", message, adds[0]?.settled ?? end, end);
-    if (!isOldEngine() || !awaitsFrozenWorker(history, pauses, fromMs, toMs)) return found;
-    known ??= { ...found, knownCause: "a new leader waits for a frozen worker" };
+    return violation("no idle worker", message, adds[0]?.settled ?? end, end);
   }
-  return known;
-}
-
-/** Whether all of this time lies in the wait of a new leader for a worker that was frozen when it took over. */
-function awaitsFrozenWorker(
-  history: History,
-  pauses: readonly LineOf<"outage">[],
-  fromMs: number,
-  toMs: number,
-): boolean {
-  const marginMs = transitMs(history);
-  const freezes = pauses.filter(({ outage }) => history.plan.slots[outage.slot]!.concurrency > 0);
-  return replicasOf(history)
-    .flatMap(({ ready, ending, closed }) => [ready, ending, closed].flatMap((line) => line?.at ?? []))
-    .filter((takeoverAt) => takeoverAt - marginMs <= fromMs && toMs <= takeoverAt + takeoverMs + marginMs)
-    .some((takeoverAt) =>
-      freezes.some(({ at, outage }) => at <= takeoverAt + marginMs && toMs <= at + outage.forMs + marginMs),
-    );
-}
-
-/**
- * Whether a job has failed without a run. A leader assigns jobs to a crashed worker until it notices the crash, which
- * can use up a job's last attempt.
- */
-function wasSentToDeadWorker({ processes }: History, { runs, failed }: JobRecord, dueMs: number): boolean {
-  if (runs.length > 0 || !failed?.error.includes("crashed")) return false;
-  return processes.some(
-    ({ slot, exited }) => slot.concurrency > 0 && Math.abs((exited?.at ?? never) - dueMs) <= detectionMs,
-  );
+  return undefined;
 }
 
 /** When a job was due at the latest. Undefined if the history does not tell. */

@@ -2,7 +2,6 @@
 
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import type { Plan, Slot } from "../common/plan.ts";
-import { isOldEngine } from "../old-engine.ts";
 import { foundersMin } from "./draw-contacts.ts";
 
 /** Whether the processes of a slot have a data directory. A bystander has one only to stray with it. */
@@ -13,7 +12,7 @@ export function mountsDirectory({ store, isForeign, volume }: Slot): boolean {
 /** Beside a directory, replicas in memory don't count as copies. So some of them get directories, if there are too few. */
 export function withEnoughDirectories<Drawn extends Plan>(plan: Drawn): Drawn {
   const directories = plan.slots.filter(({ store }) => store === "directory").length;
-  if (isOldEngine() || directories === 0) return plan;
+  if (directories === 0) return plan;
   let missing = Math.max(plan.queue!.copies, ...plan.slots.map(({ queue }) => queue?.copies ?? 0)) - directories;
   const slots = plan.slots.map((slot) =>
     slot.store === "memory" && missing-- > 0 ? { ...slot, store: "directory" } : slot,

@@ -1,12 +1,11 @@
 /** Between which lines a call or the start of a job has taken effect. */
 
-import { detectionMs, hadOutage } from "../../common/checks/conditions.ts";
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../common/history.ts";
+import { detectionMs } from "../../common/checks/conditions.ts";
+import type { CallRecord, HandlerRun, History, LineOf } from "../../common/history.ts";
 import { isKind } from "../../common/plan.ts";
-import { isOldEngine } from "../../old-engine.ts";
 import { farMs } from "../client.ts";
 import { earlinessMs } from "../clocks.ts";
-import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.ts";
+import { lagBeforeMs } from "../conditions.ts";
 import { needsMajority } from "../volumes.ts";
 import { contains, mayBeAnsweredAlone, type Period } from "./periods.ts";
 
@@ -26,28 +25,8 @@ export function resultIn(history: History, period: Period, call: CallRecord): Li
   if (settled?.code !== "resolved" || !contains(period, called, settled)) return undefined;
   if (!isRead(call)) return settled;
   const isExcused =
-    period.excusesRead?.(called, settled) ??
-    (!needsMajority(history) &&
-      (mayBeAnsweredAlone(history, called, settled) || (isOldEngine() && mayShowUnconfirmed(history, settled))));
+    period.excusesRead?.(called, settled) ?? (!needsMajority(history) && mayBeAnsweredAlone(history, called, settled));
   return isExcused ? undefined : settled;
-}
-
-/**
- * Whether a read may show an unconfirmed change. With exactly `copies` replicas, a leader that has lost a follower
- * still answers reads. Those show the changes that it has just applied, which no other replica may have.
- */
-function mayShowUnconfirmed(history: History, line: LineOf): boolean {
-  const replicas = history.plan.slots.filter(({ store }) => store).length;
-  if (replicas > copiesOf(history).min || replicas === 1) return false;
-  const sinceMs = line.at - transitMs(history);
-  if (steadyReplicas(history, sinceMs, line.at).length === replicas && !hadOutage(history, sinceMs, line.at))
-    return false;
-  return [...history.calls.values()].some(
-    (call) =>
-      !isRead(call) &&
-      isBefore(call.called, line) &&
-      !(call.settled?.code === "resolved" && isBefore(call.settled, line)),
-  );
 }
 
 /**

@@ -8,7 +8,6 @@
 
 import { detectionMs, endedAbruptly } from "../../common/checks/conditions.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../common/history.ts";
-import { isOldEngine } from "../../old-engine.ts";
 import {
   copiesOf,
   isMergedAt,
@@ -86,8 +85,7 @@ function exceptionsIn(history: History): Period[] {
     .filter((replica) => isUninformed(history, replica))
     .map(({ started }) => ({ fromMs: started!.at, toMs: started!.at }));
   // Directories with `copies: 1` need their majority too. But each begins a deployment if it knows of none.
-  if (!isOldEngine() && history.plan.slots.every(({ store }) => store !== "memory"))
-    return [...exceptions, ...strangers];
+  if (history.plan.slots.every(({ store }) => store !== "memory")) return [...exceptions, ...strangers];
   // With at least 2 × `copies` replicas, two sets of `copies` may have no member in common, and both confirm calls.
   for (const absence of absences) {
     const earlier = othersThan(absence).filter(
