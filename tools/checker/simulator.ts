@@ -10,8 +10,6 @@ import type { Outcome } from "./report.ts";
 export interface OtherLibrary {
   readonly url: string;
   readonly release?: string | undefined;
-  /** Whether machines only start with it, and are then upgraded. */
-  readonly isUpgraded?: boolean;
 }
 
 /** One thread. It is replaced after a run that has hung or crashed it. */

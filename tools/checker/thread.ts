@@ -44,9 +44,7 @@ parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
   if (isShardPlan(plan) || isServedPlan(plan)) {
     const release = library && (await import(library.url));
-    const { lines, ...outcome } = isServedPlan(plan)
-      ? await simulateServed(plan, release)
-      : await simulateShards(plan, release);
+    const { lines, ...outcome } = isServedPlan(plan) ? await simulateServed(plan) : await simulateShards(plan, release);
     if (trace !== undefined) writeHistory(trace, { lines });
     parentPort!.postMessage({ ...outcome, exhausted: [...exhausted] } satisfies Outcome);
     return;

@@ -15,7 +15,6 @@ import {
 import { type StartPeer, startKey, VirtualPeer } from "../../../src/sim/virtual-peer.ts";
 import { Dice } from "../common/dice.ts";
 import type { Outcome } from "../report.ts";
-import { addPeerOf, type ShardRelease } from "./releases.ts";
 import { type ServedCall, ServedHistory } from "./served-history.ts";
 import { isFault, type ServedOperation, type ServedPlan } from "./served-plan.ts";
 
@@ -41,23 +40,16 @@ interface Process {
   readonly machine: Machine;
   readonly peer: Peer;
   readonly shards: Shards;
-  readonly library: Library;
 }
 
-/** What a process takes from the version that it runs. */
-type Library = Pick<ShardRelease, "AnswerError" | "openKeys" | "openShards">;
-
-const workingTree: Library = { AnswerError, openKeys, openShards };
-
-/** Runs a plan in the simulator. @param release - if given, each process runs it or the working tree, at random */
+/** Runs a plan in the simulator. */
 export async function simulateServed(
   plan: ServedPlan,
-  release?: ShardRelease,
 ): Promise<Pick<Outcome, "violations" | "calls"> & { readonly lines: readonly object[] }> {
   const { randomSeed, latencyMaxMs, seeds, served } = plan;
   const dataDir = ["disk-0", "disk-1", "disk-2"].slice(0, served.machines);
   await using network = await createTestNetwork({ peers: 0, seeds, dataDir, randomSeed, latencyMs: [1, latencyMaxMs] });
-  const run = new Run(plan, network, release);
+  const run = new Run(plan, network);
   await run.play(dataDir);
   const { violations, calls, lines } = run.history;
   return { violations: [...violations], calls, lines };
@@ -67,7 +59,6 @@ class Run {
   readonly history: ServedHistory;
   readonly #plan: ServedPlan;
   readonly #network: TestNetwork;
-  readonly #release: ShardRelease | undefined;
   readonly #dice: Dice;
   readonly #hosts: Process[] = [];
   readonly #pending = new Set<Promise<unknown>>();
@@ -77,9 +68,8 @@ class Run {
   #hasLongStall = false;
   #isOver = false;
 
-  constructor(plan: ServedPlan, network: TestNetwork, release: ShardRelease | undefined) {
+  constructor(plan: ServedPlan, network: TestNetwork) {
     const startedAt = network.now;
-    this.#release = release;
     this.#plan = plan;
     this.#network = network;
     this.#dice = new Dice(plan.randomSeed);
@@ -126,38 +116,33 @@ class Run {
     const clocks = { clockMs, clockAheadMs: machine.clockAheadMs };
     const start: StartPeer = (virtual, given) => new VirtualPeer(virtual, { ...given, ...clocks });
     const options: TestPeerOptions = { stableName: name, dataDir: machine.dataDir, maxPauseMs };
-    const release = this.#release && this.#dice.pick([this.#release, undefined]);
-    const peer = release
-      ? addPeerOf(release, network, options, clocks)
-      : network.addPeer({ ...options, [startKey]: start } as TestPeerOptions);
-    const library = release ?? workingTree;
+    const peer = network.addPeer({ ...options, [startKey]: start } as TestPeerOptions);
     const runtime = new Runtime(peer);
-    const shards = library.openShards(peer, "rooms", { count: this.#count });
+    const shards = openShards(peer, "rooms", { count: this.#count });
     const onError = ({ message }: Error): void => {
       history.record({ event: "error", host: name, message });
     };
     shards.serve<number[]>(
       (call) => {
         history.ran(name, call.json<ServedCall>().id);
-        if (workMaxMs === 0) return this.#handle(call, library);
-        return runtime.sleep(this.#dice.between(0, workMaxMs)).then(() => this.#handle(call, library));
+        if (workMaxMs === 0) return this.#handle(call);
+        return runtime.sleep(this.#dice.between(0, workMaxMs)).then(() => this.#handle(call));
       },
       { onError },
     );
-    const host = { name, machine, peer, shards, library };
+    const host = { name, machine, peer, shards };
     this.#hosts.push(host);
     history.record({
       event: "started",
       host: name,
       address: peer.address,
       count: this.#count,
-      ...(release && { isOld: true }),
     });
     void this.#keepCalling(host, runtime);
     return host;
   }
 
-  #handle(call: StatefulCall<number[]>, library: Library): Uint8Array {
+  #handle(call: StatefulCall<number[]>): Uint8Array {
     const { id, kind } = call.json<ServedCall>();
     const before = [...(call.state ?? [])];
     if (kind !== "read") {
@@ -166,7 +151,7 @@ class Run {
     }
     const after = call.state ?? [];
     call.whenStored(() => this.history.announced(id, after));
-    if (kind === "throw") throw new library.AnswerError("thrown", "as the caller has asked", before);
+    if (kind === "throw") throw new AnswerError("thrown", "as the caller has asked", before);
     return json(after);
   }
 
@@ -207,9 +192,9 @@ class Run {
     return true;
   }
 
-  async #edit({ peer, library }: Process, endAt: number): Promise<void> {
+  async #edit({ peer }: Process, endAt: number): Promise<void> {
     const { history } = this;
-    await using store = await library.openKeys<number[]>(peer, "shards/rooms");
+    await using store = await openKeys<number[]>(peer, "shards/rooms");
     for (; this.#network.now < endAt; await new Runtime(peer).sleep(100)) {
       const { id, key } = history.begin("operator", { key: this.#dice.pick(keys), kind: "append", retry: false });
       try {
