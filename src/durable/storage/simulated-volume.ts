@@ -6,8 +6,10 @@ import type { Storage, Volume } from "./types.ts";
 
 /** A virtual data directory, as one of its processes sees it. */
 export interface SimulatedDisk extends MemoryFolder {
-  /** Whether writes fail. */
+  /** Whether writes have only the reserve. */
   readonly isFull: boolean;
+  /** What is left of the reserve. Files take from it and give back to it only while the disk is full. */
+  reserveBytes: number;
   readonly capacityBytes: number;
   /** The code of a killed process may still run for a moment, but must have no effect. */
   readonly hasEnded: boolean;
@@ -63,6 +65,15 @@ class SimulatedFiles extends MemoryFiles {
     return Math.max(super.segmentBytes, this.#databaseBytes / 4);
   }
 
+  override get isShortOfSpace(): boolean {
+    return this.#hasReserve;
+  }
+
+  override remove(name: string): void {
+    if (this.#hasReserve) this.#disk.reserveBytes += this.files.get(name)?.size ?? 0;
+    super.remove(name);
+  }
+
   override adjustReserve(databaseBytes: number): boolean {
     this.#databaseBytes = databaseBytes;
     return false;
@@ -78,14 +89,14 @@ class SimulatedFiles extends MemoryFiles {
   }
 
   protected override publish(name: string, file: MemoryFile): void {
-    this.#mustHaveSpace();
+    this.#takeSpace(file.size);
     super.publish(name, file);
   }
 
   protected override append(file: MemoryFile, bytes: Uint8Array): void {
     this.#mustRun();
-    super.append(file, this.#disk.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes);
-    this.#mustHaveSpace();
+    super.append(file, this.#fits(bytes.length) ? bytes : bytes.subarray(0, bytes.length >> 1));
+    this.#takeSpace(bytes.length);
   }
 
   /** A sync covers only what was written before it began. */
@@ -105,16 +116,26 @@ class SimulatedFiles extends MemoryFiles {
   }
 
   protected override checkpoint(file: MemoryFile, image: () => Uint8Array): void {
-    this.#mustHaveSpace();
-    file.bytes = image();
-    file.size = file.syncedSize = file.bytes.length;
+    const bytes = image();
+    this.#takeSpace(bytes.length - file.size);
+    file.bytes = bytes;
+    file.size = file.syncedSize = bytes.length;
   }
 
   #mustRun(): void {
     if (this.#disk.hasEnded) throw fencedError(this.path);
   }
 
-  #mustHaveSpace(): void {
-    if (this.#disk.isFull) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+  get #hasReserve(): boolean {
+    return this.#disk.isFull && this.#disk.reserveBytes > 0;
+  }
+
+  #fits(bytes: number): boolean {
+    return !this.#disk.isFull || (this.#hasReserve && bytes < this.#disk.reserveBytes);
+  }
+
+  #takeSpace(bytes: number): void {
+    if (!this.#fits(bytes)) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+    if (this.#disk.isFull) this.#disk.reserveBytes -= bytes;
   }
 }

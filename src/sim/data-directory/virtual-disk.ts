@@ -9,6 +9,7 @@ export type Backup = Omit<
   | "path"
   | "syncMs"
   | "isFull"
+  | "reserveBytes"
   | "capacityBytes"
   | "beforeCall"
   | "processes"
@@ -85,6 +86,11 @@ export class VirtualDisk {
     this.volume.replicaFiles.set(name, { bytes: new Uint8Array(content), size, syncedSize: size });
   }
 
+  /** Takes all free space, but leaves the replica its reserve, which on a real disk has at least 1 MiB. */
+  fill(reserveBytes: number = 2 ** 20): void {
+    Object.assign(this.volume, { isFull: true, reserveBytes });
+  }
+
   /** Leaves an empty directory, as a new disk does. */
   wipe(): void {
     this.volume.delete();
@@ -92,7 +98,8 @@ export class VirtualDisk {
 
   /** Like `cp -r`. */
   backUp(): Backup {
-    const { path, syncMs, isFull, capacityBytes, beforeCall, processes, sockets, fileLocks, ...stored } = this.volume;
+    const { path, syncMs, isFull, reserveBytes, capacityBytes, beforeCall, processes, sockets, fileLocks, ...stored } =
+      this.volume;
     return structuredClone(stored);
   }
 

@@ -23,6 +23,12 @@ export function simulatedDisk(
     get isFull() {
       return volume.isFull;
     },
+    get reserveBytes() {
+      return volume.reserveBytes;
+    },
+    set reserveBytes(bytes) {
+      volume.reserveBytes = bytes;
+    },
     get capacityBytes() {
       return volume.capacityBytes;
     },

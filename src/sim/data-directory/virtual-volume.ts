@@ -65,6 +65,11 @@ export class VirtualVolume {
   readonly syncMs: number;
   /** While this is set, writes fail with `ENOSPC`. An append leaves half of its bytes behind. */
   isFull = false;
+  /**
+   * What the log and the database can still write while the disk is full, because the replica has released its reserve.
+   * At 0 that space is used up, or another program has taken it.
+   */
+  reserveBytes = 0;
   /** The size of the disk, as a replica is told it. Writes beyond it succeed, as they do with a real reserve. */
   capacityBytes: number = Number.POSITIVE_INFINITY;
   /** Makes a disk slow or broken: each call waits for the result, and fails if this throws. */
