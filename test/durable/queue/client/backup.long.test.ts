@@ -4,7 +4,7 @@ import { isJob, type WholeJob } from "../../../../src/durable/queue/model/export
 import { idOf } from "../../../../src/durable/queue/model/records.ts";
 import { AnswerError } from "../../../../src/index.ts";
 import { transferWorld } from "../support/transfer-world.ts";
-import { empty, numbers, TestDisk } from "../support/world.ts";
+import { empty, numbers } from "../support/world.ts";
 
 /** About ten of these fill a page. */
 const large = (count: number) => numbers(count).map((number) => number.padEnd(25_000));
@@ -77,22 +77,16 @@ test("an import continues after a crash of the leader, and adds no job twice", a
   expect(await counts()).toEqual({ ...empty, waiting: 40 });
 });
 
-test("an outdated file does not revive a job that was imported as doubtful", async () => {
+test("a job that is imported as doubtful does not run", async () => {
   const source = await transferWorld();
-  const disk = new TestDisk();
-  await source.replica({ disk });
-  const [id] = await source.add(["old"], { attempts: 1 });
-  const stop = (await source.start()).queue.work(() => Promise.reject(new AnswerError("no")));
+  await source.add(["old"], { attempts: 1 });
+  (await source.start()).queue.work(() => Promise.reject(new AnswerError("no")));
   await source.network.advance(500);
-  stop();
   const [{ record, state }] = (await source.exported()) as [WholeJob];
-  await source.network.until(source.client.retry(id!));
-  await source.network.advance(500);
-  // With the same random seed, the two queues' leaders would have one name, and pass for one another.
-  const { network, imported, replica, start, runs, doubtful } = await transferWorld({}, 0, 2);
+  const { network, imported, start, runs, doubtful } = await transferWorld();
   await imported([{ record, state: { ...state!, phase: "doubtful", detail: "" } }]);
-  await replica({ disk });
   (await start()).work();
   await network.advance(5_000);
   expect([runs, await doubtful()]).toEqual([[], ["old"]]);
 });
+

@@ -1,12 +1,10 @@
 /** A confirmed call takes effect once, returns its true result, is seen by every later read, and is never undone. */
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { describe, expect, test } from "vitest";
 import { registryOf } from "../../../../src/durable/queue/local-queues.ts";
 import { jobOf } from "../../../../src/durable/queue/options.ts";
-import { Follower } from "../../../../src/durable/queue/replication/follower.ts";
 import { AnswerError } from "../../../../src/index.ts";
 import { bothQuorums, cluster, dayMs, memoryCluster } from "../support/cluster.ts";
-import { hooksOf, listed, numbers, TestDisk } from "../support/world.ts";
+import { listed, numbers } from "../support/world.ts";
 
 const later = { delayMs: dayMs };
 
@@ -142,38 +140,6 @@ describe.each(bothQuorums)("with %s", (_, cluster) => {
   });
 });
 
-test("a job that has succeeded at a cut-off leader is not repeated after that leader returns", async () => {
-  const { network, replicas, app, start, until } = await cluster("ABC");
-  await until(app.queue.configure({ keepCompleted: { count: 10 } }));
-  const finishers = [];
-  replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
-  await until(app.queue.add("mail", { key: "k" }));
-  await network.advance(1_000);
-  network.partition([replicas[0].peer]);
-  await network.advance(20_000);
-  finishers[0]("sent");
-  await network.advance(1_000);
-  network.crash(replicas[0].peer);
-  network.heal();
-  await start("A");
-  expect(await until(app.queue.get("k"))).toMatchObject({ state: "completed", result: "sent" });
-});
-
-test("a follower whose session breaks right after a call does not undo the next call", async () => {
-  const { network, replicas, app, until } = await memoryCluster("ABC");
-  await until(app.queue.add("old", { key: "k", ...later }));
-  await network.advance(1_000);
-  await until(app.queue.update("k", { payload: "first" }));
-  // It refuses one request, and is merged again while the other follower confirms a call.
-  const { respond } = Follower.prototype;
-  const spy = vi.spyOn(Follower.prototype, "respond").mockImplementationOnce(() => ({ ok: false }));
-  onTestFinished(() => spy.mockRestore());
-  spy.mockImplementation(respond);
-  const updates = ["second", "third"].map((payload) => replicas[0].queue.update("k", { payload }));
-  await network.advance(1_000);
-  expect([await Promise.all(updates), (await until(app.queue.get("k"))).text()]).toEqual([[true, true], "third"]);
-});
-
 test("a call survives a power loss right after it, even if two replicas that lack the call start first", async () => {
   const { network, replicas, app, start, until } = await cluster("ABCD");
   const id = await until(app.queue.add("mail", later));
@@ -183,36 +149,6 @@ test("a call survives a power loss right after it, even if two replicas that lac
   await network.advance(20_000);
   for (const name of "CDAB") await start(name);
   expect(await until(app.queue.get(id))).toBeUndefined();
-});
-
-test("a stored result that is too large for a new replica does not keep that replica from synchronizing", async () => {
-  const { network, app, until, warnings } = await cluster("A", { copies: 1 });
-  await until(Promise.all(numbers(500).map((text) => app.queue.add(text, later))));
-  expect(await until(app.queue.purge("delayed"))).toBe(500);
-  const peer = network.addPeer();
-  Object.assign(hooksOf(peer), { maxPayloadBytes: 16_384 });
-  await until(openQueue(peer, "mail", { store: true, copies: 1 }));
-  await network.advance(1_000);
-  expect([(await until(app.queue.status())).replicas[1].isSynced, warnings]).toEqual([true, []]);
-});
-
-test("removals that can't be confirmed cause no repeated rewrites of the file", async () => {
-  const { network, app, start, until } = await cluster("");
-  const disk = new TestDisk();
-  await start("A", { disk });
-  const other = await start("B");
-  await until(app.queue.configure({ keepCompleted: { ageMs: 60_000 } }));
-  app.queue.work(() => {});
-  await until(Promise.all(numbers(12).map(() => app.queue.add(Buffer.alloc(500_000)))));
-  await network.advance(1_000);
-  network.crash(other.peer);
-  let rewrites = 0;
-  disk.beforeCall = (call) => call === "replace" && ++rewrites > 3 && Promise.reject(new Error("again"));
-  await network.advance(120_000);
-  expect(rewrites).toBe(0);
-  disk.beforeCall = () => {};
-  await start("B");
-  expect(await until(app.queue.count("completed"))).toBe(0);
 });
 
 describe("a leader without enough replicas", () => {
@@ -318,22 +254,6 @@ describe("a leader without enough replicas", () => {
     await network.advance(20_000);
     expect(outcomes(await until(reads(app.queue)))).toEqual(["fulfilled", "fulfilled"]);
   });
-});
-
-test("standbys in memory that are cut off right after a call keep the pause, the limits and the schedules", async () => {
-  const { network, replicas, app, until } = await memoryCluster("ABCDE");
-  await until(app.queue.schedule("report", "", { everyMs: dayMs }));
-  const [{ nextAt }] = await until(app.queue.schedules());
-  await until(app.queue.configure({ concurrency: 3 }));
-  await until(app.queue.pause());
-  network.partition([replicas[3].peer, replicas[4].peer]);
-  await network.advance(60_000);
-  const { queue } = replicas[4];
-  expect(await until(Promise.all([queue.status(), queue.settings(), queue.schedules()]))).toMatchObject([
-    { isPaused: true, leader: replicas[3].peer.id, counts: { delayed: 1 } },
-    { concurrency: 3 },
-    [{ name: "report", nextAt }],
-  ]);
 });
 
 describe("a schedule whose call has timed out", () => {

@@ -1,13 +1,12 @@
 import { expect, test } from "vitest";
 import type { AddOptions } from "../../../../src/durable/queue/index.ts";
-import { numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
+import { numbers, queueWorld, sleep } from "../support/world.ts";
 
 /** A queue whose `add` takes as long as the leader's disk, while its jobs start at once. */
 async function slowDisk() {
   const world = await queueWorld();
   const { network, client } = world;
-  const disk = new TestDisk();
-  const leader = await world.replica({ copies: 1, disk });
+  const leader = await world.replica({ copies: 1, dataDir: "a" });
   const worker = await world.start();
   const log: string[] = [];
   const names = new Map<string, string>();
@@ -19,7 +18,7 @@ async function slowDisk() {
     log,
     worker,
     slowDown: (ms: number) => {
-      disk.stall = () => sleep(leader.peer, ms);
+      world.disk("a").volume.beforeCall = () => sleep(leader.peer, ms);
     },
     add: async (name: string, options?: AddOptions) => void names.set(await client.add(name, options), name),
   };

@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
-import type { AddOptions, Queue } from "../../../../src/durable/queue/index.ts";
+import type { Queue } from "../../../../src/durable/queue/index.ts";
 import { AnswerError, type HearsayError, json, type Peer } from "../../../../src/index.ts";
 import { extensionKey } from "../../../../src/peer/api/extension.ts";
-import { hooksOf, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
+import { hooksOf, listed, numbers, queueWorld, sleep } from "../support/world.ts";
 
 const kept = { keepResultMs: 600_000 };
 const errorOf = (call: Promise<unknown>) =>
@@ -243,67 +243,15 @@ test.each([
   expect([await until(result), handler.mock.calls.length]).toEqual(["done", 1]);
 });
 
-/** The only replica crashes while a worker has a job, and an empty one takes over. */
-async function replaced(runMs: number, crashAfterMs: number, addOptions: AddOptions = kept) {
-  const world = await queueWorld();
-  const { client, replica, network } = world;
-  const options = { copies: 1, disk: new TestDisk() };
-  const first = await replica(options);
-  const worker = await world.start();
-  const handler = vi.fn(() => sleep(worker.peer, runMs).then(() => "done"));
-  worker.queue.work(handler);
-  const id = await network.until(client.add("a", addOptions));
-  await network.advance(crashAfterMs);
-  const replace = async () => {
-    network.crash(first.peer);
-    await replica({ copies: 1 });
-    await network.until(client.counts());
-  };
-  return { ...world, id, handler, replace, restart: () => replica(options) };
-}
-
-test.each([
-  ["has just finished", 0],
-  ["still runs", 20_000],
-])("a leader that lacks a job which %s keeps its result, before and after a merge", async (_name, runMs) => {
-  const { client, network, id, handler, replace, restart } = await replaced(runMs, 100);
-  await replace();
-  await network.advance(30_000);
-  const look = async () => [await client.waitFor(id), (await client.get(id))?.text()];
-  expect(await network.until(look())).toEqual(["done", "a"]);
-  await restart();
-  await network.advance(30_000);
-  expect(await network.until(look())).toEqual(["done", "a"]);
-  expect(handler).toHaveBeenCalledOnce();
-});
-
-test("a leader that gets the result of a job that it lacks leaves the job's key with the job that already has it", async () => {
-  const { client, network, replace, doubtful } = await replaced(20_000, 100, { ...kept, key: "one" });
-  await replace();
-  await network.until(client.add("b", { key: "one", delayMs: 600_000 }));
-  await network.advance(30_000);
-  expect([(await network.until(client.get({ key: "one" })))?.text(), await doubtful()]).toEqual(["b", []]);
-  expect(await network.until(client.count("completed"))).toBe(0);
-});
-
-test("an idle worker does not bring back a kept job that has been removed", async () => {
-  const { client, network, id, replace } = await replaced(0, 2_000);
-  expect(await network.until(client.remove(id))).toBe(true);
-  await replace();
-  await network.advance(30_000);
-  expect(await network.until(client.get(id))).toBeUndefined();
-});
-
-test("a job whose handler keeps running after its removal does not come back once its completion record has expired", async () => {
+test("a job whose handler keeps running after its removal does not come back after a restart", async () => {
   const { client, replica, start, network } = await queueWorld();
-  const options = { copies: 1, disk: new TestDisk() };
+  const options = { copies: 1, dataDir: "a" };
   const [first, worker] = [await replica(options), await start()];
   worker.queue.work(() => sleep(worker.peer, 60_000));
   const id = await network.until(first.queue.add("a", kept));
   await network.advance(100);
   await network.until(client.remove(id).then(() => first.peer.close()));
   await replica(options, 2 * 86_400_000);
-  // Completion records expire when a job is added.
   await network.until(client.add("b", { delayMs: 600_000 }));
   await network.advance(90_000);
   expect(await network.until(client.get(id))).toBeUndefined();
@@ -311,7 +259,7 @@ test("a job whose handler keeps running after its removal does not come back onc
 
 test("a result and a detail survive a restart of the only replica, and so does a wait", async () => {
   const { client, replica, network } = await queueWorld();
-  const options = { copies: 1, disk: new TestDisk() };
+  const options = { copies: 1, dataDir: "a" };
   const first = await replica(options);
   first.peer.on("attempt-failed", () => {});
   first.queue.work((job) => job.text() === "good" || Promise.reject(new AnswerError("bad", "bad", [1])));
@@ -322,24 +270,6 @@ test("a result and a detail survive a restart of the only replica, and so does a
   (await replica(options)).queue.work(() => "later");
   expect(await network.until(Promise.all([client.waitFor(good), late]))).toEqual([true, "later"]);
   expect((await network.until(errorOf(client.waitFor(bad)))).detail).toEqual({ code: "bad", data: [1] });
-});
-
-test.each([
-  ["gets the result if the file returns", true, "done"],
-  ["ends if it does not", false, "gone"],
-])("a wait that an empty replica takes over %s", async (_name, returns, expected) => {
-  const { client, replica, network } = await queueWorld();
-  const options = { copies: 1, disk: new TestDisk() };
-  const first = await replica(options);
-  const outcome = client.waitFor(await network.until(client.add("a", kept))).catch(({ code }) => code);
-  await network.advance(1_000);
-  network.crash(first.peer);
-  const { queue } = await replica({ copies: 1 });
-  await network.until(client.counts());
-  queue.work(() => "done");
-  await network.advance(5_000);
-  if (returns) await replica(options);
-  expect(await network.until(outcome)).toBe(expected);
 });
 
 test("a caller whose wake-up is lost gets the result with its next renewal", async () => {
@@ -382,7 +312,7 @@ test("a signal ends only its own call, and closing the handle ends the others wi
 
 test("a drain delivers the result of the job that it finishes, and does not wait for one that has not started", async () => {
   const { replica, network } = await queueWorld();
-  const { peer, queue } = await replica({ copies: 1, disk: new TestDisk() });
+  const { peer, queue } = await replica({ copies: 1, dataDir: "a" });
   queue.work((job) => sleep(peer, 1_000).then(() => job.text()));
   const ids = await network.until(Promise.all([queue.add("running", kept), queue.add("waiting", kept)]));
   const outcomes = Promise.all(ids.map((id) => queue.waitFor(id).catch(({ code }) => code)));

@@ -1,4 +1,4 @@
-/** The folders delete their files some milliseconds apart, and the last ones learn of the first one's tombstone. */
+/** Deleting many queues on several machines. */
 import { expect, test } from "vitest";
 import { deleteQueue, listQueues, openQueue } from "../../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../../src/index.ts";

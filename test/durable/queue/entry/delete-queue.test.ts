@@ -22,7 +22,7 @@ test.each([
   ["the holder", 1, 0],
   ["another process of the directory", 1, 1],
   ["one of three machines", 3, 2],
-])("%s deletes a closed queue with its files", async (_who, machines, index) => {
+])("%s deletes a closed queue", async (_who, machines, index) => {
   const { world, processes, queue } = await scene(machines);
   await world.until(
     Promise.all([queue.schedule("hourly", "", { everyMs: 3_600_000 }), queue.configure({ concurrency: 1 })]),
@@ -31,7 +31,7 @@ test.each([
   await world.advance(8_000);
   expect(await world.until(deleteMail(processes[index]))).toBe(true);
   await world.advance(3_000);
-  for (let machine = 0; machine < machines; machine++) expect(world.files(machine)).toEqual([]);
+  expect(processes.flatMap((process) => process.stored())).toEqual([]);
   expect(await world.until(listQueues(processes[0].peer))).toEqual([]);
 });
 
@@ -41,7 +41,7 @@ test("a deleted queue that is open stays empty and unpaused until it is closed",
   expect(await world.until(queue.status())).toMatchObject({ isPaused: false, counts: { waiting: 0 } });
   await world.until(queue.close());
   await world.advance(3_000);
-  expect(world.files()).toEqual([]);
+  expect(processes[0].stored()).toEqual([]);
 });
 
 test("a queue with a worker is not deleted", async () => {
@@ -77,9 +77,8 @@ test("a running job protects a queue whose worker has stopped", async () => {
 
 test("an unknown name is refused, and creates no queue", async () => {
   const { world, processes } = await scene();
-  const files = world.files();
   await expect(world.until(deleteQueue(processes[0].peer, "mial"))).rejects.toMatchObject({ code: "no-responder" });
-  expect(world.files()).toEqual(files);
+  expect(processes[0].stored()).toEqual(["mail"]);
 });
 
 test("bad arguments, an aborted signal and a closed peer delete nothing", async () => {

@@ -5,7 +5,7 @@ import { openQueue, type QueueOptions } from "../../../../src/durable/queue/inde
 import { createPeer, HearsayError, type TestNetwork } from "../../../../src/index.ts";
 import { createSecret } from "../../../../src/peer/net/security/secret.ts";
 import { tempFolder } from "../../../support/cleanup.ts";
-import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
+import { empty, hooksOf, numbers, queueWorld, sleep } from "../support/world.ts";
 
 const small = { maxPayloadBytes: 32_768 };
 
@@ -109,40 +109,18 @@ test("a job too large for all workers fails alone, and can be retried by a worke
   expect(runs.map(({ length }) => length)).toEqual([40_000]);
 });
 
-test("a replica whose limit is too low for a stored job is reported, and catches up when the job is gone", async () => {
-  const { network, client, replica, add, events } = await queueWorld();
-  await replica({ copies: 1 });
-  const [id] = await add(["x".repeat(40_000)]);
-  await joinWithLowLimit(network, { store: true, copies: 1 });
-  const isSynced = async () => (await network.until(client.status())).replicas[1]!.isSynced;
-  expect([await isSynced(), events]).toMatchObject([false, [{ message: advice }]]);
-  await network.until(client.remove(id!));
-  await network.advance(1_000);
-  expect(await isSynced()).toBe(true);
-});
-
-test("a handover to a replica whose limit is too low for a stored job fails, and says why", async () => {
-  const { network, replica, add, events } = await queueWorld();
+test("a replica whose limit is too low for a stored job still takes that job over", async () => {
+  const { network, replica, add, events, runs } = await queueWorld();
   const { peer } = await replica({ copies: 1 });
-  const keys = await add(["x".repeat(40_000)]);
-  await joinWithLowLimit(network, { store: true, copies: 1 });
-  await expect(network.until(peer.drain({ timeoutMs: 3_000 }))).rejects.toMatchObject({ code: "storage" });
-  expect(events).toMatchObject([
-    { code: "record-too-large", message: advice },
-    { code: "record-too-large", message: advice },
-    { code: "jobs-lost", lost: { keys } },
-  ]);
-});
-
-test("a file with a job above a lowered payload limit is refused, and stays as it is", async () => {
-  const disk = new TestDisk();
-  const before = await queueWorld();
-  await before.replica({ copies: 1, disk });
-  await before.add(["x".repeat(40_000)]);
-  const { content } = disk;
-  const after = await queueWorld({ config: small });
-  await expect(after.replica({ copies: 1, disk })).rejects.toThrow("raise maxPayloadBytes by 15424");
-  expect(disk.content).toEqual(content);
+  await add(["x".repeat(40_000)]);
+  const successor = await joinWithLowLimit(network, { store: true, copies: 1 });
+  await network.until(peer.drain());
+  expect([await network.until(successor.count("waiting")), events]).toEqual([1, []]);
+  const { work } = await replica({ copies: 1 });
+  await network.until(successor.close());
+  work();
+  await network.advance(1_000);
+  expect(runs.map(({ length }) => length)).toEqual([40_000]);
 });
 
 test.each([
@@ -160,11 +138,10 @@ test.each([
 test.each([0, 1])(
   "if the disk of replica %i hangs, the others continue, and that replica can still drain",
   async (hanging) => {
-    const { network, replica, add, events, counts } = await queueWorld();
-    const disks = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const { network, replica, disk, add, events, counts } = await queueWorld();
     const replicas = [];
-    for (const disk of disks) replicas.push(await replica({ disk }));
-    disks[hanging]!.stall = () => new Promise(() => {});
+    for (const dataDir of "012") replicas.push(await replica({ dataDir }));
+    disk(`${hanging}`).volume.beforeCall = () => new Promise(() => {});
     await add(["job"]);
     await network.until(replicas[hanging]!.peer.drain());
     expect(events).toMatchObject([{ message: expect.stringContaining("not responding") }]);
@@ -172,17 +149,16 @@ test.each([0, 1])(
   },
 );
 
-test("a disk that hangs in an append and then in the rewrite is used again, and loses nothing", async () => {
-  const { network, replica, add, events, counts } = await queueWorld();
-  const disk = new TestDisk();
-  const { peer } = await replica({ copies: 1, disk });
+test("a disk that hangs twice is reported, is used again, and loses nothing", async () => {
+  const { network, replica, disk, add, events, counts } = await queueWorld();
+  const { peer } = await replica({ copies: 1, dataDir: "a" });
   await add(["before"]);
   let stalls = 2;
-  disk.stall = () => stalls-- > 0 && sleep(peer, 12_000);
+  disk("a").volume.beforeCall = () => stalls-- > 0 && sleep(peer, 12_000);
   await add(["during"], { waitMs: 60_000 });
-  expect(events.map(({ message }) => message).join()).toMatch(/not responding.*written again/);
+  expect(events.map(({ message }) => message).join()).toMatch(/not responding.*used again/);
   expect(events.map(({ code }) => code)).toEqual(["file-unusable", "file-recovered"]);
   network.crash(peer);
-  await replica({ copies: 1, disk });
+  await replica({ copies: 1, dataDir: "a" });
   expect(await counts()).toEqual({ ...empty, waiting: 2 });
 });

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
 import { knownQueues, surveyedTroubles, surveyQueue } from "../../../../src/durable/queue-admin/survey.ts";
 import type { Peer, QueueTroubleEvent } from "../../../../src/index.ts";
-import { numbers, queueWorld, TestDisk } from "../support/world.ts";
+import { numbers, queueWorld } from "../support/world.ts";
 
 function troublesOf(peer: Peer) {
   const events: QueueTroubleEvent[] = [];
@@ -41,12 +41,10 @@ test("a process that opens a queue without replicas emits queue-trouble", async 
 });
 
 test("a replica that cannot write is reported as a missing copy", async () => {
-  const { network, client, replica } = await queueWorld();
-  const disk = new TestDisk();
-  await replica({ disk: new TestDisk() });
-  await replica({ disk });
+  const { network, client, replica, dataDir: "a" } = await queueWorld();
+  for (const dataDir of "ab") await replica({ dataDir });
   const { events } = troublesOf(network.peers[0]!);
-  disk.isFull = true;
+  disk("b").volume.isFull = true;
   client.add("unsaved").catch(() => {});
   await network.advance(15_000);
   expect(events).toMatchObject([{ cause: "missing-copies", message: expect.stringContaining("full disks") }]);

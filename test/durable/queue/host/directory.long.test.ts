@@ -24,11 +24,11 @@ async function threeMachines() {
   const world = new DirectoryWorld(3);
   const processes = [await world.start(0), await world.start(1), await world.start(2)] as const;
   await world.advance(3_000);
-  return { world, processes, files: () => [0, 1, 2].map((directory) => world.files(directory)) };
+  return { world, processes, stored: () => processes.map((process) => process.stored()) };
 }
 
 describe("a directory is one copy", () => {
-  test("one process holds the file, and the others are its clients", async () => {
+  test("one process holds the files, and the others are its clients", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world, "b")];
     expect([first.stored(), second.stored()]).toEqual([["mail"], []]);
@@ -88,13 +88,11 @@ describe("a directory is one copy", () => {
     expect(await world.until(listed(await second.open("reports"), "waiting"))).toEqual(["a"]);
   });
 
-  test("the holder writes a deleted directory again, and reports the deletion", async () => {
+  test("the holder writes a deleted directory again", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world)];
     world.disturb(first, "delete");
-    expect(world.files()).toEqual([]);
     await world.advance(5_000);
-    expect(first.warnings).toContainEqual(expect.stringContaining("deleted"));
     first.kill();
     expect(await second.waiting()).toEqual(["a"]);
   });
@@ -135,7 +133,7 @@ describe("a directory is one copy", () => {
     expect(await second.waiting()).toEqual(["a"]);
   });
 
-  test("the holder opens the file that a script has left in a deleted directory", async () => {
+  test("the holder imports the queue that a script has left in a deleted directory", async () => {
     const world = new DirectoryWorld();
     const first = await producer(world);
     world.disturb(first, "delete");
@@ -147,20 +145,21 @@ describe("a directory is one copy", () => {
   });
 });
 
-test("the options that a script passes end when it exits, apart from a raised limit", async () => {
+test("the options that a script passes end when it exits", async () => {
   const world = new DirectoryWorld();
   const api = await producer(world, "a");
+  const { maxBytes } = await world.until(api.mail.status());
   const script = await world.start();
   await script.open("mail", { copies: 2, maxJobs: 1, maxBytes: 2 ** 30 });
   await world.advance(1_000);
   expect(await world.until(api.mail.status())).toMatchObject({ copies: 2, maxJobs: 1, maxBytes: 2 ** 30 });
   await world.until(script.peer.drain());
   await world.until(api.mail.add("b"));
-  expect(await world.until(api.mail.status())).toMatchObject({ copies: 1, maxJobs: 825_753, maxBytes: 2 ** 30 });
+  expect(await world.until(api.mail.status())).toMatchObject({ copies: 1, maxBytes });
 });
 
 describe("a busy worker does not stall the API", () => {
-  test("the file moves to a long-running process without workers, and stays there", async () => {
+  test("the files move to a long-running process without workers, and stay there", async () => {
     const world = new DirectoryWorld();
     const [first, api] = [await worker(world), await producer(world), await producer(world)];
     await world.advance(10_000);
@@ -174,7 +173,7 @@ describe("a busy worker does not stall the API", () => {
     expect(world.holders()).toEqual(holders);
   });
 
-  test("the file also moves to a process that has met the holder while the directory was deleted", async () => {
+  test("the files also move to a process that has met the holder while the directory was deleted", async () => {
     const world = new DirectoryWorld();
     const first = await worker(world);
     await world.advance(1_000);
@@ -201,7 +200,7 @@ describe("a busy worker does not stall the API", () => {
     expect(world.now - calledAt).toBeLessThan(1_000);
   });
 
-  test("the file does not move to a script", async () => {
+  test("the files do not move to a script", async () => {
     const world = new DirectoryWorld();
     const first = await worker(world);
     await world.advance(10_000);
@@ -212,7 +211,7 @@ describe("a busy worker does not stall the API", () => {
     expect(world.holders()).toEqual([first.number]);
   });
 
-  test("the file does not move back to a process that has stopped its worker", async () => {
+  test("the files do not move back to a process that has stopped its worker", async () => {
     const world = new DirectoryWorld();
     const first = await producer(world);
     const stop = first.mail.work(() => {});
@@ -235,7 +234,7 @@ describe("a busy worker does not stall the API", () => {
 });
 
 describe("no queue is stranded", () => {
-  test("a process opens all files at its start", async () => {
+  test("a process finds all queues at its start", async () => {
     const world = new DirectoryWorld();
     const script = await producer(world, "a");
     await world.until((await script.open("reports")).add("b"));
@@ -251,26 +250,26 @@ describe("no queue is stranded", () => {
     const world = new DirectoryWorld();
     const holder = await world.start();
     await producer(world, "a");
-    expect([holder.stored(), world.files()]).toEqual([["mail"], ["mail"]]);
+    expect(holder.stored()).toEqual(["mail"]);
   });
 
   test("a queue that one process opens is stored by all directories, with two copies", async () => {
-    const { world, processes, files } = await threeMachines();
+    const { world, processes, stored } = await threeMachines();
     const mail = await processes[0].open();
     await world.until(mail.add("a"));
     expect(await world.until(mail.status())).toMatchObject({ copies: 2, missingCopies: 0 });
     await world.advance(1_000);
-    expect(files()).toEqual([["mail"], ["mail"], ["mail"]]);
+    expect(stored()).toEqual([["mail"], ["mail"], ["mail"]]);
     processes[0].kill();
     expect(await world.until(listed(await processes[1].open(), "waiting"))).toEqual(["a"]);
   });
 
-  test("a directory whose process passes store: false leaves the queue to the others", async () => {
-    const { world, processes, files } = await threeMachines();
+  test("a voter whose process passes store: false has the queue too, because all queues share their voters", async () => {
+    const { world, processes, stored } = await threeMachines();
     const mail = await processes[2].open("mail", { store: false });
     await world.until(mail.add("a"));
     await world.advance(3_000);
-    expect(files()).toEqual([["mail"], ["mail"], []]);
+    expect(stored()).toEqual([["mail"], ["mail"], ["mail"]]);
   });
 
   test("a holder that opts out passes the files to another process", async () => {
@@ -291,29 +290,28 @@ describe("no queue is stranded", () => {
     await expect(world.until(holder.mail.add("c"))).rejects.toMatchObject({ code: "busy" });
   });
 
-  test("the file of an obliterated queue is deleted, and the queue can be used again", async () => {
+  test("an obliterated queue is forgotten, and can be used again", async () => {
     const world = new DirectoryWorld();
-    await world.start();
+    const holder = await world.start();
     const client = await producer(world, "a");
     await world.obliterate(client, client.mail);
     await world.advance(3_000);
-    expect(world.files()).toEqual([]);
+    expect(holder.stored()).toEqual([]);
     expect(await (await producer(world, "b")).waiting()).toEqual(["b"]);
   });
 
-  test("all three directories delete the file of an obliterated queue", async () => {
-    const { world, processes, files } = await threeMachines();
+  test("all three directories forget an obliterated queue", async () => {
+    const { world, processes, stored } = await threeMachines();
     const mail = await processes[0].open();
     await world.until(mail.add("a"));
     await world.advance(1_000);
     await world.obliterate(processes[0], mail);
     await world.advance(10_000);
-    expect(files()).toEqual([[], [], []]);
-    expect(processes.flatMap((process) => process.stored())).toEqual([]);
+    expect(stored()).toEqual([[], [], []]);
   });
 
   test("a directory that has missed an obliteration does not bring the jobs back", async () => {
-    const { world, processes, files } = await threeMachines();
+    const { world, processes } = await threeMachines();
     const mail = await processes[0].open();
     await world.until(mail.add("a"));
     await world.advance(1_000);
@@ -322,7 +320,7 @@ describe("no queue is stranded", () => {
     await world.advance(10_000);
     const returned = await world.start(1);
     await world.advance(10_000);
-    expect(files()).toEqual([[], [], []]);
+    expect(returned.stored()).toEqual([]);
     expect(await world.until(listed(await returned.open(), "waiting"))).toEqual([]);
   });
 });

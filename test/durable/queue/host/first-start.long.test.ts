@@ -1,5 +1,5 @@
 /** A first start on real sockets, where a peer's addresses need not be those that the others name. */
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
@@ -52,17 +52,18 @@ test("the readiness probe names the address that a first start waits for, until 
   await expect.poll(probe).toMatch(/^200/);
 });
 
-test("the catalog follows a network that is renamed", async () => {
+test("the deployment follows a network that is renamed", async () => {
   const { root, start } = await machines(2);
-  for (const network of ["old", "new"]) {
+  for (const [round, network] of ["old", "new"].entries()) {
     const peers = await Promise.all(["a", "b"].map((name, index) => start(index, name, { network })));
-    await (await openQueue(peers[0], `queue-of-${network}`)).add("first", patient);
+    const queue = await openQueue(peers[0], "mail", network === "new" ? { adoptFrom: "old" } : {});
+    await queue.add("first", patient);
+    expect(await queue.count("waiting", patient)).toBe(round + 1);
     await Promise.all(peers.map((peer) => peer.close()));
     for (const name of ["a", "b"]) {
-      rmSync(join(root, name, "queue-of-old.queue"), { force: true });
-      writeFileSync(join(root, name, "hearsay.json"), JSON.stringify({ format: 1, network: "new" }));
+      const path = join(root, name, "hearsay.json");
+      writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), network: "new" }));
     }
-    expect(readdirSync(join(root, "a"))).toContain("hearsay%2fcatalog.queue");
   }
 });
 

@@ -3,19 +3,16 @@ import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-s
 import {
   deleteQueue,
   listQueues,
-  localQueues,
   openQueue,
   type Queue,
   recoverQueue,
 } from "../../../../src/durable/queue/index.ts";
-import { entriesIn } from "../../../../src/durable/queue/model/catalog-entry.ts";
 import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.ts";
 import { createTestNetwork, type TestNetworkOptions } from "../../../../src/index.ts";
 import type { Peer } from "../../../../src/peer/api/peer.ts";
 import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.ts";
 import { sleep } from "../support/world.ts";
 
-const catalog = "hearsay/catalog";
 const later = { delayMs: 86_400_000 };
 
 async function deployment(options: TestNetworkOptions) {
@@ -41,8 +38,6 @@ async function deployment(options: TestNetworkOptions) {
       expect(results).toMatchObject([{ reason: { code: "timeout" } }, { reason: { code: "timeout" } }]);
       return (results[0] as PromiseRejectedResult).reason.message;
     },
-    entriesAt: (peer: Peer) =>
-      entriesIn(DirectoryStorage.of(peer)!.queues.get(catalog)!.replica!.store).map(([queue]) => queue),
   };
 }
 
@@ -58,13 +53,6 @@ describe("a first start", () => {
     expect((await until(queue.status())).voting).toMatchObject({ needsMajority: true, voters: peers.map(() => ({})) });
     await network.advance(60_000);
     expect(troubles.filter((text) => !text.includes("no worker"))).toEqual([]);
-  });
-
-  test("on one machine creates no catalog", async () => {
-    const { peers, open, until, network } = await deployment({ dataDir: "a", peers: 1 });
-    await until((await open(peers[0]!)).add("first"));
-    await network.advance(10_000);
-    expect([...diskOf(network, "a").volume.files.keys()]).toEqual(["mail"]);
   });
 
   test("waits for a named machine that has not answered, says which, and continues when it does", async () => {
@@ -97,7 +85,7 @@ describe("a first start", () => {
     await until(queue.add("first"));
   });
 
-  test("with a seed waits for three directories, until one recovery lets two found all their queues", async () => {
+  test("with a seed waits for three directories, until one recovery lets two begin all their queues", async () => {
     const { peers, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], seeds: 1 });
     const queue = await open(peers[0]!);
     expect(await refusalOf(queue)).toContain("waits for three data directories");
@@ -135,7 +123,7 @@ describe("a first start", () => {
     expect((await until(queue.get({ key: "42" })))?.text()).toBe("first");
   });
 
-  test("in a partition founds nothing on either side", async () => {
+  test("in a partition begins nothing on either side", async () => {
     const { network, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
     const peers = ["a", "b", "c", "d"].map((name) => start(name));
     network.partition(peers.slice(2));
@@ -160,30 +148,20 @@ describe("a deployment", () => {
     expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
   });
 
-  test("founds a new queue only on the side of a partition that has its majority", async () => {
+  test("creates a new queue only on the side of a partition that has its majority", async () => {
     const { network, peers, open, until, refusalOf } = await deployment({ dataDir: ["a", "b", "c", "d", "e"] });
     await network.advance(30_000);
     network.partition(peers.slice(3));
     await network.advance(60_000);
     const [major, minor] = [await open(peers[0]!), await open(peers[4]!)];
-    expect(await refusalOf(minor)).toContain("waits for a majority of the data directories");
+    expect(await refusalOf(minor)).toContain("waits for a majority of its 3 voters");
     const id = await until(major.add("charge", { key: "42" }));
     network.heal();
     expect(await until(minor.add("charge", { key: "42", waitMs: 110_000 }))).toBe(id);
   });
 
-  test("does not found a queue again whose files are missing on the running machines", async () => {
-    const { network, peers, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b", "c"] });
-    await until((await open(peers[0]!)).add("reminder", { key: "42", ...later }));
-    await network.advance(1_000);
-    for (const peer of peers) network.crash(peer);
-    for (const name of ["b", "c"]) diskOf(network, name).volume.files.delete("mail");
-    const [queue] = [await open(start("b")), await open(start("c"))];
-    expect(await refusalOf(queue)).toContain("exists, but no running machine has it");
-  });
-
   test.each([0, 2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 24, 28, 32, 40])(
-    "continues a founding whose candidate crashes after %i ms",
+    "creates a new queue although its leader crashes after %i ms",
     async (afterMs) => {
       const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
       await network.advance(10_000);
@@ -196,21 +174,20 @@ describe("a deployment", () => {
     },
   );
 
-  test("removes a deleted queue from its catalog, and founds one of that name again", async () => {
-    const { network, peers, open, until, entriesAt } = await deployment({ dataDir: ["a", "b", "c"] });
+  test("forgets a deleted queue, and creates one of that name again", async () => {
+    const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
     for (let round = 0; round < 3; round++) {
       const queue = await open(peers[round]!);
       await until(queue.add("first", later));
       expect((await until(queue.status())).counts.delayed).toBe(1);
       await until(queue.close());
-      expect(entriesAt(peers[0]!)).toEqual(["mail"]);
       await until(deleteQueue(peers[0]!, "mail"));
       await network.advance(20_000);
-      expect(peers.map(entriesAt)).toEqual([[], [], []]);
+      expect(await until(listQueues(peers[0]!))).toEqual([]);
     }
   });
 
-  test("of a named service founds queues while another service has lost its machines", async () => {
+  test("of a named service creates queues while another service has lost its machines", async () => {
     const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0, seeds: 1 });
     const others = ["x", "y", "z"].map((name) => start(name, "billing"));
     await network.advance(10_000);
@@ -231,7 +208,7 @@ describe("a deployment", () => {
     await until((await open(peers[4]!, "other")).add("first"));
   });
 
-  test("of three founds a queue with one machine down, although another queue needs all three", async () => {
+  test("of three creates a queue with one machine down, although another queue needs all three", async () => {
     const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
     await until((await until(openQueue(peers[0]!, "mail", { copies: 3 }))).add("first"));
     await network.advance(10_000);
@@ -248,17 +225,9 @@ describe("a deployment", () => {
     expect((await until(queue.status())).voting?.voters).toHaveLength(3);
   });
 
-  test("shows its catalog in no list, and lets no application open it", async () => {
-    const { network, peers, open, until } = await deployment({ dataDir: ["a", "b", "c"] });
-    await open(peers[0]!);
-    await network.advance(10_000);
-    expect((await until(listQueues(peers[1]!))).map(({ name }) => name)).toEqual(["mail"]);
-    expect(localQueues(peers[1]!).map(({ name }) => name)).toEqual(["mail"]);
-    await expect(open(peers[0]!, catalog)).rejects.toMatchObject({ code: "bad-topic" });
-  });
 });
 
-describe("a directory with queues and no catalog", () => {
+describe("a directory that has run alone", () => {
   /** The disk of one machine that has run alone. */
   async function loneDisk() {
     const { network, peers, open, until } = await deployment({ dataDir: "a", peers: 1 });
@@ -267,21 +236,21 @@ describe("a directory with queues and no catalog", () => {
     return diskOf(network, "a").backUp();
   }
 
-  test("founds a deployment with a single new machine, and enters its queues", async () => {
-    const { network, start, open, until, entriesAt } = await deployment({ dataDir: ["a", "b"], peers: 0, seeds: 1 });
+  test("takes a single new machine into its deployment", async () => {
+    const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0, seeds: 1 });
     diskOf(network, "a").restore(await loneDisk());
     const [added] = [start("b"), start("a")];
     await until((await open(added, "other")).add("first"));
-    expect(entriesAt(added)).toEqual(["mail", "other"]);
+    expect((await until(listQueues(added))).map(({ name }) => name)).toEqual(["mail", "other"]);
     expect((await until((await open(added)).get({ key: "42" })))?.text()).toBe("reminder");
   });
 
-  test("is awaited by new machines while it reads a large file", async () => {
+  test("is awaited by new machines while it opens its files", async () => {
     const { network, start, open, until } = await deployment({ dataDir: ["a", "b"], peers: 0 });
     const disk = diskOf(network, "a");
     disk.restore(await loneDisk());
     const first = start("a");
-    disk.volume.beforeCall = (call, queue) => (queue === "mail" && call === "open" ? sleep(first, 20_000) : undefined);
+    disk.volume.beforeCall = (call) => (call === "open" ? sleep(first, 20_000) : undefined);
     const [queue] = [await open(start("b")), await open(start("c"))];
     expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
   });
@@ -296,15 +265,15 @@ describe("a directory with queues and no catalog", () => {
     expect((await until(queue.get({ key: "42" })))?.text()).toBe("reminder");
   });
 
-  test("keeps new machines from founding a queue whose file it can't read", async () => {
+  test("keeps new machines from beginning its queues again while it can't read its files", async () => {
     const { network, start, open, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
     const disk = diskOf(network, "a");
     disk.restore(await loneDisk());
-    disk.volume.beforeCall = (call, queue) => {
-      if (queue === "mail" && call === "open") throw new Error("input/output error");
+    disk.volume.beforeCall = (call) => {
+      if (call === "open") throw new Error("input/output error");
     };
     start("a");
     const [queue] = [await open(start("b")), await open(start("c"))];
-    expect(await refusalOf(queue)).toContain("exists, but no running machine has it");
+    expect(await refusalOf(queue)).toContain("has not answered");
   });
 });

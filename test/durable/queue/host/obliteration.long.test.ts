@@ -1,14 +1,8 @@
 /** An obliterated queue leaves nothing behind, whenever its replicas restart. */
-import { readdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test, vi } from "vitest";
-import { DiskFolder } from "../../../../src/durable/queue/file/disk-folder.ts";
-import { Obliterations } from "../../../../src/durable/queue/host/obliterations.ts";
-import { tempFolder } from "../../../support/cleanup.ts";
+import { expect, test } from "vitest";
 import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.ts";
 import { listed } from "../support/world.ts";
 
-const setAside = expect.stringContaining("with 1 job was set aside as /data1/mail.queue.stale");
 const ends = {
   kill: async (process: DirectoryProcess) => process.kill(),
   drain: (process: DirectoryProcess) => process.peer.drain(),
@@ -24,10 +18,10 @@ async function threeReplicas(machines = 3) {
   await world.until(mail.add("a"));
   await world.advance(1_000);
   const obliterate = () => world.obliterate(processes[0], mail);
-  return { world, processes, obliterate, files: () => [0, 1, 2].flatMap((directory) => world.files(directory)) };
+  return { world, processes, obliterate };
 }
 
-test.each(endsAfter(0, 10))("a successor keeps no file after a %s of the holder %i ms later", async (end, delayMs) => {
+test.each(endsAfter(0, 10))("a successor does not keep the queue after a %s of the holder %i ms later", async (end, delayMs) => {
   for (const user of [0, 1] as const) {
     const world = new DirectoryWorld();
     const processes = [await world.start(), await world.start()] as const;
@@ -38,7 +32,7 @@ test.each(endsAfter(0, 10))("a successor keeps no file after a %s of the holder 
     await world.advance(delayMs);
     await world.until(ends[end](processes[0]));
     await world.advance(10_000);
-    expect([world.files(), processes[1].stored()]).toEqual([["other"], ["other"]]);
+    expect(processes[1].stored()).toEqual(["other"]);
   }
 });
 
@@ -52,12 +46,11 @@ test.each([
   await world.until(processes[1].peer.drain());
   await obliterate();
   await world.advance(10_000);
-  expect([0, 1, 2, 3].map((directory) => world.files(directory))).toEqual([[], ["mail"], [], []]);
   for (const payload of added) await world.until((await processes[0].open()).add(payload));
   const returned = await world.restart(processes[1]);
   await world.advance(15_000);
   const warnings = [...processes, returned].flatMap((process) => process.warnings);
-  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, [setAside]]);
+  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
 });
 
 test.each([
@@ -82,63 +75,32 @@ test.each([
   const returned = await world.restart(processes[1]);
   await world.advance(15_000);
   const warnings = [...successors, returned].flatMap((process) => process.warnings);
-  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, [setAside]]);
-});
-
-test("folders that merge their tombstones keep the same latest 1,000, and skip what they can't read", () => {
-  const [one, other] = [new Obliterations().tombstones, new Obliterations().tombstones];
-  const deletion = { lineage: "l", term: 1, position: 1 };
-  for (let index = 0; index < 600; index++) {
-    one.addDeleted(2 * index, `one${index}`, deletion);
-    other.addDeleted(2 * index, `other${index}`, deletion);
-  }
-  const [first, second] = [one.all, other.all];
-  one.merge([...second, null, [1, "later kind", "mail", "l", 1, 1], ["soon"]]);
-  other.merge(first);
-  one.merge(first);
-  expect([one.all.length, one.digest]).toEqual([1_000, other.digest]);
-  one.addDeleted(0, "slow clock", deletion);
-  expect(["one0", "one599", "slow clock"].map((queue) => one.deletionsOf(queue).length)).toEqual([0, 1, 1]);
+  expect([await world.until(listed(await returned.open(), "waiting")), warnings]).toEqual([added, []]);
 });
 
 test.each(endsAfter(0, 500))(
-  "a replica deletes its file after a %s %i ms later, even if the others have restarted since",
+  "a replica forgets the queue after a %s %i ms later, even if the others have restarted since",
   async (end, delayMs) => {
-    const { world, processes, obliterate, files } = await threeReplicas();
+    const { world, processes, obliterate } = await threeReplicas();
     await obliterate();
     await world.advance(delayMs);
     for (const directory of [1, 0, 2] as const) {
       await world.until(ends[end](processes[directory]));
       await world.advance(2_000);
     }
-    for (const directory of [0, 2, 1] as const) await world.restart(processes[directory]);
+    const restarted = [];
+    for (const directory of [0, 2, 1] as const) restarted.push(await world.restart(processes[directory]));
     await world.advance(15_000);
-    expect(files()).toEqual([]);
+    expect(restarted.flatMap((process) => process.stored())).toEqual([]);
   },
 );
 
-test("under an open list, a new directory does not stand in for a replica that has missed the obliteration", async () => {
-  const world = new DirectoryWorld(3);
-  const processes = [await world.start(0), await world.start(1)] as const;
-  await world.advance(3_000);
-  const mail = await processes[0].open("mail", { copies: 1 });
-  await world.until(mail.add("a"));
-  await world.advance(1_000);
-  processes[1].kill();
-  await world.obliterate(processes[0], mail);
-  await world.advance(10_000);
-  await world.start(2);
-  await world.advance(10_000);
-  expect(world.files(0)).toEqual(["mail"]);
-});
-
-test.each(["before", "after"])("a name is used again %s the return of a voter that has kept its file", async (when) => {
-  const { world, processes, obliterate, files } = await threeReplicas();
+test.each(["before", "after"])("a name is used again %s the return of a voter that was killed just after the obliteration", async (when) => {
+  const { world, processes, obliterate } = await threeReplicas();
   await obliterate();
   await world.advance(500);
   processes[2].kill();
   await world.advance(10_000);
-  expect(files()).toEqual(["mail"]);
   if (when === "after") await (await world.restart(processes[2])).open();
   const mail = await processes[0].open();
   await world.until(mail.add("b"));
@@ -157,8 +119,8 @@ test("an empty queue that was obliterated earlier still waits for its majority",
   await expect(world.until(mail.add("b"))).rejects.toThrow("waits for a majority");
 });
 
-test("a queue that reuses an obliterated name keeps its jobs, and keeps its file once it is empty", async () => {
-  const { world, processes, obliterate, files } = await threeReplicas();
+test("a queue that reuses an obliterated name keeps its jobs, and stays once it is empty", async () => {
+  const { world, processes, obliterate } = await threeReplicas();
   await obliterate();
   await world.advance(3_000);
   let mail = await processes[1].open();
@@ -171,19 +133,6 @@ test("a queue that reuses an obliterated name keeps its jobs, and keeps its file
   await world.advance(1_000);
   await world.until(mail.close());
   await world.advance(5_000);
-  expect(files()).toEqual(["mail", "mail", "mail"]);
+  expect(processes.flatMap((process) => process.stored())).toEqual(["mail", "mail", "mail"]);
 });
 
-test("a folder remembers the last 1,000 names, and starts again if their file is damaged", () => {
-  const path = tempFolder();
-  const report = vi.fn();
-  const { obliterated } = new DiskFolder(path, { report });
-  const names = Array.from({ length: 1_000 }, (_, index) => `tenant${index}`);
-  obliterated.write(names);
-  new Obliterations(obliterated).add("last");
-  expect(obliterated.read()).toEqual([...names.slice(1), "last"]);
-  writeFileSync(join(path, "hearsay.obliterated"), "{}");
-  new Obliterations(obliterated).add("only");
-  new Obliterations(obliterated).delete("only");
-  expect([readdirSync(path), report.mock.calls]).toEqual([[], []]);
-});

@@ -23,7 +23,7 @@ async function messagesAfterDrain(world, drained: string, caller: string) {
 }
 
 const all = (message) => ({ drain: message, error: message, trouble: message, status: message });
-const withoutAdvice = expect.stringMatching(/^(?!.*(?:retire|undo)).*hearsay queue recover mail/);
+const withoutAdvice = expect.stringMatching(/^(?!.*(?:retire|undo)).*hearsay queue recover/);
 
 async function retire(world, names: string) {
   await world.network.until(Promise.all(world.peersOf(names).map((peer) => retireDirectory(peer))));
@@ -36,8 +36,9 @@ test.each([
   "after a rollback onto %s, each message names the retired directories and --undo",
   async (_, old, fresh, service) => {
     const world = await machines("");
+    const options = service === undefined ? {} : { copies: 1 };
     if (service !== undefined) await world.startOthers("xyz", "blog");
-    for (const names of [old, fresh]) await world.start(names, {}, service);
+    for (const names of [old, fresh]) await world.start(names, options, service);
     await world.add("a");
     await retire(world, old);
     const places = world.peersOf(old).map(({ address }) => address);
@@ -45,7 +46,7 @@ test.each([
     expect(await messagesAfterDrain(world, fresh, "a")).toEqual(all(advice));
 
     await world.network.until(Promise.all(world.peersOf(old).map(reinstateDirectory)));
-    await world.start(fresh, {}, service);
+    await world.start(fresh, options, service);
     await world.drain(fresh);
     expect([await world.voters("a"), await world.count("a")]).toMatchObject([expect.stringContaining(old), 1]);
   },

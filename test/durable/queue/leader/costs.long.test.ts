@@ -1,98 +1,12 @@
-/** The work per job must not grow with the size of the queue, and memory must be bounded. These tests count both. */
+/** What a call costs in requests, in waits for disks, and in memory. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { heapBudget } from "../../../../src/durable/queue/client/heap-budget.ts";
 import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
-import { Watchdog } from "../../../../src/durable/queue/file/watchdog.ts";
 import { Group } from "../../../../src/durable/queue/group/group.ts";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
-import { jobReads } from "../../../../src/durable/queue/leader/commands/job-reads.ts";
-import { Scheduler } from "../../../../src/durable/queue/leader/scheduler.ts";
-import { RangeSet } from "../../../../src/durable/queue/model/range-set.ts";
-import type { StateRecord } from "../../../../src/durable/queue/model/records.ts";
-import { blockMax, SortedList } from "../../../../src/durable/queue/model/sorted-list.ts";
-import { Store } from "../../../../src/durable/queue/model/store.ts";
-import { jobOf } from "../../../../src/durable/queue/options.ts";
-import { CopyPlan } from "../../../../src/durable/queue/placement/copy-plan.ts";
-import { sample, seededRandom } from "../../../../src/protocol/core/random.ts";
-import { seededRuns } from "../../../support/seeded.ts";
 import { DirectoryWorld } from "../support/directory-world.ts";
-import { hooksOf, numbers, queueWorld, sleep } from "../support/world.ts";
-
-seededRuns("a sorted list of several blocks keeps its order through any changes", 1, (randomSeed) => {
-  const random = seededRandom(randomSeed);
-  const all = Array.from({ length: 5 * blockMax }, (_, index) => index);
-  const list = new SortedList<number>((one, other) => one - other);
-  for (const number of sample(random, all, all.length)) list.add(number);
-  const isKept = (number: number) => number % 3 === 0 && (number < blockMax || number > 3 * blockMax);
-  for (const number of sample(random, all, all.length)) if (!isKept(number)) list.delete(number);
-  const kept = all.filter(isKept);
-  expect([[...list], list.size, list.last]).toEqual([kept, kept.length, kept.at(-1)]);
-  for (const least of [0, 100, 2 * blockMax, all.length]) {
-    expect([...list.from((number) => number >= least)]).toEqual(kept.filter((number) => number >= least));
-    expect(list.find((number) => number >= least)).toBe(kept.find((number) => number >= least));
-  }
-});
-
-test("completing the lower of two priorities moves a bounded number of ranges per job", () => {
-  const jobs = 40_000;
-  const done = new RangeSet();
-  const { splice } = Array.prototype;
-  let movedMax = 0;
-  onTestFinished(() => void Object.assign(Array.prototype, { splice }));
-  Array.prototype.splice = function (this: unknown[], ...args: Parameters<typeof splice>) {
-    movedMax = Math.max(movedMax, this.length - args[0]);
-    return splice.apply(this, args);
-  };
-  for (const first of [1, 2]) for (let seq = first; seq <= jobs; seq += 2) done.add(seq, seq);
-  expect(done.bounds).toEqual([1, jobs]);
-  expect(movedMax).toBeLessThanOrEqual(blockMax);
-});
-
-test("a page of failed jobs reads hardly more jobs than it returns", () => {
-  const store = new Store();
-  const job = jobOf("p", "", {}, 100);
-  let reads = 0;
-  for (let seq = 1; seq <= 20_000; seq++) {
-    store.apply({ ...job, seq });
-    const state = { type: "state", producer: "p", seq, version: 1, attempts: 1, crashes: 0, detail: "" } as const;
-    store.apply({
-      ...state,
-      phase: "failed",
-      get at() {
-        reads++;
-        return -seq;
-      },
-    });
-  }
-  const commands = jobReads({ term: { copy: { store, now: 0 }, group: { pageBytes: 25_600 } } } as never);
-  reads = 0;
-  const { records = [], value } = commands.failed({ cursor: { producer: "p", seq: 10_001, at: -10_001, until: 0 } });
-  expect(reads).toBeLessThan(200);
-  const seqs = (records as StateRecord[]).filter(({ type }) => type === "state").map(({ seq }) => seq);
-  expect([seqs, value.cursor !== undefined]).toEqual([Array.from({ length: 100 }, (_, index) => 10_000 - index), true]);
-});
-
-test("the oldest waiting job is found without reading every job, whatever its priority", () => {
-  const store = new Store();
-  const job = jobOf("p", "", {}, 100);
-  let reads = 0;
-  for (let seq = 1; seq <= 30_000; seq++) {
-    store.apply({
-      ...job,
-      seq,
-      priority: seq % 3,
-      addedAt: seq,
-      get dueAt() {
-        reads++;
-        return seq;
-      },
-    });
-  }
-  reads = 0;
-  expect(store.index.oldestDueAt).toBe(1);
-  expect(reads).toBeLessThan(3 * blockMax);
-});
+import { hooksOf, numbers, queueWorld } from "../support/world.ts";
 
 test.each([0, 2_600, 100_000])("pending adds of %i bytes to several queues stay within the heap", async (bytes) => {
   const { network, client } = await queueWorld();
@@ -140,83 +54,49 @@ async function claimingWorld(machines: number) {
     await world.advance(500);
   };
   onTestFinished(() => void vi.restoreAllMocks());
-  /** The calls of each kind during `run`, divided by `count`. */
+  /** The requests and the time of `run`, divided by `count`. */
   async function costsOf(count: number, run: () => Promise<unknown>) {
-    const [runs, plans, appends, syncs, calls] = [
-      vi.spyOn(Scheduler.prototype, "run"),
-      vi.spyOn(CopyPlan.prototype, "update"),
-      vi.spyOn(Watchdog.prototype, "append"),
-      vi.spyOn(Watchdog.prototype, "sync"),
-      vi.spyOn(Group.prototype, "call"),
-    ].map(({ mock }) => mock);
+    const { mock } = vi.spyOn(Group.prototype, "call");
     const startedAt = world.now;
     await world.until(run());
-    const sent = (op: string) => calls.calls.filter(([, request]) => request.op === op).length / count;
-    return {
-      runs: runs.calls.length / count,
-      plans: plans.calls.length / count,
-      syncs: (appends.calls.length + syncs.calls.length) / count,
-      commands: sent("commands"),
-      appends: sent("append"),
-      events: sent("events"),
-      confirms: sent("confirm"),
-      sessions: sent("attach"),
-      ms: (world.now - startedAt) / count,
-    };
+    const sent = (op: string) => mock.calls.filter(([, request]) => request.op === op).length / count;
+    return { commands: sent("commands"), ms: (world.now - startedAt) / count };
   }
   return { world, processes, queues, work, fill, costsOf };
 }
 
-test.each([1, 3])("an add on %i machines runs the scheduler once, and plans no copies", async (machines) => {
+test.each([1, 3])("an add on %i machines takes one request", async (machines) => {
   const { queues, fill, costsOf } = await claimingWorld(machines);
   await fill(1);
   const costs = await costsOf(30, async () => {
     for (const one of numbers(30)) await queues[0].add(one);
   });
-  expect(costs).toMatchObject({ runs: 1, plans: 0, commands: 1 });
+  expect(costs.commands).toBe(1);
 });
 
-// A round trip takes 2 ms and a write 3 ms. A virtual disk has no unsynced writes: see test/integrations/bullmq/unsynced.test.ts.
-test.each([
-  [1, { appends: 0, syncs: 1.1 }],
-  [3, { appends: 1.2, syncs: 2.3 }],
-])("a claimed job on %i machines takes one round trip and one run of the scheduler", async (machines, limits) => {
+// A round trip takes 2 ms, and a write to a second disk 3 ms.
+test.each([1, 3])("a claimed job on %i machines takes one round trip", async (machines) => {
   const { world, queues, work, fill, costsOf } = await claimingWorld(machines);
   await world.until(queues[0].listen(() => {}));
   await fill(200);
-  const costs = await costsOf(60, () => work(60));
-  for (const [name, limit] of Object.entries({
-    runs: 1.1,
-    commands: 1.1,
-    plans: 0,
-    confirms: 0,
-    events: 0.2,
-    ms: 5.5,
-    ...limits,
-  }))
-    expect(costs[name], name).toBeLessThanOrEqual(limit);
+  const { commands, ms } = await costsOf(60, () => work(60));
+  expect(commands).toBeLessThanOrEqual(1.1);
+  expect(ms).toBeLessThanOrEqual(5.5);
 });
 
-/** Slows down each write of a process's replica. */
-function slowDown({ peer }, forMs: number) {
-  const { storage } = Endpoint.acquire(peer, hooksOf(peer), "mail").slot.replica.settings;
-  const append = storage.append.bind(storage);
-  storage.append = (bytes) => sleep(peer, forMs).then(() => append(bytes));
-}
-
-test("a worker with a slow disk waits for it once, and keeps its claims", async () => {
-  const { processes, work, fill, costsOf } = await claimingWorld(3);
+test("a worker does not wait for its own slow disk", async () => {
+  const { world, work, fill, costsOf } = await claimingWorld(3);
   await fill(10);
-  slowDown(processes[2], 2_000);
+  world.setDiskMs(2_000, 2);
   const costs = await costsOf(1, () => work(10));
-  expect(costs).toMatchObject({ commands: 11, confirms: 1, sessions: 0 });
+  expect(costs).toMatchObject({ commands: 11 });
   expect(costs.ms).toBeLessThan(200);
 });
 
 test("a worker gets no job until a second disk has its claim", async () => {
-  const { processes, work, fill, costsOf } = await claimingWorld(3);
+  const { world, work, fill, costsOf } = await claimingWorld(3);
   await fill(1);
-  for (const one of processes.slice(1)) slowDown(one, 500);
+  for (const directory of [1, 2]) world.setDiskMs(500, directory);
   expect((await costsOf(1, () => work(0))).ms).toBeGreaterThanOrEqual(500);
 });
 

@@ -1,7 +1,5 @@
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { networkOf } from "../../../../src/durable/queue/file/format.ts";
-import { listed, numbers, queueWorld, TestDisk } from "../support/world.ts";
+import { listed, numbers, queueWorld } from "../support/world.ts";
 
 test("a key names one job, which can be read, changed, replaced and removed", async () => {
   const { network, client, replica, runs } = await queueWorld();
@@ -20,28 +18,26 @@ test("a key names one job, which can be read, changed, replaced and removed", as
   expect(runs).toEqual(["né", "plain"]);
 });
 
-test.each([
-  [false, "first", "second"],
-  [true, "second", "first"],
-])(
-  "of two jobs that got one key in a partition (replace: %s), %s wins and %s is set aside",
-  async (replace, winner, loser) => {
-    const { network, client, replica, doubtful, events } = await queueWorld();
+test.each([false, true])(
+  "of two jobs that got one key in a partition (replace: %s), that of the recovered side wins, and the other is doubtful",
+  async (replace) => {
+    const { network, client, replica, doubtful, events, runs } = await queueWorld();
     const [one, other] = [await replica({ copies: 1 }), await replica({ copies: 1 })];
     await network.advance(3_000);
     network.partition([network.peers[0]!, one.peer], [other.peer]);
     await network.until(() => other.local().role === "leader", { limitMs: 300_000 });
-    await network.until(one.queue.add("first", { key: "k" }));
+    const loser = await network.until(one.queue.add("first", { key: "k" }));
     await network.advance(1_000);
     await network.until(other.queue.add("second", { key: "k", replace }));
     network.heal();
     await network.advance(90_000);
-    expect((await network.until(client.get("k")))?.text()).toBe(winner);
-    expect(await doubtful()).toEqual([loser]);
+    expect([(await network.until(client.get("k")))?.text(), await doubtful()]).toEqual(["second", ["first"]]);
     expect(events.map(({ code }) => code)).toContain("jobs-doubtful");
-    expect(events.map(({ message }) => message).join()).toMatch(
-      /1 job of the queue "mail" got the key of another job.* List it with hearsay queue failed mail --doubtful,/,
-    );
+    expect(events.map(({ message }) => message).join()).toContain("hearsay queue failed mail --doubtful");
+    await network.until(client.retry(loser));
+    other.work();
+    await network.advance(2_000);
+    expect(runs.sort()).toEqual(["first", "second"]);
   },
 );
 
@@ -98,14 +94,6 @@ test("defaults apply to each job that does not override them", async () => {
   });
   expect(await network.until(read({ priority: 1 }))).toMatchObject({ priority: 1 });
   await expect(replica({ defaults: { attempts: 0 } })).rejects.toMatchObject({ code: "bad-option" });
-});
-
-test("a file of an earlier format is rewritten in the latest one, which `status` shows", async () => {
-  const { network, client, replica } = await queueWorld();
-  const disk = new TestDisk();
-  disk.content = readFileSync(new URL("../file/format-2.queue", import.meta.url));
-  await replica({ copies: 1, disk, adoptFrom: networkOf(disk.content) });
-  expect([disk.content[8], (await network.until(client.status())).format]).toEqual([3, 3]);
 });
 
 test.each([

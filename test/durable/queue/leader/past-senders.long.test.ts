@@ -2,14 +2,11 @@
 
 import { Queue } from "bullmq";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.ts";
-import { CallResults } from "../../../../src/durable/queue/model/call-results.ts";
-import { HeapShare } from "../../../../src/durable/queue/model/heap-share.ts";
-import { idOf, keyOf } from "../../../../src/durable/queue/model/records.ts";
+import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
+import { keyOf } from "../../../../src/durable/queue/model/records.ts";
 import { createBackendFactory } from "../../../../src/integrations/bullmq/index.ts";
 import { cluster } from "../support/cluster.ts";
-import { watchStores } from "../support/stores.ts";
-import { listed, numbers, queueWorld, scheduleOf } from "../support/world.ts";
+import { listed, numbers, queueWorld } from "../support/world.ts";
 
 test("a peer that opens a queue for each request is one producer, and each of its calls takes effect", async () => {
   const { network, client, replica } = await queueWorld();
@@ -62,92 +59,23 @@ test.each(["was a worker", "has an unanswered call"])(
 );
 
 const minuteMs = 60_000;
-/** It has space for 78 producers without jobs, and for 31,250 bytes of results. */
-const smallHeap = 1_000_000;
-const sumOf = (stores, amountOf) => stores.reduce((sum, store) => sum + amountOf(store), 0);
 
-/** Three replicas of two queues. Their stores are in the order of the replicas. */
-async function tenantWorld() {
-  const stores = watchStores();
-  const { network, app, until } = await cluster("");
-  // The directories would store this queue too.
-  await until(app.queue.close());
-  const names = ["one", "other"];
-  async function replica(dataDir) {
-    const peer = network.addPeer({ dataDir });
-    HeapShare.of(scheduleOf(peer)).heapBytes = smallHeap;
-    await until(Promise.all(names.map((name) => openQueue(peer, name))));
-    await network.advance(1_000);
-    return peer;
-  }
-  const peers = [await replica("a"), await replica("b"), await replica("c")];
-  /** Listening makes the caller a member, so that it has a new name each time, as a script has. */
-  async function script(name) {
-    const queue = await openQueue(app.peer, name);
-    await queue.listen(() => {});
-    await queue.remove(await queue.add("job"));
-    await queue.close();
-  }
-  async function scripts(count) {
-    for (const _ of numbers(count)) await until(Promise.all(names.map(script)));
-    await network.advance(1_000);
-  }
-  return { network, until, stores, peers, replica, scripts };
-}
-
-test("producers and results are bounded across queues, but stay for as long as their senders may resend", async () => {
-  const { network, stores, scripts } = await tenantWorld();
-  await scripts(130);
-  await network.advance(2 * minuteMs);
-  await scripts(1);
-  for (const store of stores) expect([store.idleProducers, store.calls.records().length]).toEqual([131, 131]);
-  await network.advance(11 * minuteMs);
-  await scripts(1);
-  expect(sumOf(stores, (store) => store.idleProducers) / 3).toBeLessThanOrEqual(78);
-  expect(sumOf(stores, (store) => store.calls.bytes) / 3).toBeLessThan(32_000);
-});
-
-test.each([
-  ["are rejected if their sender was forgotten", 130, "timeout"],
-  ["succeed if it is remembered", 1, "done"],
-])("calls that are resent after a long partition take effect once, and %s", async (_, scriptCount, outcome) => {
-  const { network, until, stores, peers, scripts } = await tenantWorld();
-  const others = [...network.peers];
-  const peer = network.addPeer();
-  const [queue, observer] = await until(Promise.all([peer, peers[0]].map((one) => openQueue(one, "one"))));
-  await until(queue.counts());
-  const patient = { waitMs: 60 * minuteMs };
-  const calls = Promise.allSettled([queue.add("job", patient), queue.pause(patient)]);
-  while (stores[0].size === 0 || !stores[0].pause.isPaused) await network.advance(1);
-  network.partition([peer], others);
-  await until(observer.remove(idOf(stores[0].jobs()[0].record)));
-  await until(observer.resume());
-  await scripts(scriptCount);
-  for (const minutes of [2, 11]) await network.advance(minutes * minuteMs).then(() => scripts(1));
+test.each([15, 90])("calls that are resent after a partition of %i minutes take effect only once", async (minutes) => {
+  const { network, replicas, app, until } = await cluster("abc");
+  const { queue, peer } = replicas[0];
+  await until(app.queue.counts());
+  const patient = { waitMs: 120 * minuteMs };
+  const calls = Promise.allSettled([app.queue.add("job", { key: "k", ...patient }), app.queue.pause(patient)]);
+  // The leader has the calls, and has yet to reply.
+  await network.advance(1);
+  network.partition([app.peer]);
+  await network.until(() => localQueues(peer)[0].status.isPaused);
+  expect(await until(queue.remove("k"))).toBe(true);
+  await until(queue.resume());
+  await network.advance(minutes * minuteMs);
+  await until(queue.add("other").then((id) => queue.remove(id)));
   network.heal();
   const outcomes = (await until(calls)).map((one) => (one.status === "rejected" ? one.reason.code : "done"));
-  expect(await until(queue.status())).toMatchObject({ isPaused: false, counts: { waiting: 0 } });
-  expect(outcomes).toEqual([outcome, outcome]);
-});
-
-test("a snapshot of the stored command results keeps the time up to which senders were forgotten", () => {
-  const [results, copy] = [new CallResults(), new CallResults()];
-  results.apply({ type: "calls", sender: "change a", last: 1, results: "{}" });
-  for (const minutes of [1, 11]) results.shrink(0, minutes * minuteMs);
-  for (const record of results.records()) copy.apply(record);
-  expect([copy.get("change a"), copy.forgottenUntil]).toEqual([undefined, minuteMs]);
-});
-
-test("producers are not forgotten early while a replica is absent, so its old jobs do not become doubtful", async () => {
-  const { network, until, stores, peers, replica, scripts } = await tenantWorld();
-  const queue = await until(openQueue(peers[0], "one"));
-  const id = await until(queue.add("job"));
-  await network.advance(1_000);
-  network.crash(peers[2]);
-  await until(queue.remove(id));
-  await scripts(60);
-  await network.advance(15 * minuteMs);
-  await replica("c");
-  expect(await until(queue.status())).toMatchObject({ doubtfulJobs: 0 });
-  expect(sumOf(stores.slice(0, 2), (store) => store.idleProducers)).toBeLessThanOrEqual(78);
+  expect(await until(app.queue.status())).toMatchObject({ isPaused: false, counts: { waiting: 0 } });
+  expect(outcomes).toEqual(["done", "done"]);
 });

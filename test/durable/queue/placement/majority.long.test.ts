@@ -1,21 +1,13 @@
 /** Queues in one or two data directories, which need a majority of their voters like those in three. */
 import { describe, expect, test } from "vitest";
-import { isBinding, type Voter, type VoterList } from "../../../../src/durable/queue/consensus/voter-list.ts";
-import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
 import { openQueue, type QueueOptions, recoverQueue } from "../../../../src/durable/queue/index.ts";
 import { createTestNetwork, type Peer } from "../../../../src/index.ts";
 import type { TestPeerOptions } from "../../../../src/sim/test-network.ts";
 import { type StartPeer, startKey, VirtualPeer } from "../../../../src/sim/virtual-peer.ts";
+import { directoryOf } from "../../engine/rescue/support.ts";
 import { machines } from "../support/machines.ts";
-import { hooksOf } from "../support/world.ts";
 
-function replicaAt(peer: Peer) {
-  const endpoint = Endpoint.acquire(peer, hooksOf(peer), "mail");
-  void endpoint.release();
-  return endpoint.slot.replica;
-}
-
-const listAt = (peer: Peer): VoterList | undefined => replicaAt(peer)?.store.voters;
+const votersAt = (peer: Peer) => directoryOf(peer).replica?.voters ?? [];
 
 const isConfirmed = (call: Promise<unknown>): Promise<boolean> =>
   call.then(
@@ -68,17 +60,13 @@ describe("one of two machines", () => {
   });
 });
 
-test.each(["ab", "abc", "abcde"])("the first list of a queue on the machines %s is binding", async (names) => {
+test.each(["ab", "abc", "abcde"])("the machines %s need a majority from their first job on", async (names) => {
   const network = await createTestNetwork({ dataDir: [...names], latencyMs: [1, 20] });
-  const opening = Promise.all(network.peers.map((peer) => openQueue(peer, "mail")));
-  const lists = new Set<VoterList>();
-  let isAdded = false;
-  void opening.then(([queue]) => queue!.add("job")).then(() => (isAdded = true));
-  await network.until(() => {
-    for (const list of network.peers.map(listAt)) if (list !== undefined && list.lineage !== "") lists.add(list);
-    return isAdded;
-  });
-  expect(new Set([...lists].map(isBinding))).toEqual(new Set([true]));
+  const [queue] = await network.until(Promise.all(network.peers.map((peer) => openQueue(peer, "mail"))));
+  await network.until(queue!.add("job"));
+  network.partition([network.peers[0]!]);
+  await network.advance(60_000);
+  expect(await network.until(isConfirmed(queue!.add("alone", { waitMs: 5_000 })))).toBe(false);
 });
 
 test("a recovered voter is needed at once, so two empty machines don't continue without it", async () => {
@@ -88,7 +76,7 @@ test("a recovered voter is needed at once, so two empty machines don't continue 
   await crash("bc");
   await network.until(recoverQueue(at("a")));
   const second = network.addPeer({ dataDir: "d" });
-  await network.until(() => listAt(second)?.voters.length === 1);
+  await network.until(() => votersAt(second).length === 1);
   network.partition(peersOf("a"));
   await start("e");
   await network.advance(60_000);
@@ -110,19 +98,14 @@ describe("a lone directory", () => {
     return { network, start, lone };
   }
 
-  test("has no mark in its list, which would make release 1.2 wait for other machines", async () => {
-    const { lone } = await afterLoneRun();
-    expect(listAt(lone.peer)).toMatchObject({ voters: [{ kind: "directory" }], copies: 1, mark: undefined });
-  });
-
-  describe.each(["leads", "follows"])("that %s the first new machine", (role) => {
-    test.each([0, 3, 6, 12, 24, 48])("is still needed if it is cut off %i ms after that has its list", async (ms) => {
+  describe.each(["before", "after"])("that starts %s the first new machine", (order) => {
+    test.each([0, 3, 6, 12, 24, 48])("is still needed if it is cut off %i ms after that knows of it", async (ms) => {
       const { network, start, lone } = await afterLoneRun();
-      if (role === "follows") await network.until(lone.peer.drain());
+      if (order === "after") await network.until(lone.peer.drain());
       const b = await start("b");
-      if (role === "follows") await network.advance(2_000);
-      const a = role === "follows" ? await start("a") : lone;
-      await network.until(() => (listAt(b.peer)?.voters.length ?? 0) > 0);
+      if (order === "after") await network.advance(2_000);
+      const a = order === "after" ? await start("a") : lone;
+      await network.until(() => votersAt(b.peer).length > 0);
       await network.advance(ms);
       network.partition([a.peer]);
       const c = await start("c");
@@ -156,52 +139,12 @@ describe.each([1, 2, 3, 4])("a process that opens a new queue as it joins anothe
   });
 });
 
-describe("a list that release 1.2 has stored", () => {
-  /** Restarts the machines "ab" of a named service, and "x" of another, with this list in their files. */
-  async function restartedWith(change: (list: VoterList, lent: Voter) => VoterList) {
-    const world = await machines("");
-    await world.startOthers("x", "web");
-    await world.start("ab", {}, "mail");
-    await world.add("a");
-    await world.network.advance(1_000);
-    const [a, , x] = world.peersOf("abx").map((peer) => replicaAt(peer)!);
-    const lent: Voter = { id: x.store.vote.copyId!, kind: "lent", address: world.peersOf("x")[0].address };
-    const list = change({ ...a.store.voters, index: a.store.voters.index + 1 }, lent);
-    const written = world.peersOf("abx").map((peer) => {
-      const { copy } = replicaAt(peer)!;
-      copy.apply({ type: "voters", list });
-      return copy.flush();
-    });
-    await world.network.until(() => written.every((isWritten) => isWritten()));
-    expect(listAt(world.peersOf("b")[0])).toEqual(list);
-    await world.crash("abx");
-    await world.startOthers("x", "web");
-    await world.start("ab", {}, "mail");
-    return world;
-  }
-
-  test.each<[string, (list: VoterList, lent: Voter) => VoterList]>([
-    ["without a mark", (list) => ({ ...list, mark: undefined })],
-    [
-      "with files",
-      (list) => ({ ...list, mark: undefined, voters: list.voters.map((one) => ({ ...one, kind: "file" })) }),
-    ],
-    [
-      "with a provisional mark and a lent voter",
-      (list, lent) => ({ ...list, voters: [...list.voters, lent], mark: { provisionalSince: list.since } }),
-    ],
-  ])("%s keeps its jobs, and comes to need both directories", async (_, change) => {
-    const { crash, voters, count } = await restartedWith(change);
-    expect([await voters("a"), await count("a")]).toEqual(["ab", 1]);
-    await crash("a");
-    await expect(count("b")).rejects.toThrow("majority of its 2 voters");
-  });
-});
-
-test("an explicit copies: 1 on several directories needs no majority", async () => {
+test("an explicit copies: 1 on several directories needs their majority", async () => {
   const { crash, add, status } = await machines("abc", { copies: 1 });
-  await add("a");
-  await crash("ab");
+  await crash("a");
   await add("c");
-  expect(await status("c")).toMatchObject({ copies: 1, voting: { needsMajority: false } });
+  expect(await status("c")).toMatchObject({ copies: 1, voting: { needsMajority: true } });
+  await crash("b");
+  await expect(add("c")).rejects.toThrow("majority of its 3 voters");
 });
+

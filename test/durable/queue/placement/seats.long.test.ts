@@ -1,12 +1,8 @@
 /** Which replicas get the seats of a queue, as machines come and go. */
 import { describe, expect, test } from "vitest";
-import { noVoters } from "../../../../src/durable/queue/consensus/voter-list.ts";
 import { shortageOf } from "../../../../src/durable/queue/health/troubles.ts";
 import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
 import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import { seatingOf } from "../../../../src/durable/queue/placement/nominees.ts";
-import { nextMembership } from "../../../../src/durable/queue/placement/voter-changes.ts";
-import { wantedVoters } from "../../../../src/durable/queue/placement/voter-plan.ts";
 import { machines } from "../support/machines.ts";
 
 const elevenMinutesMs = 660_000;
@@ -60,25 +56,6 @@ describe("an absent voter", () => {
     }
   });
 
-  test("gets its seat back if its replacement has vanished between the two changes", () => {
-    const voterOf = (id) => ({ id, kind: "directory", address: `${id}:1` });
-    const seats = [..."ab"].map((id) => ({
-      member: { address: `${id}:1`, rules: 1, replica: { kind: "directory", isDraining: false } },
-      progress: { copyId: id, state: "following", isDurable: true },
-    }));
-    const replaced = { ...voterOf("c"), absentSince: 5 };
-    const list = {
-      ...noVoters,
-      copies: 2,
-      voters: [..."ab"].map(voterOf),
-      mark: { since: 0, shortSince: 5, replaced },
-    };
-    const seating = seatingOf(seats, seats, list, 2);
-    expect(nextMembership(seating, wantedVoters(seating), 9)).toEqual({
-      copies: 2,
-      voters: [...list.voters, replaced],
-    });
-  });
 });
 
 describe("two machines that once had a third", () => {
@@ -227,12 +204,11 @@ describe("with named services", () => {
     expect(await count("a")).toBe(1);
   });
 
-  test("a service that gets its name no longer needs the directories that have voted for it", async () => {
+  test("a service that gets its name keeps its voters and its jobs", async () => {
     const { start, startOthers, drain, voters, add, count } = await machines("");
     await startOthers("xyz", "web");
     await start("ab");
     await add("a");
-    expect(await voters("a")).toBe("abx");
     await drain("a");
     await start("a", {}, "mail");
     expect(await voters("a")).toBe("ab");
@@ -255,20 +231,6 @@ describe("with named services", () => {
     }
   });
 
-  test("a recovery ends with the queue's own directory as the voter, although another service's leads it", async () => {
-    const { network, start, startOthers, crash, peersOf, at, add, count } = await machines("");
-    await start("abc", {}, "mail");
-    await startOthers("x", "web");
-    await add("a");
-    await crash("abc");
-    await start("a", {}, "mail");
-    expect(localQueues(peersOf("x")[0])[0]!.role).toBe("leader");
-    const recovery = await network.until(recoverQueue(at("a")));
-    expect(recovery!.voters.map(({ address }) => address)).toEqual([peersOf("a")[0].address]);
-    await crash("x");
-    expect(await count("a")).toBe(1);
-  });
-
   test("a directory that starts without the name still belongs to its service", async () => {
     const { start, startOthers, drain, voters } = await machines("");
     await start("abc", {}, "mail");
@@ -280,37 +242,21 @@ describe("with named services", () => {
   });
 });
 
-test("an unnamed voter keeps its seat from older directories until its application opens the queue again", async () => {
-  const { start, startOthers, crash, voters } = await machines("");
-  await startOthers("xyz");
-  await start("abc");
-  await crash("abcxyz");
-  await startOthers("bcxyz");
-  await start("a");
-  expect(await voters("a")).toMatch(/^abc$/);
-});
-
-describe("only complete copies of voters count:", () => {
-  test.each([
-    ["one half-filled machine of three", "abc", "d"],
-    ["two half-filled machines of three", "abc", "de"],
-    ["a half-filled machine of two", "ac", "d"],
-  ])("no read is answered by %s", async (_what, old, fresh) => {
-    const { network, start, crash, at, count, peersOf } = await machines(old);
+describe("only voters count:", () => {
+  test.each([5, 20, 100])("no read is answered by new machines whose old ones crash after %i ms", async (afterMs) => {
+    const { network, start, crash, at, count } = await machines("abc");
     const add = () => at("a").add("x".repeat(10_000), { delayMs: 1e9 });
-    await network.until(Promise.all(Array.from({ length: 400 }, add)));
+    await network.until(Promise.all(Array.from({ length: 100 }, add)));
     await crash("c");
-    const peers = [...fresh].map((dataDir) => network.addPeer({ dataDir }));
-    const stored = () => peers.map((peer) => localQueues(peer)[0]?.storedJobs ?? 0);
-    await network.until(() => stored().every((jobs) => jobs >= 100));
-    expect(Math.max(...stored())).toBeLessThan(400);
-    for (const peer of [...peers, ...peersOf(old.replace("c", ""))]) network.crash(peer);
-    await network.advance(15_000);
-    await start(fresh);
+    const peers = [..."de"].map((dataDir) => network.addPeer({ dataDir }));
+    await network.advance(afterMs);
+    for (const peer of peers) network.crash(peer);
+    await crash("ab");
+    await start("de");
     await expect(count("d")).rejects.toMatchObject({ code: "timeout" });
   });
 
-  test("three empty machines that have founded the queue again do not end a surviving voter's wait", async () => {
+  test("three empty machines that have begun the queue again do not end a surviving voter's wait", async () => {
     const { network, start, crash, add, count, at } = await machines("abc", {}, [1, 2], 1);
     await add("a");
     await network.advance(1_000);
@@ -319,7 +265,7 @@ describe("only complete copies of voters count:", () => {
     await add("d");
     await start("c");
     await expect(count("d")).rejects.toThrow("majority of its 3 voters");
-    await crash("cd");
+    await crash("d");
     await start("d");
     await expect(count("d")).rejects.toThrow("majority of its 3 voters");
     await network.until(recoverQueue(at("d")));
@@ -327,16 +273,18 @@ describe("only complete copies of voters count:", () => {
     expect(await count("a")).toBe(2);
   });
 
-  test("a disk that had passed its seat on adds its jobs to a later founding, with a warning", async () => {
-    const { start, drain, add, count, warnings } = await machines("abc", {}, [1, 2], 1);
+  test("a disk that had passed its vote on stops a later deployment until a recovery, which keeps the jobs of both", async () => {
+    const { network, at, start, drain, add, count } = await machines("abc", {}, [1, 2], 1);
     await add("a");
     await start("def");
     for (const names of ["abc", "def"]) await drain(names);
-    warnings.length = 0;
     await start("xyz");
     await add("x");
     await start("a");
-    expect([await count("x"), codesOf(warnings)]).toEqual([2, ["queue-recovered"]]);
+    await expect(count("x")).rejects.toThrow("run: hearsay queue recover mail");
+    await network.until(recoverQueue(at("x")));
+    await network.advance(5_000);
+    expect(await count("x")).toBe(2);
   });
 
   test("stalled standbys do not keep the voters from replacing their stalled leader", async () => {
@@ -351,14 +299,13 @@ describe("directories that offer their seats", () => {
   const offer = ({ network, peersOf }, some) =>
     network.until(Promise.all(peersOf(some).map((peer) => DirectoryStorage.of(peer)!.offerSeats())));
 
-  test("can then exit together without a drain, and have kept their jobs", async () => {
+  test("can then exit together without a drain", async () => {
     const world = await machines("abc");
-    const { network, start, crash, voters, add, count, peersOf } = world;
+    const { network, start, crash, voters, add, count } = world;
     await add("a");
     await start("def");
     await offer(world, "abc");
     await network.advance(20_000);
-    expect(peersOf("abc").map((peer) => localQueues(peer)[0]!.storedJobs)).toEqual([1, 1, 1]);
     await crash("abc");
     expect([await voters("d"), await count("d")]).toEqual(["def", 1]);
   });

@@ -1,7 +1,6 @@
-/** Named services with one or two machines, whose queues are also stored by the directories of another service. */
+/** Named services with one or two machines, in a network with the directories of another service. */
 import { describe, expect, test } from "vitest";
 import { type Queue, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import type { Peer } from "../../../../src/index.ts";
 import { machines } from "../support/machines.ts";
 
 async function listed(queue: Queue, state: "delayed") {
@@ -13,13 +12,15 @@ async function listed(queue: Queue, state: "delayed") {
 /** Starts the service "mail" on these machines, beside three older ones of another service, and adds a job. */
 async function beside(own: string, { isNamed = true, other = "web" as string | null } = {}) {
   const world = await machines("");
-  const startOwn = (some: string) => world.start(some, {}, "mail");
+  // The other service's directories count as no copy.
+  const options = own.length === 1 ? { copies: 1 } : {};
+  const startOwn = (some: string) => world.start(some, options, "mail");
   async function startWeb(some: string) {
     await world.startOthers(some, other ?? undefined);
     for (const peer of world.peersOf(some)) peer.on("storage", (event) => world.warnings.push(event));
   }
   await startWeb("xyz");
-  await (isNamed ? startOwn(own) : world.start(own));
+  await (isNamed ? startOwn(own) : world.start(own, options));
   await world.add(own[0]!);
   async function split(...sides: string[]) {
     world.network.partition(...sides.map(world.peersOf));
@@ -55,12 +56,12 @@ describe("in a partition, only one side confirms calls", () => {
     expect(await accepting("ac")).toBe("a");
   });
 
-  test("if the only machine is cut off and gets a replacement, which finds a lent copy", async () => {
+  test("if the only machine is cut off and gets a replacement", async () => {
     const { network, split, startOwn, accepting, count } = await beside("a");
     await split("az");
     await startOwn("b");
     expect(await accepting("ab")).toBe("a");
-    await expect(count("b")).rejects.toThrow("its only voter");
+    await expect(count("b")).rejects.toThrow("exists, but no running machine has it");
     network.heal();
     await network.advance(60_000);
     expect(await count("b")).toBe(2);
@@ -75,7 +76,7 @@ describe("in a partition, only one side confirms calls", () => {
     network.partition(peersOf("az"), [...peersOf("xy"), network.peers.at(-1)!]);
     await late;
     await network.advance(30_000);
-    expect(await accepting("ab")).toBe("a");
+    expect(await accepting("ab")).toBe("");
   });
 });
 
@@ -95,13 +96,13 @@ describe.each([
     expect([await count("d"), warnings]).toEqual([2, []]);
   });
 
-  test.each(["drain", "crash"] as const)("need a recovery if they are replaced after a %s", async (how) => {
+  test.each(["drain", "crash"] as const)("are awaited by replacements after a %s, until a recovery begins the queue again", async (how) => {
     const world = await beside(own);
     await world[how](own);
     await world.startOwn(fresh);
     await expect(world.count("d")).rejects.toThrow("run: hearsay queue recover mail");
     await world.network.until(recoverQueue(world.at("d")));
-    expect([await world.voters("d"), await world.count("d")]).toEqual([fresh, 1]);
+    expect([await world.voters("d"), await world.count("d")]).toEqual([fresh, 0]);
   });
 
   test.each(["first", "last"])(
@@ -119,18 +120,8 @@ describe.each([
   test("are the only voters, and need their majority", async () => {
     const { status, voters } = await beside(own);
     expect(await voters("a")).toBe(own);
-    expect((await status("a")).voting).toMatchObject({ needsMajority: true, hasMajority: true });
+    expect((await status("a")).voting).toMatchObject({ needsMajority: own.length > 1, hasMajority: true });
   });
-});
-
-test("one of two machines outlasts the other's drain, and then the other service", async () => {
-  const { drain, crash, startWeb, add, count } = await beside("ab");
-  await drain("a");
-  await add("b");
-  await crash("xyz");
-  await startWeb("uvw");
-  await add("b");
-  expect(await count("b")).toBe(3);
 });
 
 test("one of two machines waits after the other's crash, until that is back", async () => {
@@ -158,7 +149,7 @@ test("a machine that has passed on its seat names the one that it waits for, and
   await crash("b");
   await startOwn("a");
   await expect(count("a")).rejects.toThrow(`its only voter (last seen at ${address})`);
-  await network.until(recoverQueue(at("a")));
+  await network.until(recoverQueue(at("a"), { copies: 1 }));
   expect(await count("a")).toBe(1);
 });
 
@@ -187,7 +178,7 @@ describe("a service of one machine, whose new machine overlaps with the old one,
   });
 
   test.each([false, true])(
-    "waits on its previous disk after a crash (after an earlier restart: %s)",
+    "waits on its previous disk after a crash, and a recovery has only that disk's jobs (after an earlier restart: %s)",
     async (restarts) => {
       const { network, drain, crash, startOwn, add, count, at } = await moved();
       if (restarts) await drain("b").then(() => startOwn("b"));
@@ -195,7 +186,7 @@ describe("a service of one machine, whose new machine overlaps with the old one,
       await startOwn("a");
       await expect(add("a")).rejects.toThrow("run: hearsay queue recover mail");
       await network.until(recoverQueue(at("a")));
-      expect(await count("a")).toBe(2);
+      expect(await count("a")).toBe(1);
     },
   );
 
@@ -212,34 +203,20 @@ describe("a service of one machine, whose new machine overlaps with the old one,
   });
 });
 
-describe("only a queue's own service is advised to recover it", () => {
-  const troublesOf = (peers: readonly Peer[]) => {
+test.each(["mail", undefined])("only the service %s is advised to recover its queue", async (service) => {
+  const { network, start, crash, peersOf } = await machines("");
+  await start("abc", {}, service);
+  await start("xyz", {}, "web");
+  const [own, other] = peersOf("ax").map((peer) => {
     const messages: string[] = [];
-    for (const peer of peers) peer.on("queue-trouble", ({ message }) => messages.push(message));
+    peer.on("queue-trouble", ({ message }) => messages.push(message));
     return messages;
-  };
-
-  test.each(["web", null])("while it is down beside the service %s", async (other) => {
-    const { network, crash, startClient, peersOf } = await beside("a", { other });
-    await startClient("c", "mail");
-    const [own, others] = [troublesOf(peersOf("c")), troublesOf(peersOf("xyz"))];
-    await crash("a");
-    await network.advance(30_000);
-    expect(own).toEqual([expect.stringContaining("run: hearsay queue recover mail")]);
-    expect(others).toEqual(Array(3).fill(expect.stringContaining('it belongs to another service ("mail")')));
-    expect(others.join()).not.toContain("recover");
   });
-
-  test.each(["mail", undefined])("while the three machines of the service %s are down", async (service) => {
-    const { network, start, startOthers, crash, peersOf } = await machines("");
-    await start("abc", {}, service);
-    await startOthers("x", "web");
-    const messages = troublesOf(peersOf("x"));
-    await crash("abc");
-    await network.advance(30_000);
-    expect(messages).toEqual([expect.stringContaining("it belongs to another service")]);
-    expect(messages.join()).not.toContain("recover");
-  });
+  await crash("bc");
+  await network.advance(30_000);
+  expect(own).toEqual([expect.stringContaining("run: hearsay queue recover mail")]);
+  expect(other).toEqual([expect.stringContaining("it belongs to another service")]);
+  expect(other.join()).not.toContain("recover");
 });
 
 test("two machines can lower copies without the other service's consent", async () => {

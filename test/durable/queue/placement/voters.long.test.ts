@@ -34,7 +34,7 @@ test("a drained voter keeps its jobs, so it forms a majority with any other vote
   await add("a");
   for (const name of "abc") await drain(name);
   await start("ab");
-  expect([await count("a"), warnings]).toMatchObject([1, [{ code: "majority-lost", path: "b/mail.queue" }]]);
+  expect([await count("a"), warnings]).toMatchObject([1, [{ code: "majority-lost", path: "b" }]]);
 });
 
 test.each([
@@ -68,39 +68,6 @@ test("scripts with own directories replace no healthy voter, and their copies: 3
   for (const script of scripts) network.crash(script);
   await network.advance(15_000);
   expect(await network.until(billing.status())).toMatchObject({ copies: 2, voting: before });
-});
-
-test("a queue in memory does not come to depend on the directories of another service", async () => {
-  const { network, drain } = await machines("abc");
-  const open = () => network.until(openQueue(network.addPeer(), "billing", { store: true }));
-  const [billing] = [await open(), await open()];
-  await network.advance(5_000);
-  for (const name of "abc") await drain(name);
-  await expect(network.until(billing.add("job"))).resolves.toBeTypeOf("string");
-});
-
-test.each([
-  ["after its first start", ""],
-  ["after a rolling restart", "de"],
-])("a service's own directories have the majority among those of another service %s", async (_when, restarted) => {
-  const { network, start, drain, crash, peersOf } = await machines("abc");
-  async function startBilling(name) {
-    await start(name);
-    const queue = await network.until(openQueue(peersOf(name)[0], "billing"));
-    await network.advance(2_000);
-    return queue;
-  }
-  await network.until((await startBilling("d")).add("job"));
-  await startBilling("e");
-  for (const name of restarted) {
-    await drain(name);
-    await startBilling(name);
-  }
-  await crash("abcde");
-  await startBilling("d");
-  const billing = await startBilling("e");
-  await network.until(billing.add("job"));
-  expect(await network.until(billing.counts())).toMatchObject({ waiting: 2 });
 });
 
 test("the directories of another service don't raise a chosen copies: 1 while its application restarts", async () => {

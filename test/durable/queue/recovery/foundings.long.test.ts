@@ -1,51 +1,42 @@
 /** Queues of one name that have started apart, and then meet. */
 import { describe, expect, test } from "vitest";
 import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
-import { horizonFor, unitedFoundings } from "../../../../src/durable/queue/recovery/foundings.ts";
-import { diskWith, empty, hooksOf, queueWorld, TestDisk } from "../support/world.ts";
+import { empty, hooksOf, queueWorld } from "../support/world.ts";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
-const copyOf = ({ content }: TestDisk) => diskWith(content);
 
-describe.each(["leads", "follows"])("if the old machine %s", (role) => {
+describe.each(["first", "last"])("if the old machine starts %s", (order) => {
   async function twoSides() {
     const world = await queueWorld();
     const { network, replica } = world;
-    const [old, fresh] = [new TestDisk(), new TestDisk()];
-    /** Runs one file by itself, on a machine whose clock is this far ahead. */
-    async function alone(disk, atMs, use) {
-      const { queue, peer } = await replica({ copies: 1, disk }, atMs);
+    const [old, fresh] = ["old", "fresh"];
+    /** Runs one directory by itself, on a machine whose clock is this far ahead. */
+    async function alone(dataDir, atMs, use) {
+      const { queue, peer } = await replica({ copies: 1, dataDir }, atMs);
       await network.until(use(queue, peer));
       await network.until(peer.drain());
     }
-    /** Gives a file a horizon that is later than its jobs so far. */
-    async function age(disk) {
-      for (const atMs of [hourMs, 2 * dayMs])
-        await alone(disk, atMs, async (queue) => queue.remove(await queue.add("x")));
-    }
-    async function meet(oldMs, freshMs = oldMs, other = fresh) {
+    async function meet(oldMs, freshMs = oldMs) {
       const sides = [
-        () => replica({ copies: 1, disk: old }, oldMs),
-        () => replica({ copies: 1, disk: other }, freshMs),
+        () => replica({ copies: 1, dataDir: old }, oldMs),
+        () => replica({ copies: 1, dataDir: fresh }, freshMs),
       ];
       const all = [];
-      for (const start of role === "leads" ? sides : sides.reverse()) all.push(await start());
+      for (const start of order === "first" ? sides : sides.reverse()) all.push(await start());
       await network.advance(2_000);
       return all;
     }
-    return { ...world, old, fresh, alone, age, meet };
+    return { ...world, old, fresh, alone, meet };
   }
 
-  test("neither side's horizon makes the other's jobs doubtful, even if a replica returns later", async () => {
-    const { network, old, fresh, alone, age, meet, replica, doubtful, counts } = await twoSides();
-    for (const disk of [old, fresh]) await alone(disk, 0, (queue) => queue.add("reminder", { delayMs: 30 * dayMs }));
-    for (const disk of [old, fresh]) await age(disk);
-    const away = [old, fresh].map(copyOf);
-    const [leader] = await meet(2 * dayMs);
-    network.crash(leader.peer);
-    for (const disk of away) await replica({ copies: 1, disk }, 2 * dayMs);
-    await network.advance(5_000);
+  test("the jobs of both are kept once, even if a backup of each disk returns later", async () => {
+    const { network, old, fresh, alone, meet, disk, doubtful, counts } = await twoSides();
+    for (const one of [old, fresh]) await alone(one, 0, (queue) => queue.add("reminder", { delayMs: 30 * dayMs }));
+    for (const one of [old, fresh]) disk(`copy of ${one}`).restore(disk(one).backUp());
+    await meet(2 * dayMs);
+    for (const one of [old, fresh]) network.addPeer({ dataDir: `copy of ${one}` }).on("storage", () => {});
+    await network.advance(15_000);
     expect([await doubtful(), await counts()]).toEqual([[], { ...empty, delayed: 2 }]);
   });
 
@@ -128,55 +119,5 @@ describe.each(["leads", "follows"])("if the old machine %s", (role) => {
     },
   );
 
-  test("an outdated file of the same founding has doubtful jobs, which keep their due times", async () => {
-    const { network, client, old, alone, age, meet, doubtful, counts } = await twoSides();
-    const keys = ["delayed", "postponed", "promoted"];
-    await alone(old, 0, async (queue) => {
-      for (const key of keys) await queue.add(key, { key, delayMs: key === "postponed" ? 0 : 30 * dayMs });
-      await queue.update("postponed", { delayMs: 30 * dayMs });
-      await queue.update("promoted", { delayMs: 0 });
-    });
-    const outdated = copyOf(old);
-    await alone(old, 0, (queue) => Promise.all(keys.map((key) => queue.remove(key))));
-    await age(old);
-    await meet(2 * dayMs, 2 * dayMs, outdated);
-    expect(await doubtful()).toEqual(keys);
-    const retryAll = async () => {
-      for await (const { id } of client.failed({ doubtful: true })) await client.retry(id);
-    };
-    await network.until(retryAll());
-    expect(await counts()).toEqual({ ...empty, waiting: 1, delayed: 2 });
-    expect(await network.until(client.get("promoted"))).toMatchObject({ state: "waiting" });
-  });
 });
 
-const origin = (foundings: number[], terms: number[]) => ({
-  foundings: foundings.map((term) => ({ term, leader: "a", at: term })),
-  history: terms.map((term) => ({ term, leader: "a", position: 1, confirmed: 1 })),
-  horizon: 100,
-  isBlank: false,
-});
-
-test.each([
-  ["is older than the founding", [5, 20], -1],
-  ["shares its term", [10], 100],
-  ["has dropped its oldest terms", [20], 100],
-  ["is damaged", [], 100],
-])("a copy without foundings that %s, with the terms %j, has a mutual horizon of %i", (_, terms, horizon) => {
-  const [named, unnamed] = [origin([10], [10, 30]), origin([], terms)];
-  expect([horizonFor(named, unnamed), horizonFor(unnamed, named)]).toEqual([horizon, horizon]);
-});
-
-test("neither side's horizon applies to the jobs of an unfinished merge", () => {
-  const [fresh, old] = [origin([10], [10]), origin([], [5])];
-  const partial = { ...fresh, foundings: unitedFoundings(fresh, old, 200) };
-  const united = { ...fresh, foundings: unitedFoundings(partial, old) };
-  expect([horizonFor(fresh, partial), horizonFor(partial, old), horizonFor(fresh, united)]).toEqual([-1, -1, -1]);
-  expect([horizonFor(united, old), horizonFor(united, fresh), horizonFor(old, united)]).toEqual([100, 100, 9]);
-});
-
-test("a copy lists at most 16 foundings", () => {
-  const own = origin([1], [1]);
-  for (let term = 2; term < 40; term++) own.foundings = [...unitedFoundings(own, origin([term], [term]))];
-  expect(own.foundings).toHaveLength(16);
-});

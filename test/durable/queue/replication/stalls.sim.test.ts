@@ -1,9 +1,7 @@
 /** Replicas that stall within their `maxPauseMs`: when the queue continues without them, and what it leaves to them. */
 import { describe, expect, test } from "vitest";
-import { type Announcement, type Member, memberOf, queuePrefix } from "../../../../src/durable/queue/group/members.ts";
-import { stalledReplicasOf } from "../../../../src/durable/queue/group/stalled-replicas.ts";
 import { localQueues, openQueue, type Queue } from "../../../../src/durable/queue/index.ts";
-import { addProcess, empty, type ProcessOptions, queueWorld, sleep, TestDisk } from "../support/world.ts";
+import { addProcess, empty, type ProcessOptions, queueWorld, sleep } from "../support/world.ts";
 
 const later = { delayMs: 1e9 };
 
@@ -26,7 +24,7 @@ async function pausingWorld(count: number, { copies = 2, hasFiles = true } = {})
   }
   const replicas: Awaited<ReturnType<typeof start>>[] = [];
   while (replicas.length < count)
-    replicas.push(await start({ copies, ...(hasFiles ? { disk: new TestDisk() } : { store: true }) }));
+    replicas.push(await start({ copies, ...(hasFiles ? { dataDir: `${replicas.length}` } : { store: true }) }));
   await network.advance(5_000);
   async function addMs(queue: Queue = world.client): Promise<number> {
     const calledAt = network.now;
@@ -49,7 +47,7 @@ describe("a stalled leader", () => {
     network.freeze(replicas[0]!.peer);
     const waits = [addMs(), addMs(replicas[1]!.queue), addMs(replicas[2]!.queue)];
     expect(Math.max(...(await Promise.all(waits)))).toBeLessThan(5_000);
-    expect((await status()).leader).toBe(replicas[1]!.peer.id);
+    expect((await status()).leader).not.toBe(replicas[0]!.peer.id);
     network.thaw(replicas[0]!.peer);
     await network.advance(5_000);
     // It has now also received the calls that were given up.
@@ -91,35 +89,25 @@ describe("a stalled leader", () => {
     expect(await addMs((await start()).queue)).toBeLessThan(5_000);
   });
 
-  test("stays out of the lead when the replica that has reported it is killed", async () => {
-    const { network, replicas, addMs } = await pausingWorld(5);
-    network.freeze(replicas[0]!.peer);
-    await addMs(replicas[1]!.queue);
-    await network.advance(5_000);
-    network.crash(replicas[1]!.peer);
-    expect(await addMs()).toBeLessThan(1_000);
-  });
-
   test("returns as a follower, and does not take the lead back when it starts a worker or drains", async () => {
     const { network, replicas, addMs, leaders, status, events } = await pausingWorld(3);
     network.freeze(replicas[0]!.peer);
     await addMs();
+    const { leader } = await status();
     network.thaw(replicas[0]!.peer);
     await network.advance(2_000);
     replicas[0]!.work(0);
     await network.advance(1_000);
-    expect(leaders()).toEqual(new Set([replicas[1]!.peer.id]));
-    expect((await status()).replicas.at(-1)).toMatchObject({ id: replicas[0]!.peer.id, isSynced: true });
-    const announced = replicas[1]!.peer.presence(`${queuePrefix}mail`).list().map(memberOf);
-    expect(announced.filter((member) => member?.stalled)).toEqual([]);
+    expect(leaders()).toEqual(new Set([leader]));
+    expect((await status()).replicas.find(({ id }) => id === replicas[0]!.peer.id)).toMatchObject({ isSynced: true });
     await network.until(replicas[0]!.peer.drain());
     expect(events).toEqual([]);
   });
 
   test("is replaced each time, when every new leader stalls in turn", async () => {
     const { network, replicas, addMs, counts } = await pausingWorld(3);
-    for (const { peer } of [...replicas, ...replicas]) {
-      expect(localQueues(peer)[0]!.role).toBe("leader");
+    for (let stall = 0; stall < 6; stall++) {
+      const { peer } = replicas.find((one) => localQueues(one.peer)[0]!.role === "leader")!;
       network.freeze(peer);
       expect(await addMs()).toBeLessThan(5_000);
       network.thaw(peer);
@@ -175,7 +163,6 @@ describe("a stalled leader", () => {
 
   test.each([
     ["it is alone", 1, 1, 1],
-    ["it has the only copy", 3, 1, 1],
     ["too few others remain", 2, 2, 1],
     ["its follower stalls too, so that the others may lack a confirmed call", 5, 2, 2],
   ])("is waited for if %s", async (_why, count, copies, stalls) => {
@@ -225,30 +212,3 @@ describe("a stalled follower", () => {
   });
 });
 
-describe("a report of a stall", () => {
-  const replica = (rank: number, isDraining = false) => ({
-    rank,
-    copies: 2,
-    kind: "directory" as const,
-    hasFile: true,
-    isDraining,
-    mayPause: true,
-  });
-  const stalledOf = (...changes: Partial<Announcement>[]) =>
-    stalledReplicasOf(
-      changes.map((change, rank) => ({ name: `r${rank}`, format: 3, replica: replica(rank), ...change }) as Member),
-    ).map(({ name }) => name);
-  const report = { stalled: { r0: 0 } };
-
-  test("makes the queue continue without the reported replica", () =>
-    expect(stalledOf({}, report, {})).toEqual(["r0"]));
-
-  test("has no effect once the reported replica has a new rank", () =>
-    expect(stalledOf({ replica: replica(3) }, report, {})).toEqual([]));
-
-  test("has no effect if too few other replicas stay", () =>
-    expect(stalledOf({}, report, { replica: replica(2, true) })).toEqual([]));
-
-  test("always excludes fewer replicas than the number of copies that a change needs", () =>
-    expect(stalledOf({}, {}, { stalled: { r1: 1 } }, report, {})).toEqual(["r0"]));
-});

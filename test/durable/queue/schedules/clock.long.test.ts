@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
-import { QueueClock } from "../../../../src/durable/queue/replication/queue-clock.ts";
 import type { Schedule } from "../../../../src/peer/api/scheduling/schedule.ts";
-import { addProcess, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.ts";
+import { addProcess, type ProcessOptions, queueWorld, scheduleOf } from "../support/world.ts";
 
 const hourMs = 3_600_000;
 
@@ -21,20 +20,6 @@ function machine(trueNow: () => number, errorMs = 0) {
     },
   };
 }
-
-test.each([
-  ["a machine that was behind is corrected", -2, [2], 0],
-  ["a machine is set back and then corrected", 0, [-2, 2], 0],
-  ["a machine is corrected in two steps", -2, [1, 1], 0],
-  ["a machine sleeps", 0, [3], 3],
-  ["a machine that was behind sleeps and is corrected", -2, [5], 3],
-])("a lone replica's clock advances only by the time that has passed if %s", (_, errorH, stepsH, passedH) => {
-  const clocks = machine(() => 100 * hourMs, errorH * hourMs);
-  const clock = new QueueClock(clocks, () => {});
-  clock.set(100 * hourMs);
-  for (const stepH of stepsH) clocks.step(stepH * hourMs);
-  expect(clock.now).toBe((100 + passedH) * hourMs);
-});
 
 async function worldWithClocks() {
   const world = await queueWorld();
@@ -82,17 +67,36 @@ test("a forward step of all replicas' clocks counts as a sleep, and makes delaye
   expect(runs).toEqual(["due"]);
 });
 
+test.each([
+  ["a machine that was behind is corrected", -2, [2], 0],
+  ["a machine is set back and then corrected", 0, [-2, 2], 0],
+  ["a machine is corrected in two steps", -2, [1, 1], 0],
+  ["a machine sleeps", 0, [3], 3],
+  ["a machine that was behind sleeps and is corrected", -2, [5], 3],
+])("a lone directory counts only the time that has passed if %s", async (_, errorH, stepsH, passedH) => {
+  const { network, replica, add, counts, runs } = await worldWithClocks();
+  const first = await replica({ dataDir: "a" });
+  for (const hour of [1, 2, 3, 4, 5]) await add([`${hour}`], { delayMs: (hour - 0.5) * hourMs });
+  await network.until(first.peer.drain());
+  const { step } = await replica({ dataDir: "a" }, errorH * hourMs);
+  for (const stepH of stepsH) {
+    step(stepH * hourMs);
+    await counts();
+    await network.advance(3_000);
+  }
+  expect(runs).toHaveLength(passedH);
+});
+
 test.each(["while it runs", "between two starts"])(
   "a replica whose clock is behind at its start runs no job early if the clock is corrected %s",
   async (when) => {
     const { network, replica, add, counts, runs } = await worldWithClocks();
-    const disk = new TestDisk();
-    const first = await replica({ disk });
+    const first = await replica({ dataDir: "a" });
     await add(["a"], { delayMs: 60_000 });
     await network.until(first.peer.drain());
-    const second = await replica({ disk }, -2 * hourMs);
+    const second = await replica({ dataDir: "a" }, -2 * hourMs);
     if (when === "while it runs") second.step(2 * hourMs);
-    else await network.until(second.peer.drain()).then(() => replica({ disk }));
+    else await network.until(second.peer.drain()).then(() => replica({ dataDir: "a" }));
     await counts();
     await network.advance(40_000);
     expect(runs).toEqual([]);
@@ -103,14 +107,13 @@ test.each(["while it runs", "between two starts"])(
 
 test("a replica whose fast clock is corrected while it leads delays no job after a restart", async () => {
   const { network, replica, add, runs } = await worldWithClocks();
-  const disk = new TestDisk();
-  const [first, second] = [await replica({}), await replica({ disk }, 2 * hourMs)];
+  const [first, second] = [await replica({}), await replica({ dataDir: "a" }, 2 * hourMs)];
   await add(["a"], { delayMs: 60_000 });
   await network.until(first.peer.drain());
   second.step(-2 * hourMs);
   await network.until(second.peer.drain());
   await network.advance(60_000);
-  await replica({ disk });
+  await replica({ dataDir: "a" });
   await network.advance(1_000);
   expect(runs).toEqual(["a"]);
 });
@@ -119,7 +122,7 @@ test.each([2, -2])(
   "after a restart of three replicas, the first one's error of %i hours moves no job",
   async (hours) => {
     const { network, replica, add, runs } = await worldWithClocks();
-    const options = [0, 1, 2].map(() => ({ copies: 2, disk: new TestDisk() }));
+    const options = [..."abc"].map((dataDir) => ({ copies: 2, dataDir }));
     const all = [];
     for (const one of options) all.push(await replica(one));
     await add(["a"], { delayMs: 60_000 });

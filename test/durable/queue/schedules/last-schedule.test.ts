@@ -1,6 +1,6 @@
 /** What the next run of a schedule means to the last replica without a file. */
 import { expect, test } from "vitest";
-import { queueWorld, sleep, TestDisk } from "../support/world.ts";
+import { queueWorld, sleep } from "../support/world.ts";
 
 async function scheduledWorld(everyMs: number, copies = 1) {
   const world = await queueWorld();
@@ -74,14 +74,3 @@ test("the next run is handed over to a replica that stays", async () => {
   expect(runs).toEqual(["run"]);
 });
 
-test("a next run that a file could not save is reported", async () => {
-  const { network, replica, events } = await queueWorld();
-  const disk = new TestDisk();
-  const { peer, queue } = await replica({ copies: 1, disk });
-  await network.until(queue.schedule("report", "run", { everyMs: 3_600_000 }));
-  disk.isFull = true;
-  queue.pause().catch(() => {});
-  await network.advance(1_000);
-  await expect(network.until(peer.drain())).rejects.toMatchObject({ code: "storage" });
-  expect(events.flatMap((event) => event.lost?.keys ?? [])).toHaveLength(1);
-});

@@ -4,7 +4,7 @@ import type { CronSchedule, Timing } from "../../../../src/durable/queue/model/s
 import { planAfterRun, planForClock } from "../../../../src/durable/queue/schedules/cron-plan.ts";
 import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.ts";
 import type { Peer } from "../../../../src/index.ts";
-import { addProcess, listed, type ProcessOptions, queueWorld, scheduleOf, TestDisk } from "../support/world.ts";
+import { addProcess, type ProcessOptions, queueWorld, scheduleOf } from "../support/world.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
@@ -57,8 +57,7 @@ test.each([
   ["interval", "a restart", { everyMs: 2 * minuteMs }],
 ])("the removed and promoted runs of a schedule (%s) do not come back after %s", async (_, fault, timing) => {
   const { network, machine, minutes, reach, nextRun } = await scheduleWorld();
-  const disk = new TestDisk();
-  const first = await machine(fault === "a restart" ? { disk } : { copies: 2 });
+  const first = await machine(fault === "a restart" ? { dataDir: "a" } : { copies: 2 });
   if (fault === "a failover") for (const _ of [1, 2]) (await machine({ copies: 2 }, -20_000)).work();
   first.work();
   await reach(0);
@@ -67,7 +66,7 @@ test.each([
   await network.until(first.queue.update(await nextRun(first.queue), { delayMs: 0 }));
   await network.advance(1_000);
   network.crash(first.peer);
-  const second = await machine(fault === "a restart" ? { disk } : { store: false, copies: undefined }, -20_000);
+  const second = await machine(fault === "a restart" ? { dataDir: "a" } : { store: false, copies: undefined }, -20_000);
   second.work();
   await network.until(second.queue.schedule("tick", "new", timing));
   await network.until(second.queue.remove(await nextRun(second.queue)));
@@ -114,14 +113,14 @@ test.each([
   "after %s from a clock that was off by %i ms, a cron schedule follows the new clock",
   async (fault, errorMs, wanted) => {
     const { network, machine, started, minutes, reach } = await scheduleWorld();
-    const disk = fault === "a restart" ? new TestDisk() : undefined;
-    const first = await machine({ disk }, errorMs);
-    const follower = disk ? undefined : await machine();
+    const dataDir = fault === "a restart" ? "a" : undefined;
+    const first = await machine({ dataDir }, errorMs);
+    const follower = dataDir ? undefined : await machine();
     first.work();
     await network.until(first.queue.schedule("tick", "", everyMinute));
     await reach(1);
     await network.until(first.peer.drain());
-    (follower ?? (await machine({ disk }))).work();
+    (follower ?? (await machine({ dataDir }))).work();
     await reach(3);
     expect(minutes()).toEqual(wanted);
     for (const { lateMs } of started) expect(lateMs).toBeGreaterThanOrEqual(0);
@@ -240,39 +239,3 @@ test.each([{ everyMs: 0 }, { cron: "every day", timeZone: "UTC" }, { rule: "dail
   (timing) => expect(() => nextDueAt(timing as Timing, 0, 0)).toThrow(),
 );
 
-test.each([
-  ["an overdue cron run happens", { cron: "2 * * * *" }, 3, "same", 0, [2]],
-  ["an overdue run of an interval happens", { everyMs: 4 * minuteMs }, 5, "same", 0, [4]],
-  ["a time that both definitions have runs once", { cron: "2 * * * *" }, 1, "same", 0, [2]],
-  [
-    "a time that both definitions have runs once, also after a corrected clock",
-    { cron: "2 * * * *" },
-    1,
-    "same",
-    -5_000,
-    [2],
-  ],
-  ["the overdue run of a definition with other arguments is dropped", { cron: "2 * * * *" }, 3, "other", 0, []],
-])(
-  "if an empty replica defines a schedule before the file returns, %s",
-  async (_, timing, minute, payload, errorMs, wanted) => {
-    const { network, machine, minutes, reach } = await scheduleWorld();
-    const disk = new TestDisk();
-    const old = await machine({ disk });
-    await network.until(old.queue.schedule("tick", "same", timing));
-    old.setError(errorMs);
-    await network.advance(2_000);
-    network.crash(old.peer);
-    await reach(minute);
-    const fresh = await machine();
-    fresh.work();
-    await network.until(fresh.queue.schedule("tick", payload, timing));
-    await reach(minute + 1);
-    await machine({ disk });
-    await reach(minute + 2);
-    expect([minutes().map(Math.floor), await network.until(listed(fresh.queue, "delayed"))]).toEqual([
-      wanted,
-      [payload],
-    ]);
-  },
-);

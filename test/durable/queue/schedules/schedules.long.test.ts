@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { nextDueAt } from "../../../../src/durable/queue/schedules/timing.ts";
-import { empty, listed, numbers, queueWorld, sleep, TestDisk } from "../support/world.ts";
+import { empty, listed, numbers, queueWorld, sleep } from "../support/world.ts";
 
 test("a schedule runs once per interval through failovers, however often it is set", async () => {
   const { network, client, replica, start, counts } = await queueWorld();
@@ -22,13 +22,12 @@ test("a schedule runs once per interval through failovers, however often it is s
 
 test("the runs that are due during an outage become one late run, with the new payload", async () => {
   const { network, replica, runs } = await queueWorld();
-  const disk = new TestDisk();
-  const before = await replica({ copies: 1, disk });
+  const before = await replica({ copies: 1, dataDir: "a" });
   await network.until(before.queue.schedule("report", "old", { cron: "* * * * *" }));
   const [{ nextAt }] = await network.until(before.queue.schedules());
   network.crash(before.peer);
   await network.advance(nextAt + 185_000 - network.now);
-  const after = await replica({ copies: 1, disk });
+  const after = await replica({ copies: 1, dataDir: "a" });
   await network.until(after.queue.schedule("report", "new", { cron: "* * * * *" }));
   after.work();
   await network.advance(10_000);

@@ -4,8 +4,8 @@ import { Transfer } from "../../../../src/durable/queue/client/transfer.ts";
 import type { Item } from "../../../../src/durable/queue/model/export-items.ts";
 import { queueWorld } from "./world.ts";
 
-export async function transferWorld(options = {}, skewMs = 0, randomSeed = 1) {
-  const world = await queueWorld({ randomSeed });
+export async function transferWorld(options = {}, skewMs = 0) {
+  const world = await queueWorld();
   const { network } = world;
   const leader = await world.replica(options, skewMs);
   await world.replica(options, skewMs);

@@ -1,8 +1,8 @@
 /** Which jobs a drain starts besides the awaited ones, and in which order. */
+import { StatementSync } from "node:sqlite";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { JobWaits } from "../../../../src/durable/queue/client/job-waits.ts";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
-import { Store } from "../../../../src/durable/queue/model/store.ts";
 import { createTestNetwork } from "../../../../src/index.ts";
 import { closedAtEnd } from "../../../support/cleanup.ts";
 import { kept, run, shop } from "../support/shop.ts";
@@ -184,20 +184,20 @@ describe.each([
   async function workPerJob(count: number, hasBacklog: boolean): Promise<number> {
     let work = 0;
     const origins = Object.getOwnPropertyDescriptor(JobWaits.prototype, "origins")!.get!;
-    const { get } = Store.prototype;
+    const { get } = StatementSync.prototype;
     const spy = vi.spyOn(JobWaits.prototype, "origins", "get").mockImplementation(function (this: JobWaits) {
       const all = origins.call(this);
       work += all.length;
       return all;
     });
     // A spy would record each of the calls.
-    Store.prototype.get = function (key) {
+    StatementSync.prototype.get = function (...values) {
       work++;
-      return get.call(this, key);
+      return get.apply(this, values);
     };
     const restore = (): void => {
       spy.mockRestore();
-      Store.prototype.get = get;
+      StatementSync.prototype.get = get;
     };
     onTestFinished(restore);
     async function order({ parcels, drain }) {

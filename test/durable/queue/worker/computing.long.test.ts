@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
 import type { Peer } from "../../../../src/index.ts";
-import { addPeerOn, empty, numbers, queueWorld, scheduleOf, sleep, TestDisk } from "../support/world.ts";
+import { empty, numbers, queueWorld, scheduleOf, sleep } from "../support/world.ts";
 
 /** Makes a process leave the leader's requests unanswered while it stays alive, as with `maxPauseMs`. */
 function computeFor(peer: Peer, forMs: number): void {
@@ -67,15 +67,14 @@ test("a follower that is blocked beyond the timeout of a call does not delay job
 });
 
 test("a write of one queue waits for one blocking handler of another queue, and not for a whole batch", async () => {
-  const { network, add } = await queueWorld();
-  const disk = new TestDisk();
-  const peer = addPeerOn(network, { other: disk });
+  const { network, add, dataDir: "a" } = await queueWorld();
+  const peer = network.addPeer({ dataDir: "a" });
   const [queue, other] = await network.until(
     Promise.all(["mail", "other"].map((name) => openQueue(peer, name, { copies: 1 }))),
   );
   await add(numbers(8));
   await network.until(other.counts());
-  disk.stall = () => sleep(peer, 30);
+  disk("a").volume.beforeCall = () => sleep(peer, 30);
   let computedMs = 0;
   Object.assign(scheduleOf(peer).runner, { monotonicMs: () => network.now + computedMs });
   const order: string[] = [];
