@@ -23,6 +23,165 @@ async function deployment(old: string, fresh = "", options = {}) {
   return { ...world, retire, undo, retiring };
 }
 
+describe("retireDirectory", () => {
+  it.each([
+    ["at once", ["abc"]],
+    ["one after another", ["a", "b", "c"]],
+  ])("moves the seats of three machines that retire %s, so that all three may be killed", async (_how, groups) => {
+    const world = await deployment("abc", "def");
+    for (const group of groups) await world.retire(group);
+    expect(await world.voters("d")).toBe("def");
+    expect(await world.retiring("d")).toBe("abc");
+    await world.crash("abc");
+    await world.add("d");
+    expect(await world.count("e")).toBe(3);
+    expect(world.warnings).toEqual([]);
+  });
+
+  it("covers the queues that only other processes have open, and names the voters of each", async () => {
+    const { network, peersOf, retire } = await deployment("abc", "d");
+    const reports = await network.until(openQueue(peersOf("b")[0], "reports"));
+    await network.until(reports.add("job"));
+    await network.advance(2_000);
+    const [{ queues }] = await retire("a");
+    const addresses = peersOf("bcd").map(({ address }) => address);
+    expect(queues.map(({ name, voters }) => [name, voters.map(({ address }) => address).sort()])).toEqual([
+      ["mail", addresses.sort()],
+      ["reports", addresses],
+    ]);
+  });
+
+  it("passes the lead on, so that the stop causes no failover", async () => {
+    const world = await deployment("abc", "def");
+    await world.retire("abc");
+    await world.network.advance(500);
+    expect("def").toContain(world.namesByPeer.get((await world.status("d")).leader));
+  });
+
+  it("moves a queue with one copy", async () => {
+    const world = await deployment("a", "b", { copies: 1 });
+    await world.retire("a");
+    await world.crash("a");
+    expect(await world.count("b")).toBe(2);
+  });
+
+  it("gives the majority to two new machines when one of two old ones retires", async () => {
+    const world = await deployment("ab", "cd");
+    await world.retire("a");
+    await expect(world.retire("b")).rejects.toThrow("the queues keep running with a missing voter");
+    await world.crash("ab");
+    await world.add("c");
+    expect(await world.count("d")).toBe(3);
+  });
+
+  it("replaces the only machine of a named service, and retires those of its neighbor", async () => {
+    const world = await machines("");
+    const retire = (some: string) =>
+      world.network.until(Promise.all(world.peersOf(some).map((one) => retireDirectory(one))));
+    await world.start("a", { copies: 1 }, "shop");
+    await world.startOthers("xyz", "blog");
+    await world.add("a");
+    await expect(retire("a")).rejects.toMatchObject({ code: "failed" });
+    await world.start("b", { copies: 1 }, "shop");
+    await world.startOthers("uv", "blog");
+    await retire("xy");
+    await retire("a");
+    await world.crash("axy");
+    await world.add("b");
+    expect(await world.count("b")).toBe(2);
+  });
+
+  it("moves the seat of a dedicated replica to a directory of the application", async () => {
+    const { network, voters, start } = await machines("");
+    await start("abc");
+    const replica = network.addPeer({ dataDir: "replica", observer: true });
+    const queue = await network.until(openQueue(replica, "mail", { store: true }));
+    await network.advance(2_000);
+    expect((await network.until(queue.status())).voting.voters.map(({ address }) => address)).toContain(
+      replica.address,
+    );
+    await network.until(retireDirectory(replica));
+    expect(await voters("a")).toBe("abc");
+  });
+
+  it("resolves for a standby, and again for a directory that has retired", async () => {
+    const world = await deployment("abc", "d");
+    await world.retire("d");
+    await world.retire("d");
+    expect(await world.voters("a")).toBe("abc");
+  });
+
+  it("waits for a machine that is still starting", async () => {
+    const world = await deployment("abc");
+    const retirement = retireDirectory(world.peersOf("a")[0]);
+    await world.network.advance(5_000);
+    await world.start("d");
+    await world.network.until(retirement);
+    expect(await world.voters("b")).toBe("bcd");
+  });
+
+  it("keeps the seats away from a directory that restarts", async () => {
+    const world = await deployment("abc", "d");
+    await world.retire("a");
+    await world.crash("a");
+    await world.start("a");
+    await world.network.advance(120_000);
+    expect(await world.voters("b")).toBe("bcd");
+  });
+
+  it.each([
+    ["drain together", "drain", ["def"]],
+    ["drain in turn", "drain", ["d", "e", "f"]],
+    ["crash in turn", "crash", ["d", "e", "f"]],
+  ] as const)("gives no seat back to retired machines while the new ones %s", async (_title, how, groups) => {
+    const world = await deployment("abc", "def");
+    await world.retire("abc");
+    for (const group of groups) await world[how](group);
+    await world.network.advance(2_000);
+    expect(await world.voters("a")).toBe("DEF");
+    await world.crash("abc");
+    await world.start("def");
+    await world.add("d");
+    expect([await world.voters("d"), await world.count("d")]).toEqual(["def", 3]);
+  });
+
+  it("lets a retired machine stand in for a failed voter only after an undo", async () => {
+    const world = await deployment("abc", "d");
+    await world.retire("a");
+    await world.crash("b");
+    await world.add("a");
+    expect(await world.voters("c")).toBe("Bcd");
+    await world.undo("a");
+    await world.network.advance(2_000);
+    expect(await world.voters("c")).toBe("acd");
+  });
+
+  it("lets an operator recover a queue on retired machines, whose successors are gone", async () => {
+    const world = await deployment("abc", "def");
+    await world.retire("abc");
+    await world.crash("def");
+    await world.undo("abc");
+    await world.network.until(recoverQueue(world.at("a")));
+    await world.add("a");
+    await world.network.advance(2_000);
+    expect([await world.voters("a"), await world.count("a")]).toEqual(["abc", 3]);
+  });
+
+  it("gives no seat back to the retired machine of a named service while its successor restarts", async () => {
+    const world = await machines("");
+    await world.startOthers("xyz", "blog");
+    for (const name of "ab") await world.start(name, { copies: 1 }, "shop");
+    await world.add("a");
+    await world.network.until(retireDirectory(world.peersOf("a")[0]));
+    await world.drain("b");
+    await world.network.advance(15_000);
+    expect(await world.voters("a")).toBe("B");
+    await world.crash("a");
+    await world.start("b", { copies: 1 }, "shop");
+    expect(await world.count("b")).toBe(1);
+  });
+});
+
 describe("a retirement that can't succeed", () => {
   it.each(["a", "ab", "abc"])("fails on the machines %s without a standby, and changes nothing", async (names) => {
     const world = await deployment(names, "", names === "a" ? { copies: 1 } : {});
