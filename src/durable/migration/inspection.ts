@@ -4,10 +4,18 @@ import { Replica } from "../deployment/replica.ts";
 import type { ServerContext, Service } from "../deployment/service.ts";
 import type { ReplicationStatus } from "../deployment/status.ts";
 import { MemoryVolume } from "../storage/memory-volume.ts";
-import { type Copy, choiceAmong, isCatalog } from "./copies.ts";
+import { type Copy, choiceAmong, choose, copyOf, isCatalog } from "./copies.ts";
+import { readFile } from "./inventories.ts";
 import { Migration } from "./migration.ts";
 import { DiskOldFolder, type OldFolder } from "./old-folder.ts";
 import { QueueFile } from "./queue-file.ts";
+
+/** A file that has yet to be imported. */
+export interface PendingFile extends Pick<Copy, "name" | "kind" | "error"> {
+  readonly path: string;
+  /** What its import would wait for if there were no other directory. See `Choice.wait`. */
+  readonly wait?: string | undefined;
+}
 
 /** The old files in one folder. */
 export class CopiedFiles {
@@ -41,6 +49,24 @@ export class CopiedFiles {
       .values()
       .map((name) => this.#networkOf(name))
       .find(Boolean);
+  }
+
+  /** Reads the files that have yet to be imported, one at a time. */
+  *pending(): Generator<PendingFile, void, void> {
+    const folder = this.#folder;
+    const settled = new Set(folder.notes().flatMap(({ name, isDone }) => (isDone ? name : [])));
+    for (const name of this.queues().filter((name) => !settled.has(name))) {
+      const path = this.pathOf(name);
+      try {
+        const steps = readFile(folder, name);
+        let step = steps.next();
+        while (!step.done) step = steps.next();
+        const copy = copyOf(name, ...step.value);
+        yield { name, path, kind: copy.kind, wait: choose([copy], folder.tombstones())?.wait };
+      } catch (error) {
+        yield { name, path, kind: "unusable", error: (error as Error).message };
+      }
+    }
   }
 
   /** A replica in memory that imports these names, each from its file as it is. */

@@ -20,13 +20,16 @@ export interface RecoveredLog {
   readonly segments: readonly Extent[];
 }
 
+/** What reading a log needs of a disk. */
+type LogFiles = Pick<Files, "path" | "list" | "open">;
+
 /** Names a file in messages. */
-export function pathOf(files: Files, name: string): string {
+export function pathOf(files: LogFiles, name: string): string {
   return files.path === "" ? name : `${files.path}/${name}`;
 }
 
 /** @returns nothing if there is no log. @throws DamageError */
-export function recoverLog(files: Files): RecoveredLog | undefined {
+export function recoverLog(files: LogFiles): RecoveredLog | undefined {
   const headers = readHeaders(files);
   const [oldest] = headers;
   if (oldest === undefined) return undefined;
@@ -74,7 +77,7 @@ export function recoverLog(files: Files): RecoveredLog | undefined {
 }
 
 /** The headers of the newest segment and of those that it continues, as far as they exist. The oldest is first. */
-function readHeaders(files: Files): Header[] {
+function readHeaders(files: LogFiles): Header[] {
   const headers: Header[] = [];
   for (let number = segmentsAmong(files.list()).at(-1); number !== undefined;) {
     const header = withSegment(files, number, readHeader);
@@ -89,7 +92,7 @@ function readHeaders(files: Files): Header[] {
 
 /** A segment may go missing at any time, because a fenced holder may still delete what it had compacted. */
 function withSegment<Result>(
-  files: Files,
+  files: LogFiles,
   number: number,
   use: (file: ReadableFile, path: string) => Result,
 ): Result | undefined {

@@ -34,6 +34,8 @@ const commands = [
   dispatchCommand,
   queueCommand,
   keysCommand,
+  backupCommand,
+  restoreCommand,
   topicsCommand,
   getCommand,
   setCommand,
@@ -65,8 +67,6 @@ export function makeProgram(): Command {
       writeOut: writeNow,
     });
   for (const make of commands) program.addCommand(make());
-  // These need the Raft log, which is not the default yet.
-  for (const make of [backupCommand, restoreCommand]) program.addCommand(make(), { hidden: true });
   for (const command of program.commands.flatMap((outer) => [outer, ...outer.commands])) {
     command
       .copyInheritedSettings(program)

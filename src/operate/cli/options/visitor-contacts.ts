@@ -7,7 +7,6 @@
  */
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DiskFolder } from "../../../durable/queue/internal.ts";
 import { now } from "../../../peer/net/platform/clock.ts";
 import { readVariable } from "../../../peer/net/platform/read-variable.ts";
 import { isDataDirectory } from "../../../peer/storage/data-directory/layout.ts";
@@ -40,7 +39,7 @@ export async function readVisitorContacts(options: VisitorOptions, visit: Visit)
   const contacts = await readSomeContacts(options);
   const { dataDir, ...addresses } = contacts;
   if (dataDir === undefined || isDataDirectory(dataDir)) return contacts;
-  const network = await networkFor(new DiskFolder(dataDir, { report() {} }), options);
+  const network = await networkFor(dataDir, options);
   if (hasAddresses(addresses)) return { ...addresses, network };
   if (visit.creates) return { ...contacts, network };
   const waiting = firstUse(dataDir, peerOptionsOf(contacts, options), visit);
@@ -53,11 +52,11 @@ export async function readVisitorContacts(options: VisitorOptions, visit: Visit)
 /**
  * The network from `--network`, or else the one recorded in the folder's files. Undefined if HEARSAY_NETWORK applies.
  */
-export async function networkFor(
-  folder: Pick<DiskFolder, "network">,
-  { network }: VisitorOptions,
-): Promise<string | undefined> {
-  return network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? undefined : await folder.network());
+export async function networkFor(folder: string, { network }: VisitorOptions): Promise<string | undefined> {
+  if (network !== undefined || readVariable("HEARSAY_NETWORK")?.trim()) return network;
+  // The messaging commands rarely get here, and should not load the code of queues at each start.
+  const { CopiedFiles } = await import("../commands/queue/copied-files.ts");
+  return await new CopiedFiles(folder).network();
 }
 
 /** Waits until a process uses the folder. @returns the placeholder that keeps that process waiting, if there is one */

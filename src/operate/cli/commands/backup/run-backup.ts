@@ -9,11 +9,10 @@ import { withProgress } from "../../terminal/output.ts";
 import { type ExportCommandOptions, saveFile } from "../queue/export-output.ts";
 import { withProgressReports } from "../queue/progress.ts";
 import { withQueueObserver } from "../queue/queue-observer.ts";
-import { mustUseRaft, progressText, summaryOf } from "./summary.ts";
+import { progressText, summaryOf } from "./summary.ts";
 
 /** Resolves with the exit code. */
 export function runBackup(file: string, { service, ...options }: ExportCommandOptions): Promise<number> {
-  mustUseRaft("backup");
   if (file === "-") throw usageFailure("name a file: a backup is not text. For a pipe, name /dev/stdout");
   const use = { access: "read", unfinished: "stopped before the backup was complete" } as const;
   return withQueueObserver(options, use, async (peer, output) => {

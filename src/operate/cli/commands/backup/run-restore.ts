@@ -10,7 +10,7 @@ import type { OutputOptions } from "../../terminal/output.ts";
 import { takeTerminal } from "../../terminal/shutdown-signal.ts";
 import { bytesOf } from "../queue/import-input.ts";
 import { withProgressReports } from "../queue/progress.ts";
-import { mustUseRaft, progressText, summaryOf } from "./summary.ts";
+import { progressText, summaryOf } from "./summary.ts";
 
 /** The flags of `hearsay restore`. */
 export interface RestoreOptions extends OutputOptions {
@@ -20,7 +20,6 @@ export interface RestoreOptions extends OutputOptions {
 
 /** Resolves with the exit code. */
 export async function runRestore(file: string, options: RestoreOptions): Promise<number> {
-  mustUseRaft("restore");
   const { dataDir, ...addresses } = await readContacts(options);
   if (dataDir === undefined) throw usageFailure("name the directory with --data-dir, or the variable HEARSAY_DATA_DIR");
   const { output, shutdown } = takeTerminal(options);

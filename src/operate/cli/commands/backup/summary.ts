@@ -1,14 +1,7 @@
 /** What `hearsay backup` and `hearsay restore` say about a backup. */
 import type { BackupHead } from "../../../../durable/engine/rescue/backup-file.ts";
-import { usesRaft } from "../../../../durable/engine/switch.ts";
 import { isStore, storeOfQueue } from "../../../../durable/queue/internal.ts";
 import { counted } from "../../../../peer/observe/format.ts";
-import { usageFailure } from "../../failure.ts";
-
-/** @throws Failure unless queues and stores use the Raft log */
-export function mustUseRaft(command: string): void {
-  if (!usesRaft()) throw usageFailure(`hearsay ${command} needs HEARSAY_ENGINE=raft`);
-}
 
 /** The result of `--json`, and the same in words. */
 export function summaryOf({ network, savedAt, point }: BackupHead): { fields: object; text: string } {

@@ -29,13 +29,13 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
     const isShared = isDataDirectory(path);
     checkVolume(path, findings);
     await checkSockets(path, findings);
-    if (!isShared) await checkFiles(path, { isRunning: false, isAlone: false }, findings);
+    if (!isShared) checkFiles(path, { isRunning: false, isAlone: false }, findings);
     const { peer, ...access } = await directoryContacts(path, options);
     findings.ok("settings", `the data directory ${path} has ${counted(peer.length, "running peer")}`);
     if (isShared) reportServices(path, findings);
     const contacts = [...new Set([...peers, ...peer])];
     const isAlone = seeds.length + contacts.length === 0;
-    if (isShared) await checkFiles(path, { isRunning: peer.length > 0, isAlone }, findings);
+    if (isShared) checkFiles(path, { isRunning: peer.length > 0, isAlone }, findings);
     if (!isAlone) return { ...access, ...options, peer: contacts };
     findings.skipped("reach", "the network and the queues are checked while the service runs");
   } catch (error) {

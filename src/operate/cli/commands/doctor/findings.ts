@@ -115,8 +115,10 @@ export type Cause =
   | "few-voters"
   /** One zone has a majority of a queue's voters (warning). */
   | "zone-majority"
-  /** A file in the data directory is damaged or unreadable, or a `.damaged` copy remains. */
+  /** A file in the data directory is damaged or unreadable, or damaged files that were set aside remain. */
   | "damaged-file"
+  /** Files remain that were set aside because they were superseded or outdated (warning). */
+  | "set-aside"
   /** A queue has due jobs, and no process that can run them. */
   | "no-worker"
   /** A queue is at least 80% full (warning). */

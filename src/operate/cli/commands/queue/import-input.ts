@@ -1,12 +1,12 @@
 /** What the imports of queues and stores share: where the export comes from, and the network of a new data directory. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
-import { DiskFolder } from "../../../../durable/queue/internal.ts";
 import { readVariable } from "../../../../peer/net/platform/read-variable.ts";
 import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.ts";
 import { type Failure, usageFailure } from "../../failure.ts";
 import type { ObserverOptions } from "../../observer.ts";
 import { readContacts } from "../../options/contacts.ts";
+import { CopiedFiles } from "./copied-files.ts";
 
 /** The export that a user has named. */
 export interface ImportInput {
@@ -38,7 +38,7 @@ export async function unnamedDirectory(options: ObserverOptions): Promise<string
   const { dataDir, seeds, peers } = await readContacts(options);
   const isNamed = options.network !== undefined || Boolean(readVariable("HEARSAY_NETWORK")?.trim());
   if (dataDir === undefined || isNamed || seeds.length + peers.length > 0) return undefined;
-  return isDataDirectory(dataDir) || new DiskFolder(dataDir, { report() {} }).queues().length > 0 ? undefined : dataDir;
+  return isDataDirectory(dataDir) || new CopiedFiles(dataDir).queues().length > 0 ? undefined : dataDir;
 }
 
 /** Reads a file. An error is a usage failure. */

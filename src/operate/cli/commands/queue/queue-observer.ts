@@ -4,7 +4,6 @@ import { existsSync } from "node:fs";
 import { hasReplicaFiles } from "../../../../durable/engine/rescue/new-directory.ts";
 import { listQueuesAndStoresWithin, olderReleaseAt, storeDirectory } from "../../../../durable/queue/internal.ts";
 import { upgradesKey } from "../../../../peer/api/data-directory.ts";
-import { usesRaft } from "../../../../peer/api/engine-switch.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
 import { directoryError, isDataDirectory, layoutOf, mustOwn } from "../../../../peer/storage/data-directory/layout.ts";
@@ -16,7 +15,7 @@ import { networkFor } from "../../options/visitor-contacts.ts";
 import type { Output } from "../../terminal/output.ts";
 import { takeTerminal } from "../../terminal/shutdown-signal.ts";
 import { isSetAside, withCopyOf } from "./aside-folder.ts";
-import { copiedFilesIn, serveFiles } from "./copied-files.ts";
+import { CopiedFiles, serveFiles } from "./copied-files.ts";
 
 /** What a command does to queues. */
 export interface QueueUse {
@@ -45,20 +44,20 @@ export async function withQueueObserver(
   const contacts = await readSomeContacts(options, access);
   const { dataDir, ...addresses } = contacts;
   if (dataDir === undefined) return observe(contacts, run, work);
-  const folder = copiedFilesIn(dataDir);
+  const folder = new CopiedFiles(dataDir);
   const stored = folder.queues();
   const asHolder = (peer: Peer, output: Output): Promise<number> => {
     if (access !== "read") Object.defineProperty(peer, upgradesKey, { value: true });
     storeDirectory(peer);
     return work(peer, output);
   };
-  if (usesRaft() && !isDataDirectory(dataDir) && hasReplicaFiles(dataDir)) {
+  if (!isDataDirectory(dataDir) && hasReplicaFiles(dataDir)) {
     if (access === "read") return withCopyOf(dataDir, alone, (copy) => observe(copy, alone, asHolder));
     if (isSetAside(dataDir)) throw usageFailure(`${dataDir} was set aside, and can only be read and exported`);
   }
   // After all disks are lost, no other machine can start before the import, or its application would begin empty.
-  if (usesRaft() && access === "import" && hasAddresses(addresses) && folder.readCopies() !== 2) {
-    const network = isDataDirectory(dataDir) ? undefined : await networkFor(folder, options);
+  if (access === "import" && hasAddresses(addresses) && folder.readCopies() !== 2) {
+    const network = isDataDirectory(dataDir) ? undefined : await networkFor(dataDir, options);
     const ifInCompany = async (peer: Peer, output: Output): Promise<number | undefined> =>
       peer.neighbors().length > 0 ? asHolder(peer, output) : undefined;
     const exitCode = await observe({ ...contacts, network }, alone, ifInCompany);
@@ -70,7 +69,7 @@ export async function withQueueObserver(
   }
   const isOnlyRead = access === "read" && stored.length > 0 && (await awaitsUpgrade(dataDir));
   if (isDataDirectory(dataDir) && !isOnlyRead) return observe(contacts, alone, asHolder);
-  const network = await networkFor(folder, options);
+  const network = await networkFor(dataDir, options);
   const names = name === undefined ? stored : stored.includes(name) ? [name] : [];
   // Only a change makes the folder a data directory. It may be a backup, or may await an application of another network.
   if (access === "add" || access === "import" || (access === "change" && names.length > 0)) {
@@ -98,12 +97,12 @@ export async function withQueueObserver(
 
 /** Whether a data directory still belongs to an earlier release, and no process runs on it. Opening it would upgrade it. */
 async function awaitsUpgrade(path: string): Promise<boolean> {
-  if (!usesRaft() || !isDataDirectory(path) || existsSync(layoutOf(path).lock)) return false;
+  if (!isDataDirectory(path) || existsSync(layoutOf(path).lock)) return false;
   const running = await new ProcessList(path).running().catch(() => []);
   return running.length === 0;
 }
 
-function mustOwnFiles(path: string, folder: ReturnType<typeof copiedFilesIn>): void {
+function mustOwnFiles(path: string, folder: CopiedFiles): void {
   try {
     for (const file of folder.queues().map((queue) => folder.pathOf(queue))) mustOwn(file, file, false);
   } catch (error) {

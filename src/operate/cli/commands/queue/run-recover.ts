@@ -1,6 +1,5 @@
 /** `hearsay queue recover` and `hearsay keys recover`: give up the missing voters of queues and stores that wait for them. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { usesRaft } from "../../../../durable/engine/switch.ts";
 import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../../durable/queue/index.ts";
 import {
   checkHasReplica,
@@ -122,9 +121,9 @@ class Recovery {
     if (waiting.length === 0) throw this.#failure ?? new Failure("nothing was recovered", exitFailed);
     // The queues and stores of one deployment have one leader, and are recovered together.
     const groups = [...Map.groupBy(waiting, (status) => (isOfDeployment(status) ? status.leader : status)).values()];
-    if (usesRaft()) for (const [status] of groups) await this.#refuseIfRunning(status!);
+    for (const [status] of groups) await this.#refuseIfRunning(status!);
     for (const status of waiting) this.#output.warning(riskText(status));
-    if (usesRaft() && !process.stdin.isTTY && !this.#options.yes && !waiting.every(isFirstStart))
+    if (!process.stdin.isTTY && !this.#options.yes && !waiting.every(isFirstStart))
       throw new Failure("nothing was recovered: without a terminal, pass --yes to accept that", exitFailed);
     const question = `Recover ${countedQueues(waiting.map(({ name }) => name))}?`;
     if (process.stdin.isTTY && !this.#options.yes && !(await isConfirmed(input, question)))
@@ -227,7 +226,7 @@ class Recovery {
 
 /** A name of another service that is missing, and a queue in memory, are recovered by themselves. */
 function isOfDeployment({ founding, replicas }: QueueStatus): boolean {
-  return usesRaft() && founding?.cause !== "elsewhere" && replicas.every(({ hasFile }) => hasFile);
+  return founding?.cause !== "elsewhere" && replicas.every(({ hasFile }) => hasFile);
 }
 
 /** Whether no data is known that a recovery could give up. */

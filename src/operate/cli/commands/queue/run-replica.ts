@@ -1,7 +1,7 @@
 /** `hearsay queue replica`: keeps some queues and stores until it is stopped, and then hands them over. */
 import { checkStoreName } from "../../../../durable/keys/internal.ts";
 import { openQueue } from "../../../../durable/queue/index.ts";
-import { checkName, checkNotStore, DiskFolder, openOnDisk, queueOfStore } from "../../../../durable/queue/internal.ts";
+import { checkName, checkNotStore, openOnDisk, queueOfStore } from "../../../../durable/queue/internal.ts";
 import { journalOf } from "../../../../peer/observe/peer-journal.ts";
 import { isDataDirectory } from "../../../../peer/storage/data-directory/layout.ts";
 import { environment, listenPlace } from "../../../../runtime/environment.ts";
@@ -41,7 +41,6 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   const contacts = await readContacts(options);
   const { dataDir } = contacts;
   checkStorage(dataDir, options);
-  const folder = dataDir === undefined ? undefined : new DiskFolder(dataDir, { report() {} });
   const listen = listenPlace(options);
   // A replica runs no application code, so `peer.owner()` must never elect it.
   const traits = { observer: true, history: "none" } as const;
@@ -75,7 +74,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
         openQueue(peer, name, { store: true, adoptFrom, copies, maxJobs, maxBytes }),
       );
       output.note(`Storing the queue ${name} in ${dataDir ?? "memory"}`);
-      output.event("storing", { queue: name, file: folder?.pathOf(name) ?? null });
+      output.event("storing", { queue: name, dataDir: dataDir ?? null });
     }
     for (const store of new Set(stores)) {
       if (shutdown.isRequested) break;
@@ -83,7 +82,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
       const opening = openOnDisk(peer, queue, { store: true, adoptFrom, copies, maxBytes }, "keys");
       await withProgress(output, `opening the store ${store}`, opening);
       output.note(`Keeping the store ${store} in ${dataDir}`);
-      output.event("storing", { store, file: folder!.pathOf(queue) });
+      output.event("storing", { store, dataDir });
     }
     isOpen = true;
     await shutdown.requested;
