@@ -147,12 +147,11 @@ test("a replica without a directory announces its peer's service, and no age", a
 });
 
 test("an invalid age or name in an announcement is left out", () => {
-  const traitsOf = (replica: object) =>
-    memberOf({ map: "", peer: {}, json: () => ({ name: "x", replica: { rank: 1, ...replica } }) } as never)!.replica!;
-  expect(traitsOf({ kind: "directory", createdAt: "old", services: "shop" })).toEqual({ rank: 1, kind: "directory" });
-  expect(traitsOf({ kind: "file", createdAt: 1, services: [1, "", "a"] })).toEqual({
-    rank: 1,
-    kind: "file",
-    services: ["a"],
-  });
+  const traitsOf = (replica: object) => {
+    const value = { member: { name: "x", replica: { rank: 1, kind: "directory", ...replica } } };
+    const { createdAt, services } = memberOf({ map: "", peer: {}, json: () => value } as never)!.replica!;
+    return { createdAt, services };
+  };
+  expect(traitsOf({ createdAt: "old", services: "shop" })).toEqual({});
+  expect(traitsOf({ createdAt: 1, services: [1, "", "a"] })).toEqual({ createdAt: 1, services: ["a"] });
 });

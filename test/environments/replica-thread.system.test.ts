@@ -3,11 +3,9 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { build as esbuild } from "esbuild";
 import { build as rolldown } from "rolldown";
-import { beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { installedProject } from "./installed.ts";
 import { hasNoOthers, others, within } from "./runtimes.ts";
-
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
 
 const { folder, run } = await installedProject();
 

@@ -1,11 +1,10 @@
 /** The plain folders that BullMQ's factories wrote in releases 0.9 to 1.2 open whole as data directories. */
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { openQueue } from "../../src/durable/queue/index.ts";
-import { createTestNetwork, json, type PeerOptions } from "../../src/index.ts";
-import { diskOf } from "../../src/sim/data-directory/virtual-disk.ts";
+import { json, type PeerOptions } from "../../src/index.ts";
 import { startTestPeer } from "../support/api/loopback.ts";
-import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
+import { tempFolder } from "../support/cleanup.ts";
 import { secret } from "./contents.ts";
 import { expectOrders } from "./expected-queues.ts";
 
@@ -47,32 +46,37 @@ describe.each(["0.9", "1.0", "1.1", "1.2"])("the plain folders of release %s", (
 });
 
 describe.each([1, 2])(
-  "with %i copies, new directories wait for a dormant copy that release 1.2 announces",
+  "with %i copies, a new directory waits for a dormant copy that release 1.2 announces",
   (copies) => {
-    async function world() {
-      const network = closedAtEnd(await createTestNetwork({ peers: 0, seeds: 1, latencyMs: [1, 3] }));
-      const announcements = network.addPeer().presence("\u0001hearsay/storage");
+    async function waiting() {
+      const older = await startTestPeer(options);
+      const announcements = older.presence("\u0001hearsay/storage");
       announcements.track("queue/bull:orders", json({ dormantIn: 1 }));
-      const peers = ["a", "b", "c"].map((dataDir) => network.addPeer({ dataDir }));
-      await network.advance(5_000);
-      const queue = await network.until(openQueue(peers[0]!, "bull:orders", { copies, adoptFrom: "shop" }));
-      const reading = queue.get("failed-job");
-      await network.advance(2_000);
-      announcements.untrack("queue/bull:orders");
-      return { network, reading };
+      async function start(dataDir: string) {
+        const peer = await startTestPeer({ ...options, dataDir, peers: [older.address] });
+        for (const type of ["storage", "queue-trouble"] as const) peer.on(type, () => {});
+        return peer;
+      }
+      const peer = await start(tempFolder());
+      const queue = await openQueue(peer, "bull:orders", { copies });
+      await expect(queue.get("failed-job", { waitMs: 1_000 })).rejects.toThrow("an earlier release of Hearsay");
+      return { start, queue, stopOlder: () => announcements.untrack("queue/bull:orders") };
     }
 
-    test("and answer with its jobs", async () => {
-      const { network, reading } = await world();
-      const file = readFileSync(`test/released/1.2/folders/dormant-${copies}/bull%3aorders.queue`);
-      diskOf(network, "holder").write("bull:orders", file);
-      network.addPeer({ dataDir: "holder" }).on("storage", () => {});
-      expect(await network.until(reading)).toMatchObject({ state: "failed" });
+    test("and answers with its jobs", async () => {
+      const { start, queue, stopOlder } = await waiting();
+      const dataDir = tempFolder();
+      cpSync(`test/released/1.2/folders/dormant-${copies}`, dataDir, { recursive: true });
+      await start(dataDir);
+      stopOlder();
+      expect(await queue.get("failed-job")).toMatchObject({ state: "failed" });
     });
 
-    test("and continue if it is deleted instead", async () => {
-      const { network, reading } = await world();
-      expect(await network.until(reading)).toBeUndefined();
+    test("and continues if it is deleted instead", async () => {
+      const { start, queue, stopOlder } = await waiting();
+      await start(tempFolder());
+      stopOlder();
+      expect(await queue.get("failed-job")).toBeUndefined();
     });
   },
 );

@@ -1,8 +1,8 @@
 /** The retiring data directory with a tombstone that `write-retired.ts` has let each release write. */
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test, vi } from "vitest";
-import { Obliterations } from "../../src/durable/queue/host/obliterations.ts";
+import { describe, expect, test } from "vitest";
+import { DiskOldFolder } from "../../src/durable/migration/old-folder.ts";
 import { openQueue, reinstateDirectory } from "../../src/durable/queue/index.ts";
 import { releasesSince } from "../../tools/build/release.ts";
 import { startTestPeer } from "../support/api/loopback.ts";
@@ -21,13 +21,12 @@ describe.each(releasesSince("1.0").map(({ version }) => version))("the retiring 
     expect((await mail.status()).replicas[0]!.isRetiring).toBeUndefined();
   });
 
-  test("has a tombstone with the time of the deletion, which is written back unchanged", () => {
-    const entries: string[] = JSON.parse(readFileSync(`${stored}/hearsay.obliterated`, "utf8"));
-    const write = vi.fn();
-    const obliterations = new Obliterations({ read: () => entries, write });
-    expect(obliterations.tombstones.deletionsOf("trial")).toMatchObject([{ at: expect.any(Number) }]);
-    obliterations.add("other");
-    expect(write).toHaveBeenLastCalledWith([...entries, "other"]);
+  test("has a tombstone, whose file the upgrade keeps unchanged", async () => {
+    expect(new DiskOldFolder(stored).tombstones()).toMatchObject([{ name: "trial", position: expect.any(Number) }]);
+    const dataDir = restoreDirectory(stored);
+    await (await openQueue(await start(dataDir), "mail")).counts();
+    const kept = readFileSync(join(dataDir, "hearsay.old", "hearsay.obliterated"));
+    expect(kept).toEqual(readFileSync(`${stored}/hearsay.obliterated`));
   });
 
   test("sets aside a backup from before that deletion", async () => {
@@ -38,6 +37,6 @@ describe.each(releasesSince("1.0").map(({ version }) => version))("the retiring 
     peer.on("storage", ({ code }) => codes.push(code));
     expect(await (await openQueue(peer, "trial")).count("waiting")).toBe(0);
     await expect.poll(() => codes).toEqual(["file-set-aside"]);
-    expect(readFileSync(join(dataDir, "trial.queue.restored")).includes("deleted")).toBe(true);
+    expect(readFileSync(join(dataDir, "hearsay.old", "trial.queue")).includes("deleted")).toBe(true);
   });
 });

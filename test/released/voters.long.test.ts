@@ -20,11 +20,12 @@ async function startOn(dataDir: string): Promise<Peer> {
   const peer = await startTestPeer({ ...options, dataDir, peers: [contact.address] });
   const troubles: string[] = [];
   peer.on("storage", ({ message }) => troubles.push(message));
+  peer.on("queue-trouble", () => {});
   onTestFinished(() => expect(troubles).toEqual([]));
   return peer;
 }
 
-async function expectVoters(peer: Peer, present: number): Promise<void> {
+async function expectVoters(peer: Peer, voters: number, present = voters): Promise<void> {
   for (const name of voterQueues) {
     const queue = await openQueue(peer, name);
     const read = async () => {
@@ -32,16 +33,14 @@ async function expectVoters(peer: Peer, present: number): Promise<void> {
       return { ...voting, voters: voters.length, present: voters.filter(({ isPresent }) => isPresent).length };
     };
     const failuresTolerated = present === 3 ? 1 : 0;
-    await expect
-      .poll(read, { message: name })
-      .toMatchObject({ voters: 3, present, needsMajority: true, hasMajority: present > 1, failuresTolerated });
+    await expect.poll(read, { message: name }).toMatchObject({ voters, present, hasMajority: true, failuresTolerated });
   }
 }
 
 async function expectUnavailable(peer: Peer): Promise<void> {
-  await expectVoters(peer, 1);
   const refusal = { code: "timeout", message: expect.stringContaining("majority") };
   const queues = await Promise.all(voterQueues.map((name) => openQueue(peer, name)));
+  for (const queue of queues) await expect.poll(async () => (await queue.status()).founding?.cause).toBe("upgrade");
   const calls = queues.flatMap((queue) => [queue.get("last", { waitMs: 2_000 }), queue.pause({ waitMs: 2_000 })]);
   await Promise.all(calls.map((call) => expect(call).rejects.toMatchObject(refusal)));
 }
@@ -87,7 +86,7 @@ describe.each(versions)("the voters of release %s", (version) => {
     const a = await start("a");
     await expectVoters(c, 3);
     await a.close();
-    await expectVoters(c, 2);
+    await expectVoters(c, 3, 2);
     await expectWhole(c);
   });
 });

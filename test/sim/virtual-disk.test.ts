@@ -1,10 +1,8 @@
 /** The faults that tests inject into the disk of a virtual data directory. */
 import { expect, onTestFinished, test } from "vitest";
-import { asLocked } from "../../src/durable/queue/file/locked-storage.ts";
 import { openQueue, type Queue } from "../../src/durable/queue/index.ts";
 import { createTestNetwork, type Peer } from "../../src/index.ts";
 import { diskOf, VirtualDisk } from "../../src/sim/data-directory/virtual-disk.ts";
-import { virtualFolder } from "../../src/sim/data-directory/virtual-folder.ts";
 import { VirtualVolume } from "../../src/sim/data-directory/virtual-volume.ts";
 import { listed, sleep } from "../durable/queue/support/world.ts";
 
@@ -26,21 +24,11 @@ async function machine() {
   return { network, disk: diskOf(network, "a"), peer, queue, jobsAfter };
 }
 
-test("a power loss keeps what was synced, and as much of the rest as the test chooses", async () => {
+test("a power loss keeps what was synced, and as much of the rest as the test chooses", () => {
   const disk = new VirtualDisk(new VirtualVolume("/data", 0));
-  disk.volume.passLock(disk.volume.lock, "holder");
-  const file = asLocked(virtualFolder(disk.volume, "holder", { systemCall: async () => {} }).fileOf("mail"))!;
-  await file.open();
-  await file.replace(ReadableStream.from([Buffer.from("a")]));
-  await file.append(Buffer.from("b"));
-  file.write!(Buffer.from("c"));
-  const syncing = file.sync!();
-  file.write!(Buffer.from("de"));
-  await syncing;
-  expect([`${disk.read("mail")}`, disk.syncedBytes("mail")]).toEqual(["abcde", 3]);
+  disk.volume.replicaFiles.set("hearsay.1.raft", { bytes: Buffer.from("abcde"), size: 5, syncedSize: 3 });
   disk.losePower((unsynced) => unsynced.subarray(0, 1));
-  expect(() => file.write!(Buffer.from("f"))).toThrow("taken it over");
-  expect(`${disk.read("mail")}`).toBe("abcd");
+  expect(`${disk.readReplicaFile("hearsay.1.raft")}`).toBe("abcd");
 });
 
 test("a confirmed job survives a power loss", async () => {
@@ -60,13 +48,14 @@ test("a restored disk has the jobs of its backup", async () => {
   expect(await jobsAfter(() => disk.restore(backup))).toEqual(["first"]);
 });
 
-test("a damaged file is set aside", async () => {
+test("a damaged log is set aside", async () => {
   const { network, disk, queue, jobsAfter } = await machine();
-  await network.until(queue.add("second"));
-  const damaged = disk.read("mail");
+  for (const text of ["second", "third"]) await network.until(queue.add(text));
+  const name = disk.replicaFiles.findLast((file) => file.endsWith(".raft"))!;
+  const damaged = disk.readReplicaFile(name);
   damaged[damaged.indexOf("first")] = 0;
-  await jobsAfter(() => disk.write("mail", damaged));
-  expect(disk.volume.aside.get("mail.queue.damaged")).toEqual(damaged);
+  await jobsAfter(() => disk.writeReplicaFile(name, damaged));
+  expect(disk.readReplicaFile(`hearsay.aside/damaged-1/${name}`)).toEqual(damaged);
 });
 
 test("a slow disk delays the confirmation of a job", async () => {

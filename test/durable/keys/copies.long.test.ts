@@ -1,23 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { openStore } from "../../../src/durable/keys/internal.ts";
-import { asFileBytes } from "../../../src/durable/queue/file/file-bytes.ts";
-import { load } from "../../../src/durable/queue/file/load.ts";
-import { readHead } from "../../../src/durable/queue/file/read-head.ts";
 import { recoverQueue } from "../../../src/durable/queue/index.ts";
-import { Store } from "../../../src/durable/queue/model/store.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
-import { deployment, layouts, oneMachine, replicaAt, threeMachines } from "./support.ts";
+import type { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { deployment, layouts, oneMachine, threeMachines } from "./support.ts";
 
-const file = "hearsay/keys/app";
-const valuesIn = ({ keys }: Store) =>
-  Object.fromEntries(Array.from(keys.index.from(""), ({ key, value }) => [key, JSON.parse(value)]));
-const valuesAt = (peer: Peer) => valuesIn(replicaAt(peer)!.store);
-
-async function valuesOfFile(bytes: Uint8Array) {
-  const [content, store] = [asFileBytes(bytes), new Store()];
-  await load(content, await readHead(content), store);
-  return valuesIn(store);
-}
+/** The number of folders that a disk has set aside for a reason. */
+const asidesOf = ({ replicaFiles }: VirtualDisk, reason: string) =>
+  new Set(replicaFiles.map((name) => name.split("/")[1]).filter((folder) => folder?.startsWith(reason))).size;
 
 describe.each(layouts)("on %s", (_name, layout) => {
   test("keys, deletions, lifetimes and the order of versions survive a power failure everywhere", async () => {
@@ -64,7 +54,7 @@ describe.each(layouts)("on %s", (_name, layout) => {
 });
 
 test("a replica that was away learns of deletions, and a leader that was cut off drops its unconfirmed writes", async () => {
-  const { network, peers, open, until, leader, warnings } = await deployment(threeMachines);
+  const { network, peers, open, until, leader, warnings, storedKeys } = await deployment(threeMachines);
   await until((await open(peers[0]!)).set("old", 1));
   const cut = leader();
   const others = peers.filter((peer) => peer !== cut);
@@ -75,23 +65,25 @@ test("a replica that was away learns of deletions, and a leader that was cut off
   await until(Promise.all([keys.delete("old"), keys.set("new", 2)]));
   network.heal();
   await network.advance(60_000);
-  expect(peers.map(valuesAt)).toEqual(peers.map(() => ({ new: 2 })));
+  expect(threeMachines.dataDir.map(storedKeys)).toEqual([["new"], ["new"], ["new"]]);
   expect(warnings).toEqual([]);
 });
 
-test("a failover sends only the keys that differ", async () => {
-  const { network, peers, open, until, leader, disk, running } = await deployment(threeMachines);
+test("a failover does not write the stored keys again", async () => {
+  const { network, peers, open, until, leader, disk, running, storedKeys } = await deployment(threeMachines);
   const keys = await open(peers[0]!);
   await until(Promise.all(Array.from({ length: 200 }, (_, index) => keys.set(`k${index}`, "x".repeat(5_000)))));
   await network.advance(1_000);
   const left = ["a", "b", "c"].filter((_name, index) => peers[index] !== leader());
-  const bytes = () => left.reduce((sum, name) => sum + disk(name).read(file).length, 0);
-  const before = bytes();
+  const databases = () => left.flatMap((name) => disk(name).replicaFiles.filter((file) => file.endsWith(".db")));
+  const before = databases();
   await until(keys.set("last", 1));
   network.crash(leader());
   await until((await open(running()[0]!)).set("next", 1));
-  expect(bytes() - before).toBeLessThan(10_000);
-  expect(running().map((peer) => Object.keys(valuesAt(peer)).length)).toEqual([202, 202]);
+  await network.advance(1_000);
+  // A snapshot would have arrived as a database with a new name.
+  expect(databases()).toEqual(before);
+  expect(left.map((name) => storedKeys(name).length)).toEqual([202, 202]);
 });
 
 test("the keys move along when all machines are replaced, one at a time", async () => {
@@ -120,20 +112,21 @@ test("empty machines wait for those that have the store, instead of starting it 
   expect((await until(keys.get("moves", { waitMs: 120_000 }))).value).toBe(5);
 });
 
-test("a damaged file loses only its own keys, and never replaces a whole copy", async () => {
-  const { network, peers, open, until, start, disk, warnings } = await deployment(threeMachines);
+test("a damaged log loses no key, and is filled again from the whole copies", async () => {
+  const { network, peers, open, until, start, disk, warnings, storedKeys } = await deployment(threeMachines);
   const keys = await open(peers[0]!);
   for (let index = 0; index < 40; index++) await until(keys.set(`k${index}`, "x".repeat(500)));
   await network.advance(1_000);
   for (const peer of peers) network.crash(peer);
-  const bytes = disk("a").read(file);
-  disk("a").write(file, bytes.fill(0xff, bytes.length / 2, bytes.length / 2 + 1_000));
+  const file = disk("a").replicaFiles.findLast((name) => name.endsWith(".raft"))!;
+  const bytes = disk("a").readReplicaFile(file);
+  disk("a").writeReplicaFile(file, bytes.fill(0xff, bytes.length >> 1, (bytes.length >> 1) + 1_000));
   const again = ["a", "b", "c"].map((name) => start(name));
   await until((await open(again[0]!)).set("next", 1));
   await network.advance(5_000);
-  expect(again.map((peer) => Object.keys(valuesAt(peer)).length)).toEqual([41, 41, 41]);
+  expect(threeMachines.dataDir.map((name) => storedKeys(name).length)).toEqual([41, 41, 41]);
   expect(warnings.filter(({ code }) => code.startsWith("file-"))).toEqual([
-    { code: "file-damaged", message: expect.stringMatching(/3\d keys were recovered/) },
+    { code: "file-damaged", message: expect.stringContaining("a/hearsay.aside/damaged-1") },
   ]);
 });
 
@@ -165,13 +158,9 @@ describe("copies that have diverged", () => {
       const keys = await open(others[0]!);
       expect(await contentOf(await open(others[1]!))).toEqual({ shared: 1, ours: 3 });
       expect(await until(keys.set("ours", 3))).toBeGreaterThan(highest);
-      for (const name of ["b", "c"]) {
-        const [[suffix, kept]] = disk(name).volume.aside;
-        expect([suffix.endsWith(".superseded"), await valuesOfFile(kept)]).toEqual([true, { shared: 2, theirs: 2 }]);
-      }
-      expect(disk("a").volume.aside.size).toBe(0);
+      expect(threeMachines.dataDir.map((name) => asidesOf(disk(name), "superseded"))).toEqual([0, 1, 1]);
       expect(warnings.filter(({ code }) => code === "file-set-aside").map(({ message }) => message)).toEqual(
-        others.map(() => expect.stringMatching(/^the store "app" had two copies .* a file with 2 keys was set aside/)),
+        others.map(() => expect.stringMatching(/hearsay keys list --data-dir [bc]\/hearsay.aside\/superseded-1/)),
       );
     },
   );
@@ -192,7 +181,7 @@ describe("copies that have diverged", () => {
     expect(await contentOf(theirs)).toEqual({ shared: 1, ours: 3 });
   });
 
-  test("of two stores that were founded apart, the older one wins whole", async () => {
+  test("of two stores that began apart, the older one wins, and gets the keys that only the younger has", async () => {
     const { network, peers, open, until, start, disk, contentOf } = await deployment(threeMachines);
     const old = await open(peers[0]!);
     await until(Promise.all([old.set("room", "five moves"), old.set("old", 1)]));
@@ -205,9 +194,8 @@ describe("copies that have diverged", () => {
     await until(keys.set("new", 1));
     for (const name of ["a", "b", "c"]) start(name);
     await network.advance(120_000);
-    expect(await contentOf(keys)).toEqual({ room: "five moves", old: 1 });
+    expect(await contentOf(keys)).toEqual({ room: "five moves", old: 1, new: 1 });
     expect(await until(keys.set("next", 1))).toBeGreaterThan(highest!);
-    const kept = ["d", "e"].flatMap((name) => [...disk(name).volume.aside.values()]);
-    expect(await Promise.all(kept.map(valuesOfFile))).toEqual(fresh.map(() => ({ room: "one move", new: 1 })));
+    expect([..."abcde"].map((name) => asidesOf(disk(name), "superseded"))).toEqual([0, 0, 0, 1, 1]);
   });
 });

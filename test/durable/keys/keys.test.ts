@@ -1,11 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { openKeys } from "../../../src/durable/keys/index.ts";
 import { listQueues, localQueues, openQueue } from "../../../src/durable/queue/index.ts";
-import { HeapShare } from "../../../src/durable/queue/model/heap-share.ts";
 import { createTestNetwork } from "../../../src/index.ts";
 import { startTestPeer } from "../../support/api/loopback.ts";
-import { scheduleOf } from "../queue/support/world.ts";
-import { deployment, layouts, oneMachine, replicaAt, threeMachines } from "./support.ts";
+import { deployment, layouts, oneMachine, threeMachines } from "./support.ts";
 
 describe.each(layouts)("on %s", (_name, layout) => {
   test("a write is read by every process, and each has a higher version", async () => {
@@ -47,14 +45,13 @@ describe.each(layouts)("on %s", (_name, layout) => {
     expect(await hit()).toBe(1);
   });
 
-  test("expired keys free the memory of every replica without a call", async () => {
-    const { peers, open, until, network } = await deployment(layout);
+  test("expired keys are deleted at every replica without a call", async () => {
+    const { peers, open, until, network, storedKeys } = await deployment(layout);
     const keys = await open(peers[0]!);
     await until(Promise.all(Array.from({ length: 3_000 }, (_, index) => keys.set(`k${index}`, 1, { ttlMs: 5_000 }))));
     await until(keys.set("k0", "lasting"));
     await network.advance(7_000);
-    const sizes = peers.flatMap((peer) => replicaAt(peer)?.store.keys.index.size ?? []);
-    expect(new Set(sizes)).toEqual(new Set([1]));
+    for (const dataDir of [layout.dataDir!].flat()) expect(storedKeys(dataDir)).toEqual(["k0"]);
   });
 });
 
@@ -152,24 +149,21 @@ describe("limits", () => {
     expect(await until(keys.set("c", "x".repeat(300)))).toBeGreaterThan(0);
   });
 
-  test("stores fill their share of the smallest heap, and take nothing from queues", async () => {
-    const { peers, open, until, network } = await deployment(threeMachines);
-    HeapShare.of(scheduleOf(peers[1]!)).setLimit({ heapBytes: 8_000_000, limitedBy: "heap" });
+  test("a store fills its share of the smallest disk, and leaves room for queues and other stores", async () => {
+    const { peers, open, until, network, disk } = await deployment(threeMachines);
+    disk("b").volume.capacityBytes = 2_500_000;
     const [keys, other] = [await open(peers[0]!), await open(peers[0]!, "other")];
     const queue = await until(openQueue(peers[0]!, "mail"));
     await until(Promise.all([queue.add("first"), other.set("first", 1)]));
     await network.advance(5_000);
-    const { maxBytes } = await until(queue.status());
     const fill = async () => {
-      for (let index = 0; ; index++) await keys.set(`k${index}`, "x".repeat(100_000));
+      for (let index = 0; index < 20; index++) await keys.set(`k${index}`, "x".repeat(100_000));
     };
-    await expect(until(fill())).rejects.toThrow(/is full: it has 9 keys .* smallest heap/);
-    await network.advance(1_000);
-    await expect(until(other.set("large", "x".repeat(100_000)))).rejects.toMatchObject({ code: "busy" });
-    expect((await until(queue.status())).maxBytes).toBe(maxBytes);
-    await until(queue.add("x".repeat(500_000)));
-    await until(keys.delete("k0"));
-    await network.advance(1_000);
-    expect(await until(other.set("large", "x".repeat(100_000)))).toBeGreaterThan(0);
+    await expect(until(fill())).rejects.toThrow(/is full: it has 9 keys .* smallest disk/);
+    await until(queue.add("x".repeat(100_000)));
+    await until(other.set("large", "x".repeat(100_000)));
+    await expect(until(other.set("larger", "x".repeat(150_000)))).rejects.toMatchObject({ code: "busy" });
+    await until(Promise.all([keys.delete("k0"), keys.delete("k1")]));
+    expect(await until(other.set("larger", "x".repeat(150_000)))).toBeGreaterThan(0);
   });
 });

@@ -186,7 +186,7 @@ test.each([0, 1, 2])(
 test("a holder that was frozen finds its signal aborted at its first look", async () => {
   const { start, open, until, network } = await deployment(threeMachines);
   const frozen = start(undefined);
-  const lock = await until((await open(frozen)).lock("report"));
+  const lock = await until((await open(frozen)).lock("report", { ttlMs: 8_000 }));
   network.freeze(frozen);
   await until((await open(network.peers[0]!)).lock("report"));
   network.thaw(frozen);

@@ -7,8 +7,9 @@ import {
   localStores,
   openKeys,
 } from "../../../src/durable/keys/index.ts";
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
-import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
+import { keyOfBytes } from "../../../src/durable/keys/machine/tables.ts";
+import { databaseName, databasesAmong } from "../../../src/durable/storage/files.ts";
+import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
 import { createTestNetwork, type TestNetworkOptions, type TestPeerOptions } from "../../../src/index.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
@@ -20,10 +21,6 @@ export const layouts: [string, TestNetworkOptions][] = [
   ["one directory", oneMachine],
   ["three directories", threeMachines],
 ];
-
-/** The replica of a store that a peer runs, if it is its directory's holder. */
-export const replicaAt = (peer: Peer, store = "app") =>
-  DirectoryStorage.of(peer)?.queues.get(queueOfStore(store))?.replica;
 
 export async function deployment(options: TestNetworkOptions) {
   const network = await createTestNetwork({ latencyMs: [1, 2], ...options });
@@ -46,6 +43,13 @@ export async function deployment(options: TestNetworkOptions) {
     leader: (store = "app") =>
       running().find((peer) => localStores(peer).some(({ name, role }) => name === store && role === "leader"))!,
     disk: (dataDir: string) => diskOf(network, dataDir),
+    /** The keys that a directory's own database has, of all stores and in order. */
+    storedKeys(dataDir: string): string[] {
+      const files = diskOf(network, dataDir).volume.replicaFiles;
+      const database = databaseOf(files.get(databaseName(databasesAmong([...files.keys()]).at(-1)!))!);
+      const rows = database.prepare("select key from keys order by key").all();
+      return rows.map(({ key }) => keyOfBytes(key as Uint8Array));
+    },
     /** The values of a listing, by key. */
     async contentOf(keys: Keys, listOptions: ListOptions | string = {}) {
       const entries = await until(Array.fromAsync(keys.list(listOptions)));

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { readdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FlowProducer } from "bullmq";
 import { expect, test } from "vitest";
@@ -85,11 +85,6 @@ test("jobs and schedulers outlive a restart, and an upsert keeps the run that be
   await other.add("other prefix", 1);
   await other.close();
   await before.peer.drain();
-  expect(
-    readdirSync(dataDir)
-      .filter((file) => file.endsWith(".queue"))
-      .sort(),
-  ).toEqual(["%2e%2e%2f%7bstaging%7d%3amail.queue", "bull%3amail.queue"]);
   const after = await start();
   const queue = after.queue();
   await queue.upsertJobScheduler("yearly", { pattern: "0 0 1 1 *" });

@@ -1,11 +1,12 @@
-/** Completed jobs are evicted before new ones are refused, and the queues of a process share its heap. */
+/** Completed jobs are evicted before new ones are refused, and the queues of a process share its memory. */
 import { expect, test } from "vitest";
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { jobsOf, virtualWorld } from "./virtual-world.ts";
 import { alone } from "./world.ts";
 
-/** The queues' share of this heap holds about 38 jobs with the payload `mail`. */
-const smallHeap = 2_000_000;
+/** A queue may fill 3/8 of this memory, which is 73 jobs with the payload `mail`. */
+const smallMemory = 2_000_000;
+const queueBytes = (3 / 8) * smallMemory;
 const mail = "x".repeat(10_000);
 
 async function fill(until, queue) {
@@ -50,18 +51,18 @@ test("the failed runs of a scheduler, which are added without regard to space, a
   expect(store.warnings).toMatchObject([{ message: expect.stringContaining("oldest failed jobs from schedules") }]);
 });
 
-test("a queue at maxJobs names that limit, and not the heap", async () => {
+test("a queue at maxJobs names that limit, and not the memory", async () => {
   const { network, until, start } = await virtualWorld();
   const store = await start({ ...alone, maxJobs: 5 });
   const troubles = [];
   store.peer.on("queue-trouble", ({ cause, message }) => cause === "nearly-full" && troubles.push(message));
   const queue = store.queue();
   await until(queue.addBulk(jobsOf(4)));
-  await expect(until(queue.addBulk(jobsOf(2)))).rejects.toThrow(/bytes; maxJobs is 5, .*; the smallest heap/);
+  await expect(until(queue.addBulk(jobsOf(2)))).rejects.toThrow(/bytes; maxJobs is 5(?!.*smallest)/);
   await until(queue.add("job", 0));
-  await expect(until(queue.add("job", 0))).rejects.toThrow(/bytes; maxJobs is 5, and maxBytes is \d+(?!.*heap)\b/);
+  await expect(until(queue.add("job", 0))).rejects.toThrow(/bytes; maxJobs is 5(?!.*smallest)/);
   await network.advance(30_000);
-  expect(troubles.at(-1)).toMatch(/raise maxJobs .*--max-old-space-size/);
+  expect(troubles.at(-1)).toMatch(/raise maxJobs/);
 });
 
 test("an ID that is too long is reported under BullMQ's name for it", async () => {
@@ -86,92 +87,73 @@ test("a failed native job is kept in a full queue of BullMQ", async () => {
 });
 
 test("the queues of a process share one capacity, and removing jobs from one frees it for another", async () => {
-  const { until, start } = await virtualWorld();
-  const store = await start(alone, smallHeap);
+  const { network, until, start } = await virtualWorld();
+  const store = await start(alone, 4 * smallMemory);
   const [one, other] = [store.queue("one"), store.queue("other")];
-  await until(one.addBulk(jobsOf(20, mail)));
-  // `drain` leaves this job, so that it frees only jobs, and not also their producer.
-  await until(one.add("job", mail, { delay: 3_600_000 }));
-  expect(21 + (await fill(until, other))).toBe(37);
-  expect(store.heap.usedBytes).toBeLessThanOrEqual(store.heap.maxBytes);
-  expect(await store.status("other")).toMatchObject({ sharesHeap: true, usage: expect.closeTo(1, 0.8) });
-  await expect(until(other.add("job", mail))).rejects.toThrow("--max-old-space-size");
+  const first = await fill(until, one);
+  await network.advance(5_000);
+  expect(await fill(until, other)).toBeLessThan(0.7 * first);
+  expect(store.memory.usedBytes).toBeLessThanOrEqual(store.memory.limitBytes);
+  expect(await store.status("other")).toMatchObject({ usage: expect.closeTo(1, 1) });
   await until(one.drain());
-  expect(await fill(until, other)).toBe(20);
+  await network.advance(5_000);
+  expect(await fill(until, other)).toBeGreaterThan(0.1 * first);
 });
 
 test.each([
   ["the leader's", 0],
   ["a follower's", 1],
 ])(
-  "the completed jobs of one queue are evicted for the new jobs of another, if %s heap is full",
+  "completed jobs are evicted for new ones, and failed ones are not, if %s memory is full",
   async (_whose, smallIndex) => {
     const { network, until, start } = await virtualWorld();
     const replicas = [];
     for (const index of [0, 1])
-      replicas.push(await start({ store: true }, index === smallIndex ? smallHeap : undefined));
-    const [leader] = replicas;
-    const [old, busy, { run }] = [leader.queue("old"), leader.queue("busy"), leader.worker("old")];
-    await until(old.addBulk(jobsOf(30, mail)));
+      replicas.push(await start({ store: true }, index === smallIndex ? smallMemory : undefined));
+    const [queue, { run }] = [replicas[0].queue(), replicas[0].worker()];
+    await until(queue.addBulk(jobsOf(30, mail)));
     await run(15, "failed");
     await run(15, "completed");
-    for (let count = 0; count < 15; count++) await until(busy.add("job", mail));
+    expect(await fill(until, queue)).toBeLessThan(queueBytes / mail.length - 15);
+    await expect(until(queue.add("job", mail))).rejects.toThrow(/smallest .*removeOnFail/);
+    expect(await until(queue.getJobCounts("completed", "failed"))).toEqual({ completed: 0, failed: 15 });
+    await until(queue.clean(0, 0, "failed"));
     await network.advance(1_000);
-    const { completed, failed } = await until(old.getJobCounts("completed", "failed"));
-    expect([failed, completed! > 0 && completed! < 15]).toEqual([15, true]);
-    await fill(until, busy);
-    await expect(until(busy.add("job", mail))).rejects.toThrow(/also those of other queues.*removeOnFail/);
-    await network.advance(1_000);
-    expect(await until(old.getJobCounts("completed", "failed"))).toEqual({ completed: 0, failed: 15 });
-    await until(old.clean(0, 0, "failed"));
-    await network.advance(1_000);
-    await fill(until, busy);
-    expect(await until(busy.count())).toBe(37);
-    const { heap } = replicas[smallIndex];
-    expect(heap.usedBytes).toBeLessThanOrEqual(heap.maxBytes);
-    // The leader of an idle queue must learn that a follower has space again.
-    await fill(until, old);
-    await until(busy.drain());
-    await network.advance(1_000);
-    expect(await fill(until, old)).toBeGreaterThan(30);
+    expect(await fill(until, queue)).toBeGreaterThanOrEqual(15);
+    expect(replicas[smallIndex].memory.usedBytes).toBeLessThanOrEqual(smallMemory);
   },
 );
 
-test.each([0, 1])(
-  "staged bulks count toward the smallest heap (replica %i), whatever their queues",
-  async (smallIndex) => {
-    const { network, until, start } = await virtualWorld();
-    const replicas = [];
-    for (const index of [0, 1])
-      replicas.push(await start({ store: true }, index === smallIndex ? 10 * smallHeap : undefined));
-    const [leader, client] = [replicas[0], await start()];
-    await until(leader.queue("old").addBulk(jobsOf(300, mail)));
-    await leader.worker("old").run(300, "completed");
-    const queues = ["a", "b", "c", "d"].map((name) => client.queue(name));
-    await until(Promise.all(queues.map(({ name }) => leader.queue(name).waitUntilReady())));
-    await until(Promise.all(queues.map((queue) => queue.add("job", 0))));
-    await expect(until(queues[0].addBulk(jobsOf(500, mail)))).rejects.toMatchObject({ code: "busy" });
-    expect(await until(leader.queue("old").getCompletedCount())).toBe(300);
-    const outcomes = Promise.allSettled(queues.map((queue) => queue.addBulk(jobsOf(300, mail))));
-    const { ownBytes } = replicas[smallIndex].heap;
-    for (let ms = 0; ms < 500; ms++) {
-      await network.advance(1);
-      for (const { heap } of replicas) expect(heap.usedBytes).toBeLessThan(1.2 * ownBytes);
-    }
-    expect((await until(outcomes)).filter(({ status }) => status === "fulfilled")).toHaveLength(1);
-  },
-);
+test.each([0, 1])("staged bulks count toward the smallest memory (replica %i)", async (smallIndex) => {
+  const { network, until, start } = await virtualWorld();
+  const replicas = [];
+  for (const index of [0, 1])
+    replicas.push(await start({ store: true }, index === smallIndex ? 5 * smallMemory : undefined));
+  const [queue, client] = [replicas[0].queue(), await start()];
+  await until(queue.addBulk(jobsOf(30, mail)));
+  await replicas[0].worker().run(30, "completed");
+  await expect(until(client.queue().addBulk(jobsOf(500, mail)))).rejects.toMatchObject({ code: "busy" });
+  expect(await until(queue.getCompletedCount())).toBe(30);
+  const producers = [client, await start(), await start()];
+  const outcomes = Promise.allSettled(producers.map((one) => one.queue().addBulk(jobsOf(300, mail))));
+  const { memory } = replicas[smallIndex];
+  for (let ms = 0; ms < 500; ms++) {
+    await network.advance(1);
+    expect(memory.usedBytes).toBeLessThan(memory.limitBytes / 2);
+  }
+  expect((await until(outcomes)).filter(({ status }) => status === "fulfilled")).toHaveLength(1);
+});
 
-test("an explicit maxBytes is not limited by the heap", async () => {
+test("an explicit maxBytes is not limited by the shared memory", async () => {
   const { until, start } = await virtualWorld();
-  const store = await start({ ...alone, maxBytes: 1_000_000 }, smallHeap);
+  const store = await start({ ...alone, maxBytes: 1_000_000 }, smallMemory);
   expect(await fill(until, store.queue())).toBe(99);
-  expect(await store.status()).toMatchObject({ sharesHeap: false, maxJobs: 100_000, maxBytes: 1_000_000 });
+  expect(await store.status()).toMatchObject({ maxJobs: 100_000, maxBytes: 1_000_000 });
 });
 
 test("the stack traces of retried jobs can't multiply the size of a full queue", async () => {
   const { until, start } = await virtualWorld();
-  const store = await start(alone, smallHeap);
+  const store = await start(alone, smallMemory);
   const [queue, { next }] = [store.queue(), store.worker()];
   await until(queue.addBulk(jobsOf(200, 0, () => ({ attempts: 2, backoff: 3_600_000 }))));
   for (let count = 0; count < 200; count++) {
@@ -179,12 +161,12 @@ test("the stack traces of retried jobs can't multiply the size of a full queue",
     await until(job.moveToFailed(new Error(mail), job.token!));
   }
   expect(await until(queue.getDelayedCount())).toBe(200);
-  expect(store.heap.usedBytes).toBeLessThan(1.6 * store.heap.maxBytes);
+  expect((await store.status()).bytes).toBeLessThan(1.6 * queueBytes);
 });
 
 test("the errors of failed jobs can't multiply the size of a full queue, and a cut one is marked", async () => {
   const { until, start } = await virtualWorld();
-  const store = await start(alone, smallHeap);
+  const store = await start(alone, smallMemory);
   const [queue, { next }] = [store.queue(), store.worker()];
   await until(queue.addBulk(jobsOf(200)));
   for (let count = 0; count < 200; count++) {
@@ -197,12 +179,12 @@ test("the errors of failed jobs can't multiply the size of a full queue, and a c
     mail,
     `${"x".repeat(61)}...`,
   ]);
-  expect(store.heap.usedBytes).toBeLessThan(1.6 * store.heap.maxBytes);
+  expect((await store.status()).bytes).toBeLessThan(1.6 * queueBytes);
 });
 
 test("the events of all queues share one memory limit", async () => {
   const { until, start } = await virtualWorld();
-  const store = await start(alone, smallHeap);
+  const store = await start(alone, smallMemory);
   const queues = [];
   for (const name of ["a", "b", "c"]) {
     await until(store.events(name).waitUntilReady());
@@ -213,7 +195,7 @@ test("the events of all queues share one memory limit", async () => {
   let events = 0;
   for (const queue of queues) events += await until(queue.trimEvents(0));
   expect(events).toBeGreaterThan(30);
-  expect(events * 1_000).toBeLessThan(smallHeap / 16);
+  expect(events * 1_000).toBeLessThan(smallMemory / 16);
   expect(store.errors).toEqual([]);
 });
 

@@ -1,15 +1,12 @@
-/** The files of BullMQ's queues in a data directory. */
-import { readdirSync } from "node:fs";
-import { expect, onTestFinished, test, vi } from "vitest";
-import { DiskFile } from "../../../src/durable/queue/file/disk-file.ts";
-import { localQueues, openQueue } from "../../../src/durable/queue/index.ts";
+/** BullMQ's queues in a data directory. */
+import { expect, test } from "vitest";
+import { listQueues, localQueues, openQueue } from "../../../src/durable/queue/index.ts";
 import { createPeer, type Peer, type PeerOptions } from "../../../src/index.ts";
 import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 import { until } from "../../support/patience.ts";
 import { bullOn } from "./world.ts";
 
-const filesIn = (folder: string) => readdirSync(folder).filter((file) => file.endsWith(".queue"));
 const bullOf = (peer: Peer, options?: BackendOptions) => bullOn(createBackendFactory(peer, options));
 const stores = (peer: Peer) => localQueues(peer).some(({ role }) => role === "leader");
 
@@ -19,14 +16,14 @@ async function startPeer(options?: PeerOptions) {
   return peer;
 }
 
-test("the file of an obliterated queue is deleted, and written again for a later client", async () => {
+test("an obliterated queue is deleted, and stored again for a later client", async () => {
   const dataDir = tempFolder();
   const peer = await startPeer({ dataDir });
   const mail = bullOf(peer).queue();
   await mail.add("job", 1);
   await mail.obliterate();
   await mail.close();
-  await until(() => filesIn(dataDir).length === 0, "the file is deleted");
+  await expect.poll(() => listQueues(peer)).toEqual([]);
   await (await openQueue(await startPeer({ dataDir }), "bull:mail")).add("2");
   await peer.close();
   expect(
@@ -34,25 +31,6 @@ test("the file of an obliterated queue is deleted, and written again for a later
       .queue()
       .getWaitingCount(),
   ).toBe(1);
-});
-
-test("a failure to close the deleted file of an obliterated queue is reported", async () => {
-  const peer = await startPeer({ dataDir: tempFolder() });
-  const reports = [];
-  peer.on("storage", (report) => reports.push(report.message));
-  const mail = bullOf(peer).queue();
-  await mail.add("job", 1);
-  const { close: closeFile } = DiskFile.prototype;
-  const close = vi.spyOn(DiskFile.prototype, "close").mockImplementationOnce(async function (this: DiskFile) {
-    await closeFile.call(this);
-    throw new Error("the disk has failed");
-  });
-  onTestFinished(() => close.mockRestore());
-  await mail.obliterate();
-  await mail.close();
-  await until(() => close.mock.calls.length > 0, "the file is closed");
-  await peer.close();
-  await expect.poll(() => reports).toEqual([expect.stringMatching(/cannot close .*the disk has failed/)]);
 });
 
 test("nothing remains of an obliterated queue, and its name can be used again", async () => {
@@ -63,10 +41,7 @@ test("nothing remains of an obliterated queue, and its name can be used again", 
   await mail.add("job", 1);
   await mail.obliterate();
   await mail.close();
-  await until(
-    () => !readdirSync(dataDir).some((file) => file.includes(".queue")) && localQueues(peer).length === 0,
-    "the replica and its lock are gone",
-  );
+  await until(() => localQueues(peer).length === 0, "the queue is gone");
   await (await openQueue(await startPeer({ dataDir }), "bull:mail")).add("2");
   expect(await queue().getWaitingCount()).toBe(1);
 });

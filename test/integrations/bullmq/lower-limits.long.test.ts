@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { jobsOf, virtualWorld } from "./virtual-world.ts";
 
-/** The queues' share of this heap holds about 35 finished jobs with the payload `mail`. */
-const smallHeap = 2_000_000;
+/** A queue's share of this disk holds about 35 finished jobs with the payload `mail`. */
+const smallDisk = 1_000_000;
 const mail = "x".repeat(10_000);
 const stored = { failed: 60, completed: 10, waiting: 1 };
 
@@ -18,8 +18,8 @@ const runOf = (index: number) => ({
 async function filledWorld(optsOf: (index: number) => object = runOf) {
   const world = await virtualWorld();
   /** Starts a process on a data directory, whose application opens the queue. */
-  async function service(dataDir: string, options: object, heapBytes?: number) {
-    const { peer, queue } = await world.start({ dataDir, ...options }, heapBytes);
+  async function service(dataDir: string, options: object, diskBytes?: number) {
+    const { peer, queue } = await world.start({ dataDir, ...options }, diskBytes);
     await world.until(queue().waitUntilReady());
     await world.network.advance(3_000);
     return { drain: () => world.until(peer.drain()) };
@@ -38,17 +38,17 @@ async function filledWorld(optsOf: (index: number) => object = runOf) {
 }
 
 const limits = [
-  ["heap", {}, smallHeap],
+  ["capacity of the disk", {}, smallDisk],
   ["maxJobs", { maxJobs: 30 }, undefined],
   ["maxBytes", { maxBytes: 300_000 }, undefined],
 ] as const;
 
 test.each(limits)(
   "a lower %s deletes nothing at the start, and then failed runs only for new jobs",
-  async (_name, options, heap) => {
+  async (_name, options, diskBytes) => {
     const { service, until, first, queue, worker, counts } = await filledWorld();
     await first.drain();
-    await service("disk", { copies: 1, ...options }, heap);
+    await service("disk", { copies: 1, ...options }, diskBytes);
     expect(await counts()).toMatchObject(stored);
     const job = await worker.next();
     await until(job.updateProgress(50));
@@ -62,40 +62,46 @@ test.each(limits)(
   },
 );
 
-test.each(limits)("failed runs that exceed a lower %s do not grow over many restarts", async (_name, options, heap) => {
-  const { service, until, first, queue, worker, counts } = await filledWorld();
-  for (let restart = 0, replica = first; restart < 20; restart++) {
-    await replica.drain();
-    replica = await service("disk", { copies: 1, ...options }, heap);
-    await until(queue.add("job", mail, runOf(100 + restart)));
-    await worker.run(1, "failed");
-  }
-  expect((await counts()).failed).toBeLessThanOrEqual(61);
-});
+test.each(limits)(
+  "failed runs that exceed a lower %s do not grow over many restarts",
+  async (_name, options, diskBytes) => {
+    const { service, until, first, queue, worker, counts } = await filledWorld();
+    for (let restart = 0, replica = first; restart < 20; restart++) {
+      await replica.drain();
+      replica = await service("disk", { copies: 1, ...options }, diskBytes);
+      await until(queue.add("job", mail, runOf(100 + restart)));
+      await worker.run(1, "failed");
+    }
+    expect((await counts()).failed).toBeLessThanOrEqual(61);
+  },
+);
 
-test.each(limits)("failed jobs that exceed a lower %s all stay, and can be retried", async (_name, options, heap) => {
-  const { service, until, first, queue, worker, counts } = await filledWorld(() => ({}));
-  await first.drain();
-  await service("disk", { copies: 1, ...options }, heap);
-  await expect(until(queue.add("job", mail))).rejects.toMatchObject({ code: "busy" });
-  expect(await counts()).toMatchObject({ failed: 60 });
-  await until(queue.retryJobs());
-  await worker.run(61, "completed");
-  await until(queue.add("job", mail));
-});
+test.each(limits)(
+  "failed jobs that exceed a lower %s all stay, and can be retried",
+  async (_name, options, diskBytes) => {
+    const { service, until, first, queue, worker, counts } = await filledWorld(() => ({}));
+    await first.drain();
+    await service("disk", { copies: 1, ...options }, diskBytes);
+    await expect(until(queue.add("job", mail))).rejects.toMatchObject({ code: "busy" });
+    expect(await counts()).toMatchObject({ failed: 60 });
+    await until(queue.retryJobs());
+    await worker.run(61, "completed");
+    await until(queue.add("job", mail));
+  },
+);
 
-test("a replica with a small heap deletes nothing when it follows, or when it takes the lead", async () => {
+test("a replica with a small disk deletes nothing when it follows, or when it takes the lead", async () => {
   const { service, first, counts } = await filledWorld();
-  await service("other", { copies: 1 }, smallHeap);
+  await service("other", { copies: 1 }, smallDisk);
   expect(await counts()).toMatchObject(stored);
   await first.drain();
   expect(await counts()).toMatchObject(stored);
 });
 
-test("a leader with a small heap deletes nothing of the file that it merges", async () => {
+test("a leader with a small disk deletes nothing of the directory that returns to it", async () => {
   const { service, first, counts } = await filledWorld();
   await first.drain();
-  await service("other", { copies: 1 }, smallHeap);
+  await service("other", { copies: 1 }, smallDisk);
   await service("disk", { copies: 1 });
   expect(await counts()).toMatchObject(stored);
 });
@@ -105,7 +111,7 @@ test("setting a job scheduler again at the start deletes nothing", async () => {
   const declare = () => until(queue.upsertJobScheduler("yearly", { pattern: "0 3 1 7 *" }));
   await declare();
   await first.drain();
-  await service("disk", { copies: 1 }, smallHeap);
+  await service("disk", { copies: 1 }, smallDisk);
   await declare();
   expect(await counts()).toMatchObject(stored);
 });

@@ -1,4 +1,4 @@
-/** A worker resends its result to a new leader, while the old leader has applied it but could not confirm it. */
+/** A worker resends its result to a new leader, after the old leader has logged it but could not commit it. */
 import { expect, test } from "vitest";
 import { virtualWorld } from "./virtual-world.ts";
 
@@ -37,18 +37,17 @@ async function afterFailover(outcome: "completed" | "failed", options = {}) {
   return { until, again, heal };
 }
 
-test("a resent success is accepted while another worker runs the job, because the merge will keep it", async () => {
-  const { until, again, heal } = await afterFailover("completed");
-  expect(await heal()).toMatchObject({ answer: "accepted", stored: { returnvalue: "first" } });
-  await expect(until(again.moveToCompleted("second", again.token!, false))).rejects.toThrow();
-});
+test.each([{}, { removeOnComplete: true }])(
+  "a resent success is refused while another worker runs the job, with the options %j",
+  async (options) => {
+    const { until, again, heal } = await afterFailover("completed", options);
+    const { answer, stored } = await heal();
+    expect([answer, await until(stored.getState())]).toEqual(["refused", "active"]);
+    await until(again.moveToCompleted("second", again.token!, false));
+  },
+);
 
-test("a completion that is resent after a failover is accepted even if removeOnComplete deletes the job", async () => {
-  const { heal } = await afterFailover("completed", { removeOnComplete: true });
-  expect(await heal()).toEqual({ answer: "accepted", stored: undefined });
-});
-
-test("a resent success is refused once a later attempt has ended, and the merge does not keep it", async () => {
+test("a resent success is refused once a later attempt has ended, and is not kept", async () => {
   const { until, again, heal } = await afterFailover("completed");
   await until(again.moveToFailed(new Error("later"), again.token!));
   expect(await heal()).toMatchObject({ answer: "refused", stored: { failedReason: "later", returnvalue: null } });

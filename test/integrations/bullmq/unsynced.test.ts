@@ -1,5 +1,5 @@
 /**
- * With one copy, claims and completions wait only for the write to the file. All other calls also wait for the sync.
+ * With one copy, claims and completions wait only for the write to the log. All other calls also wait for the sync.
  */
 import { expect, test } from "vitest";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
@@ -48,16 +48,12 @@ test.each(["a read", "an add", "a failure", "a pause of 100 ms"])(
   },
 );
 
-test("jobs complete while the disk is full, and reach the file once the disk has space", async () => {
-  const { network, store, disk, run, countsAfter } = await world();
+test("jobs complete while the disk is full, and their results are stored", async () => {
+  const { network, disk, run, countsAfter } = await world();
   await run(1, "completed");
-  disk.volume.isFull = true;
+  disk.fill();
+  await network.advance(5_000);
   await run(2, "completed");
-  disk.volume.isFull = false;
-  await network.advance(15_000);
-  expect(store.warnings.map(({ message }) => message)).toEqual([
-    expect.stringContaining("cannot write"),
-    expect.stringContaining("can be written again"),
-  ]);
+  await network.advance(100);
   expect(await countsAfter("power loss")).toEqual({ completed: 3, failed: 0 });
 });

@@ -1,10 +1,11 @@
 /** BullMQ's objects in a test network. Workers fetch their jobs by hand, so nothing needs a real timer. */
 import { Queue, QueueEvents, Worker } from "bullmq";
 import { onTestFinished } from "vitest";
+import { sharedMemoryOf } from "../../../src/durable/engine/memory/shared-memory.ts";
 import { openQueue } from "../../../src/durable/queue/index.ts";
-import { HeapShare } from "../../../src/durable/queue/model/heap-share.ts";
 import { createTestNetwork, type StorageEvent } from "../../../src/index.ts";
 import { type BackendOptions, createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { scheduleOf } from "../../durable/queue/support/world.ts";
 
 export const jobsOf = (count: number, data: unknown = 0, optsOf = (_index: number) => ({})) =>
@@ -17,13 +18,14 @@ export async function virtualWorld(randomSeed = 1) {
   });
   const until = <Value>(promise: Promise<Value>) => network.until(promise, { limitMs: 600_000 });
 
+  /** @param spaceBytes - the size of the process's disk, or without one, of its memory for queues */
   async function start(
     { service, dataDir, ...options }: BackendOptions & { service?: string; dataDir?: string } = {},
-    heapBytes?: number,
+    spaceBytes = Number.POSITIVE_INFINITY,
   ) {
+    if (dataDir !== undefined) diskOf(network, dataDir).volume.capacityBytes = spaceBytes;
     const peer = network.addPeer({ service, dataDir });
-    const heap = HeapShare.of(scheduleOf(peer));
-    if (heapBytes !== undefined) heap.heapBytes = heapBytes;
+    const memory = Object.assign(sharedMemoryOf(scheduleOf(peer)), { limitBytes: spaceBytes });
     const warnings: StorageEvent[] = [];
     const errors: Error[] = [];
     peer.on("storage", (event) => warnings.push(event));
@@ -37,7 +39,7 @@ export async function virtualWorld(randomSeed = 1) {
     let tokens = 0;
     return {
       peer,
-      heap,
+      memory,
       warnings,
       errors,
       queue: (name = "mail", more = {}) => watched(new Queue(name, { connection: {}, ...more }, factory)),

@@ -1,13 +1,13 @@
 /** Models of what Windows, macOS and permission models do differently. `.ci/platforms` runs the real Node.js for Windows. */
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { DiskFile } from "../../../src/durable/queue/file/disk-file.ts";
 import { type ProcessEntry, writeEntry } from "../../../src/peer/storage/data-directory/entries.ts";
 import { startHeartbeat } from "../../../src/peer/storage/data-directory/heartbeat.ts";
 import { createOnce } from "../../../src/peer/storage/data-directory/layout.ts";
 import { ProcessList } from "../../../src/peer/storage/data-directory/processes.ts";
+import { removeFile } from "../../../src/peer/storage/remove-file.ts";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 /** The error of each connection. Without one, it never completes. */
@@ -66,11 +66,11 @@ test("a busy pipe counts as running within two seconds, and its timeouts are not
   expect(onClose.mock.calls).toEqual([[true]]);
 });
 
-test("a lock is released where rmSync ignores paths that are not ASCII", async () => {
+test("a file is removed where rmSync ignores paths that are not ASCII", () => {
   const folder = join(tempFolder(), "café");
-  const file = new DiskFile(join(folder, "mail.queue"), () => true);
-  await file.open();
-  await file.close();
+  mkdirSync(folder);
+  writeFileSync(join(folder, "token"), "");
+  removeFile(join(folder, "token"));
   expect(readdirSync(folder)).toEqual([]);
 });
 

@@ -70,8 +70,11 @@ test("a program that imports only the peer serves the files of its directory", a
   await producer.stop();
   const code = `import { createPeer } from "hearsay"; await createPeer({ dataDir: ${JSON.stringify(app.dataDir)} });`;
   killedAtEnd(spawn(process.execPath, ["--input-type=module", "--eval", code], { stdio: "inherit" }));
-  await until(() => readdirSync(app.dataDir).includes("mail.queue.lock"), "the file is opened");
-  expect(app.holder()).not.toBe("free");
+  await until(() => app.holder() !== "free", "the program holds the files");
+  const holder = app.holder();
+  const mail = await openQueue(closedAtEnd(await createPeer({ dataDir: app.dataDir })), "mail", { store: false });
+  expect(await mail.count("waiting")).toBeGreaterThan(0);
+  expect(app.holder()).toBe(holder);
 });
 
 test("a thread that is terminated leaves the files to the next one", async () => {

@@ -1,7 +1,7 @@
 /** The step from format 1 of a data directory to format 2. */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { writeEntry } from "../../../../src/peer/storage/data-directory/entries.ts";
 import { fence, hasStored, markStored } from "../../../../src/peer/storage/data-directory/fence.ts";
 import { gitIgnore } from "../../../../src/peer/storage/data-directory/git-ignore.ts";
@@ -20,7 +20,6 @@ function list(format: number | undefined) {
 }
 
 beforeEach(async () => {
-  vi.stubEnv("HEARSAY_ENGINE", "raft");
   directory = tempFolder();
   await prepare();
   passLock(directory, readLock(directory), holder);

@@ -1,15 +1,10 @@
-/** The rules for keys and locks that only the Raft log has. */
-import { beforeEach, describe, expect, test, vi } from "vitest";
+/** How long a lock lasts, and that locks work beside a full store. */
+import { describe, expect, test, vi } from "vitest";
 import { type Lock, localStores } from "../../../src/durable/keys/index.ts";
 import { Lane } from "../../../src/durable/queue/client/lane.ts";
 import { openShards } from "../../../src/durable/shards/index.ts";
 import { atEnd } from "../../support/cleanup.ts";
 import { deployment, layouts, oneMachine } from "./support.ts";
-
-beforeEach(() => {
-  vi.stubEnv("HEARSAY_ENGINE", "raft");
-  return () => vi.unstubAllEnvs();
-});
 
 describe.each(layouts)("on %s", (_name, layout) => {
   test.each([0, 1])("holder %i keeps its lock while it computes for twenty seconds", async (at) => {
