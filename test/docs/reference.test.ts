@@ -67,9 +67,9 @@ test("docs/operate/failure-detection.md has the times that follow from each pres
   }
 });
 
-test("the troubleshooting page has one row for each code of the storage event", () => {
+test("docs/api/storage-codes.md has one row for each code of the storage event", () => {
   const codes = namesIn("src/peer/api/events/storage-event.ts", /^ {2}\| "(.+)"/gm);
-  const rows = [...section("operate/troubleshooting", "Storage events").matchAll(/^\| `(.+?)` \|/gm)];
+  const rows = [...page("api/storage-codes").matchAll(/^\| `(.+?)` \|/gm)];
   expect(codes).toContain("file-damaged");
   expect(rows.map(([, code]) => code).sort()).toEqual(codes.sort());
 });
