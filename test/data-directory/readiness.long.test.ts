@@ -5,6 +5,7 @@ import { registryOf } from "../../src/durable/queue/internal.ts";
 import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.ts";
 import { SeatReadiness } from "../../src/operate/http/seat-readiness.ts";
 import { extensionKey } from "../../src/peer/api/extension.ts";
+import { diskOf } from "../../src/sim/data-directory/virtual-disk.ts";
 
 /** Three machines with a backlog that takes many round trips to copy. */
 async function fleet() {
@@ -128,23 +129,12 @@ test("a directory that can't finish joining a working queue is ready after five 
   await network.until(c.drain());
   const d = start("d");
   const warn = vi.spyOn(d[extensionKey], "warn").mockImplementation(() => {});
-  const { folder } = d[extensionKey].dataDirectory;
-  const fileOf = folder.fileOf.bind(folder);
-  let resume!: () => void;
-  const stall = new Promise<void>((resolve) => {
-    resume = resolve;
-  });
-  folder.fileOf = (queue) => {
-    const file = fileOf(queue);
-    return Object.assign(Object.create(file), { open: () => stall.then(() => file.open()) });
-  };
+  const stall = Promise.withResolvers<void>();
+  diskOf(network, "d").volume.beforeCall = (call) => (call === "sync" ? stall.promise : undefined);
   expect(Math.round((await readyAfterMs(d)) / 10_000)).toBe(30);
   expect((await status()).voting!.failuresTolerated).toBe(0);
-  const warningOf = (queue: string) => [
-    expect.stringContaining(`not yet a voter of the queue "${queue}" after 5 minutes`),
-  ];
-  expect(warn.mock.calls).toEqual([warningOf("mail"), warningOf("hearsay/catalog/shop")]);
-  resume();
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("not yet a voter after 5 minutes")]]);
+  stall.resolve();
 });
 
 test("a standby that is ready stays so while it is filled for a seat", async () => {
@@ -171,7 +161,7 @@ test("the status names the services of the replicas, and of the voters that are 
   for (const { isPresent, services } of voting!.voters) expect(services).toEqual(isPresent ? ["shop"] : undefined);
 });
 
-test("the network's first directory waits for its seat too, although no replica has published a request yet", async () => {
+test("replicas in memory can drain without a loss once the network's first directory is ready", async () => {
   await using network = await createTestNetwork({ peers: 3, latencyMs: [20, 30] });
   const replicas = network.peers.slice(1);
   const opened = replicas.map((peer) => openQueue(peer, "mail", { store: true }));
@@ -186,8 +176,9 @@ test("the network's first directory waits for its seat too, although no replica 
   await network.advance(500);
   for (const peer of replicas) network.thaw(peer);
   await network.until(isReady);
-  const status = await network.until(mail!.status());
-  expect(status.replicas.map(({ isSynced }) => isSynced)).toEqual([true, true, true]);
+  const stored = await network.until(openQueue(first, "mail"));
+  await network.until(Promise.all(replicas.map((peer) => peer.drain())));
+  expect(await network.until(stored.count("waiting"))).toBe(400);
 });
 
 test.each(["close", "drain", "crash"])("a %s ends the wait without an error", async (how) => {

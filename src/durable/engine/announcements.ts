@@ -18,6 +18,8 @@ export class Announcements {
   readonly #writable: Writable<Announcements> = this;
   /** Whether the replicas from before this peer's start are known. */
   readonly isReady: boolean = false;
+  /** Whether the list became ready only because the peer had found no other. Nothing tells it when it is complete. */
+  readonly wasAlone: boolean = false;
   /** The replicas of other processes. */
   readonly others: readonly Host[] = [];
   /** This process's replica, if it has announced one. */
@@ -39,7 +41,10 @@ export class Announcements {
     this.#stop = () => void updates.return?.();
     // `ready` rejects only if the peer closes.
     this.#presence.ready().then(
-      () => this.#watch(updates),
+      () => {
+        this.#writable.wasAlone = peer.isAlone;
+        return this.#watch(updates);
+      },
       () => {},
     );
   }

@@ -13,7 +13,7 @@ import type { DirectoryView } from "./directory-view.ts";
 const stuckMs = 10_000;
 /** The longest wait for a deployment that works. It is shorter than the startup probes of the shipped manifests. */
 const waitMaxMs = 300_000;
-/** How long a peer that was alone at first waits for the announcements. Nothing tells it when it has all of them. */
+/** How long a peer that was alone at first waits for the announcements. */
 const lateMs = 3_000;
 
 /** Resolves when the directory has its vote, gets none, or is not to be awaited. Never rejects. */
@@ -21,8 +21,10 @@ export async function awaitVote(directory: DirectoryView): Promise<void> {
   const { peer, hooks, announcements, changes } = directory;
   const { schedule } = hooks;
   await changes.until(() => announcements.isReady, stuckMs);
-  // The first machine of a cold start has missed nothing.
-  if (!changes.isEnded && hasOlderPeer(directory)) await changes.until(() => announcements.others.length > 0, lateMs);
+  // The announcements arrive one by one, and a part of them would look like a deployment without its majority. The first
+  // machine of a cold start has missed nothing.
+  if (!changes.isEnded && announcements.wasAlone && hasOlderPeer(directory))
+    await changes.until(() => directory.survey.hasMajority, lateMs);
   const startedAt = changes.isEnded ? 0 : schedule.now;
   for (let workedAt = startedAt, round = 0; !changes.isEnded && !peer.isDraining; round++) {
     const { survey, replica, error } = directory;
