@@ -43,13 +43,13 @@ test("a recovery continues after the loss of two machines, and another one shrin
   await fleet.start("de");
   await fleet.losesMajority();
   const recovered = { isRecovered: true, missing: [{ isPresent: false }, { isPresent: false }] };
-  expect(await fleet.command("c", "recover")).toMatchObject(Array(2).fill({ ...recovered, copies: 2 }));
+  expect(await fleet.command("c", "recover", "--yes")).toMatchObject(Array(2).fill({ ...recovered, copies: 2 }));
   await fleet.settles(3);
 
   await fleet.end("c");
   await fleet.end("d");
   await fleet.losesMajority();
-  expect(await fleet.command("e", "recover", "--copies", "1")).toMatchObject(
+  expect(await fleet.command("e", "recover", "--yes", "--copies", "1")).toMatchObject(
     Array(2).fill({ ...recovered, copies: 1 }),
   );
   await fleet.settles(1);
@@ -83,23 +83,14 @@ test("each of two named services starts without the other, whichever has stopped
 });
 
 describe.runIf(process.env.CI || hasRelease(lastRelease))(`release ${lastRelease.version}`, () => {
-  test("keeps three voters through an upgrade and a rollback, and a mixed majority continues", async () => {
+  test("three machines under load are upgraded in a full stop, and then outlive one of them", async () => {
     const release = await buildRelease(lastRelease, tempFolder());
     const fleet = await Fleet.create();
     await fleet.start("abc", { release });
+    await fleet.works();
+    await fleet.end("abc");
+    await fleet.start("abc");
     await fleet.settles(3);
-    const steps = [
-      ["abc", undefined],
-      ["abc", release],
-      ["b", undefined],
-    ] as const;
-    for (const [machines, to] of steps) {
-      for (const machine of machines) {
-        await fleet.end(machine);
-        await fleet.start(machine, { release: to });
-        await fleet.settles(3);
-      }
-    }
     await fleet.end("a", "kill");
     await fleet.works();
     await fleet.expectNoLoss("b");

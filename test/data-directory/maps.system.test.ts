@@ -79,7 +79,7 @@ test("the CLI reads and changes a map whether or not the application runs, and r
 });
 
 test.runIf(process.env.CI || hasRelease(lastRelease))(
-  "maps outlast an upgrade and a rollback together with the jobs, and each release reads what the other has stored",
+  "maps are shared with the last release while an upgrade waits, and outlast it together with the jobs",
   async () => {
     const old = await buildRelease(lastRelease, tempFolder());
     const dataDir = tempFolder();
@@ -87,29 +87,21 @@ test.runIf(process.env.CI || hasRelease(lastRelease))(
     await before.call("set", "checkout", "off");
     await before.call("add", "before");
 
+    const early = start(dataDir);
+    expect(await early.call("read")).toEqual({ checkout: "off" });
+    await early.call("set", "banner", "sale");
+    await early.kill();
+    await before.kill();
+    const rolledBack = start(dataDir, old);
+    expect(await rolledBack.call("read")).toEqual({ checkout: "off", banner: "sale" });
+    await rolledBack.call("set", "theme", "red");
+    await rolledBack.call("add", "rolled back");
+    await rolledBack.drain();
+
     // This process never opens the map.
     const upgraded = start(dataDir);
     await upgraded.call("add", "upgraded");
-    await before.call("set", "banner", "sale");
-    await before.drain();
     await upgraded.drain();
-    const restarted = start(dataDir);
-    expect(await restarted.call("read")).toEqual({ checkout: "off", banner: "sale" });
-
-    const rolledBack = start(dataDir, old);
-    expect(await rolledBack.call("read")).toEqual({ checkout: "off", banner: "sale" });
-    await restarted.drain();
-    await rolledBack.call("add", "rolled back");
-    await rolledBack.kill();
-    const alone = start(dataDir, old);
-    await alone.call("set", "theme", "red");
-    expect(await alone.call("has", "upgraded")).toBe(true);
-    expect(await alone.call("read")).toEqual({ checkout: "off", banner: "sale", theme: "red" });
-    await alone.kill();
-
-    const again = start(dataDir);
-    expect(await again.call("read")).toEqual({ checkout: "off", banner: "sale", theme: "red" });
-    await again.drain();
     const last = start(dataDir);
     expect(await last.call("read")).toEqual({ checkout: "off", banner: "sale", theme: "red" });
     for (const key of ["before", "upgraded", "rolled back"]) expect(await last.call("has", key), key).toBe(true);

@@ -6,8 +6,6 @@ import {
   existsSync,
   mkdirSync,
   readdirSync,
-  readFileSync,
-  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -16,7 +14,6 @@ import {
 import { join } from "node:path";
 import { Queue } from "bullmq";
 import { describe, expect, test } from "vitest";
-import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/durable/queue/file/file-names.ts";
 import { listQueues, localQueues, openQueue } from "../../src/durable/queue/index.ts";
 import { createPeer, type PeerOptions } from "../../src/index.ts";
 import { createBackendFactory } from "../../src/integrations/bullmq/index.ts";
@@ -45,6 +42,10 @@ async function stored(dataDir = newPath(), name = "mail") {
   return dataDir;
 }
 
+/** The paths of the log and the database. */
+const storedIn = (dataDir: string) =>
+  readdirSync(dataDir).flatMap((name) => (/\.(?:raft|db)/.test(name) ? join(dataDir, name) : []));
+
 async function waitingIn(dataDir: string, name = "mail") {
   const { peer } = await start(dataDir);
   return (await listed(await openQueue(peer, name), "waiting")).sort();
@@ -60,7 +61,11 @@ describe("a data directory", () => {
     expect(await peer.ready()).toHaveLength(1);
     expect(peer.address).toMatch(/^127\.0\.0\.1:/);
     await expect(createPeer({ peers: [peer.address] })).rejects.toMatchObject({ code: "wrong-secret" });
-    const paths = [dataDir, ...["secret", "mail.queue", "processes", "holder"].map((name) => join(dataDir, name))];
+    const paths = [
+      dataDir,
+      ...["secret", "processes", "hearsay.lock"].map((name) => join(dataDir, name)),
+      ...storedIn(dataDir),
+    ];
     if (isPosix) expect(paths.filter((path) => statSync(path).mode & 0o077)).toEqual([]);
   });
 
@@ -109,39 +114,6 @@ describe("a data directory", () => {
     expect([await mail.settings(), messages]).toEqual([{ concurrency: 3, keepCompleted: { count: 5 } }, []]);
   });
 
-  test("opens the files of release 0.6 under both of its names", async () => {
-    const dataDir = newPath();
-    const long = `bull:${"Ü".repeat(90)}`;
-    const { peer } = await start(dataDir);
-    const files = {
-      "bull:Mail": olderFileNameOf("bull:Mail"),
-      "bull:sms": fileNameOf("bull:sms"),
-      [long]: fileNameOf(long),
-    };
-    for (const name of Object.keys(files)) await (await openQueue(peer, name)).add(name);
-    await peer.drain();
-    for (const [name, file] of Object.entries(files)) renameSync(join(dataDir, fileNameOf(name)), join(dataDir, file));
-    const names = (await listQueues((await start(dataDir)).peer)).map(({ name }) => name);
-    expect(names).toEqual(Object.keys(files));
-    for (const name of names) expect(await waitingIn(dataDir, name)).toEqual([name]);
-    expect(
-      readdirSync(dataDir)
-        .filter((file) => file.endsWith(".queue"))
-        .sort(),
-    ).toEqual(Object.values(files).sort());
-  });
-
-  test("reports a second file of one queue, and leaves it alone", async () => {
-    const dataDir = await stored(newPath(), "bull:mail");
-    const older = join(dataDir, olderFileNameOf("bull:mail"));
-    cpSync(join(dataDir, fileNameOf("bull:mail")), older);
-    const content = readFileSync(older);
-    const { peer, messages } = await start(dataDir);
-    await listQueues(peer);
-    await until(() => messages.some((message) => message.includes("has two files")), "the report");
-    expect(readFileSync(older)).toEqual(content);
-  });
-
   test("stays with a tool that holds it, and then passes to a process with another secret", async () => {
     const dataDir = await stored();
     const tool = await start(dataDir, { observer: true });
@@ -154,15 +126,7 @@ describe("a data directory", () => {
     expect(await listed(newMail, "waiting")).toEqual(["kept", "first", "second"]);
   });
 
-  test("opens a file that is copied into it while it is in use", async () => {
-    const [dataDir, backup] = [await stored(), await stored(newPath(), "reports")];
-    const { peer } = await start(dataDir);
-    await listQueues(peer);
-    cpSync(join(backup, "reports.queue"), join(dataDir, "reports.queue"));
-    expect((await listQueues(peer)).map(({ name }) => name)).toEqual(["mail", "reports"]);
-  });
-
-  test("stores a job of BullMQ that is added while its file is read, and the peer drains", async () => {
+  test("stores a job of BullMQ that is added while the files are opened, and the peer drains", async () => {
     const dataDir = await stored(newPath(), "bull:mail");
     const { peer } = await start(dataDir);
     const queue = new Queue("mail", { connection: {} }, createBackendFactory(peer));
@@ -177,7 +141,7 @@ describe("a data directory that is deleted while in use", () => {
     const dataDir = await stored();
     const first = await start(dataDir);
     await listQueues(first.peer);
-    for (const name of ["processes", "mail.queue"]) rmSync(join(dataDir, name), { recursive: true });
+    for (const path of [join(dataDir, "processes"), ...storedIn(dataDir)]) rmSync(path, { recursive: true });
     const second = await start(dataDir);
     await (await openQueue(second.peer, "mail")).add("between");
     await until(() => localQueues(second.peer)[0]!.role === "client", "the first process has the lock again");
@@ -194,14 +158,17 @@ describe("a data directory that is deleted while in use", () => {
     expect(await (await start(dataDir)).peer.ready({ atLeast: 3 })).toHaveLength(3);
   });
 
-  test.each(["the directory", "its queue's file"])("gets its jobs back at the close, if that was %s", async (what) => {
-    const dataDir = await stored();
-    const { peer } = await start(dataDir);
-    await listQueues(peer);
-    rmSync(what === "the directory" ? dataDir : join(dataDir, "mail.queue"), { recursive: true });
-    await peer.drain();
-    expect(await waitingIn(dataDir)).toEqual(["kept"]);
-  });
+  test.each(["the directory", "its log and database"])(
+    "gets its jobs back at the close, if that was %s",
+    async (what) => {
+      const dataDir = await stored();
+      const { peer } = await start(dataDir);
+      await listQueues(peer);
+      for (const path of what === "the directory" ? [dataDir] : storedIn(dataDir)) rmSync(path, { recursive: true });
+      await peer.drain();
+      expect(await waitingIn(dataDir)).toEqual(["kept"]);
+    },
+  );
 
   test("is reported, and merged with what a new process has written meanwhile", async () => {
     const dataDir = await stored();
@@ -238,7 +205,7 @@ describe("a peer is refused", () => {
 
   test.each([
     ["{", "is damaged"],
-    ['{"format":2}', "it has format 2, and this release reads up to 1"],
+    ['{"format":3}', "it has format 3, and this release reads up to 2"],
   ])("the manifest %s", async (content, reason) => {
     const dataDir = await stored();
     writeFileSync(join(dataDir, "hearsay.json"), content);
@@ -276,7 +243,7 @@ describe("a peer is refused", () => {
 describe.runIf(Machine.obstacle() === undefined)("a volume", () => {
   function mounted() {
     const volume = tempFolder();
-    execFileSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", volume]);
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", volume]);
     atEnd(() => execFileSync("umount", ["-l", volume]));
     return volume;
   }
@@ -293,12 +260,12 @@ describe.runIf(Machine.obstacle() === undefined)("a volume", () => {
     await listQueues(first.peer);
     const second = await start(volume);
     const mail = await openQueue(second.peer, "mail");
-    expect(() => writeFileSync(join(volume, "filler"), Buffer.alloc(2 ** 21))).toThrow("ENOSPC");
+    expect(() => writeFileSync(join(volume, "filler"), Buffer.alloc(2 ** 24))).toThrow("ENOSPC");
     await expect(createPeer({ dataDir: volume })).rejects.toThrow("the disk is full");
     await first.peer.close();
     await until(() => localQueues(second.peer)[0]!.role === "leader", "the takeover");
     rmSync(join(volume, "filler"));
-    await until(() => localQueues(second.peer)[0]!.fileError === undefined, "the file is written again");
+    await until(() => localQueues(second.peer)[0]!.fileError === undefined, "the files are written again");
     await mail.add("later");
     await second.peer.drain();
     expect(await waitingIn(volume)).toEqual(["kept", "later"]);
@@ -314,15 +281,4 @@ test("if several processes have read the same lock, only one can replace it", ()
   expect(readLock(dataDir)).toEqual({ generation: free.generation, holder: one });
   rmSync(dataDir, { recursive: true });
   expect(readLock(dataDir).generation).not.toBe(free.generation);
-});
-
-test("file names are unique ignoring case, are valid on the file system, and map back to their queues", () => {
-  const names = ["mail", "Mail", "../mail", "a%3ab", "a:b", "é".repeat(100), `${"é".repeat(99)}É`];
-  const files = names.map(fileNameOf);
-  expect(new Set(files.map((file) => file.toLowerCase())).size).toBe(names.length);
-  expect(files.filter((file) => file.length > 220 || file.includes("/"))).toEqual([]);
-  expect(files.map((file, index) => queueOfFile(file, () => names[index]))).toEqual(names);
-  expect(["mail.queue.lock", "mail copy.queue", "%.queue"].map((file) => queueOfFile(file, () => "mail"))).toEqual(
-    Array(3).fill(undefined),
-  );
 });

@@ -104,7 +104,7 @@ test("the README's example stores its jobs in a deployment's volume, and no exam
   const blocksOf = (page: string) =>
     Array.from(readFileSync(page, "utf8").matchAll(/^```[jt]s\n(.*?)^```$/gms), ([, code]) => code!);
   expect((await run(cwd, blocksOf("README.md")[0]!, { HEARSAY_DATA_DIR: volume })).stderr).toBe("");
-  expect([readdirSync(cwd), existsSync(join(volume, "mail.queue"))]).toEqual([[], true]);
+  expect([readdirSync(cwd), existsSync(join(volume, "hearsay.db"))]).toEqual([[], true]);
   const pages = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter((page) => page.endsWith(".md"));
   expect(
     pages.filter((page) =>
@@ -136,5 +136,5 @@ test("a process keeps its directory when the release that links to it is pruned,
   await (await openQueue(peer, "mail")).add("ann");
   await until(() => messages.length > 0, "the warning that the queue has no worker");
   expect(messages).toEqual([expect.stringContaining(`uses the data directory ${join(shared, "data")}`)]);
-  expect([existsSync(release), existsSync(join(shared, "data", "mail.queue"))]).toEqual([false, true]);
+  expect([existsSync(release), existsSync(join(shared, "data", "hearsay.db"))]).toEqual([false, true]);
 });

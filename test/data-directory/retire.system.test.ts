@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { reinstateDirectory, retireDirectory } from "../../src/durable/queue/index.ts";
 import { createPeer } from "../../src/index.ts";
-import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
 import { Workshop } from "../operate/cli/running.ts";
 import { closedAtEnd, tempFolder } from "../support/cleanup.ts";
 import { Fleet } from "./fleet.ts";
@@ -26,24 +25,6 @@ test("three machines retire at once, and are then killed without the loss of a j
   await fleet.expectNoLoss("d");
   expect(await fleet.command("a", "retire", "--undo")).toMatchObject([{ isRetiring: false, wasRetiring: true }]);
 });
-
-test.runIf(process.env.CI || hasRelease(lastRelease))(
-  `a leader of release ${lastRelease.version} moves a retiring seat, and that release opens the retired directory`,
-  async () => {
-    const release = await buildRelease(lastRelease, tempFolder());
-    const fleet = await Fleet.create();
-    await fleet.start("a", { release });
-    await fleet.start("bc");
-    await fleet.settles(3);
-    await fleet.start("d");
-    await fleet.settles(3);
-    expect(await fleet.command("b", "retire")).toMatchObject([{ isRetiring: true }]);
-    await fleet.end("b");
-    await fleet.start("b", { release });
-    await fleet.settles(3);
-    await fleet.expectNoLoss("c");
-  },
-);
 
 test("a process warns at its start for as long as its directory is retiring", async () => {
   const warnings: string[] = [];

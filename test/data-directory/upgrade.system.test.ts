@@ -1,11 +1,12 @@
 /** Processes of the last release and of this one in one data directory. */
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.ts";
+import { listQueues, openQueue } from "../../src/durable/queue/index.ts";
 import * as today from "../../src/index.ts";
 import { buildRelease, hasRelease, lastRelease } from "../../tools/build/release.ts";
+import { listed } from "../durable/queue/support/world.ts";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.ts";
 import { until } from "../support/patience.ts";
 import { Application, memberProgram } from "./application.ts";
@@ -26,40 +27,70 @@ describe.runIf(process.env.CI || hasRelease(lastRelease))(`with release ${lastRe
     writeFileSync(programs.old, code.replace('"hearsay"', '"./index.js"').replace('"hearsay/queue"', '"./queue.js"'));
   });
 
-  test("two processes are upgraded and rolled back one at a time under load, and lose no job", async () => {
+  test("two processes under load lose no job through a stalled update, its rollback and an upgrade", async () => {
     const app = new Application();
     const load = { adds: true, works: true, parks: true };
-    const running = [app.start({ ...load, program: programs.old }), app.start({ ...load, program: programs.old })];
+    const start = (program: string) => app.start({ ...load, program });
+    const running = [start(programs.old), start(programs.old)];
     const works = () => Promise.all(running.map((member) => member.goesOn("added")));
     await works();
-    for (const program of [programs.new, programs.new, programs.old, programs.old]) {
-      await running.shift()!.stop();
-      running.push(app.start({ ...load, program }));
-      await works();
-    }
+    await running.shift()!.stop();
+    const early = app.start({ works: true });
+    await until(() => app.troubles().length > 0, "the new process says that it waits");
+    await works();
+    await early.stop();
+    running.push(start(programs.old));
+    await works();
+    expect(app.lines("ran").map(({ name }) => name)).not.toContain(early.name);
+
+    for (const member of running.splice(0)) await member.stop();
+    running.push(start(programs.new), start(programs.new));
+    await works();
     await app.expectAllRun();
     for (const member of running) await member.stop();
     const mail = await openQueue(closedAtEnd(await today.createPeer({ dataDir: app.dataDir })), "mail");
-    expect(await mail.counts()).toMatchObject({ delayed: 6, failed: 0 });
-    expect(app.troubles()).toEqual([]);
+    expect(await mail.counts()).toMatchObject({ delayed: 5, failed: 0 });
+    expect(app.troubles()).toEqual([expect.stringContaining("stays as it is, because an earlier release")]);
   });
 
-  test.each(orders)("the %s API shares its queue with the %s worker, and each takes over", async (first, second) => {
+  test("a new worker runs the jobs of an old API once that is killed", async () => {
     const app = new Application();
-    const api = app.start({ program: programs[first], adds: true });
+    const api = app.start({ program: programs.old, adds: true });
     await api.goesOn("added");
-    const worker = app.start({ program: programs[second], works: true });
-    await worker.goesOn("ran");
-    expect(app.holder()).toBe(await api.started());
+    const worker = app.start({ works: true });
+    await until(() => app.troubles().length > 0, "the worker says that it waits");
+    await api.goesOn("added");
+    expect([app.holder(), app.lines("ran")]).toEqual([await api.started(), []]);
     await api.kill();
-    const workerId = await worker.started();
-    await until(() => app.holder() === workerId, "the takeover");
-    const next = app.start({ program: programs[first], adds: true, works: true });
-    await next.goesOn("added");
-    await worker.kill();
-    await next.goesOn("ran");
     await app.expectAllRun();
-    expect(app.troubles().filter((line) => !line.includes("ends with an incomplete write"))).toEqual([]);
+    expect(app.holder()).toBe(await worker.started());
+  });
+
+  /** Lets the release store one job in each queue, whose payload is the queue's name. */
+  async function storedByRelease(...names: string[]): Promise<string> {
+    const dataDir = tempFolder();
+    const peer = await libraries.old.createPeer({ dataDir });
+    const old = await import(pathToFileURL(join(dirname(programs.old), "queue.js")).href);
+    for (const name of names) await (await old.openQueue(peer, name)).add(name);
+    await peer.drain();
+    return dataDir;
+  }
+
+  test("files open under both names that release 0.6 gave them, and under a name that is cut short", async () => {
+    const names = ["bull:Mail", "bull:sms", `bull:${"Ü".repeat(90)}`];
+    const dataDir = await storedByRelease(...names);
+    renameSync(join(dataDir, "bull%3a%4dail.queue"), join(dataDir, "bull%3AMail.queue"));
+    const peer = closedAtEnd(await today.createPeer({ dataDir }));
+    expect((await listQueues(peer)).map(({ name }) => name)).toEqual(names);
+    for (const name of names) expect(await listed(await openQueue(peer, name), "waiting")).toEqual([name]);
+  });
+
+  test("of two files of one queue, the one that the release has used is imported, and the other is kept", async () => {
+    const dataDir = await storedByRelease("bull:mail");
+    writeFileSync(join(dataDir, "bull%3Amail.queue"), "older");
+    const mail = await openQueue(closedAtEnd(await today.createPeer({ dataDir })), "bull:mail");
+    expect(await listed(mail, "waiting")).toEqual(["bull:mail"]);
+    expect(readFileSync(join(dataDir, "hearsay.old", "bull%3Amail.queue"), "utf8")).toBe("older");
   });
 
   test.each(orders)(

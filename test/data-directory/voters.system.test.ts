@@ -39,11 +39,11 @@ test("with a majority, the commands name the voters, and recover refuses, also o
   );
   expect(await causes()).toEqual(["warning queues missing-voter"]);
   const refusal = { code: 1, stdout: "", stderr: matching("a majority of its voters is in reach") };
-  expect(await run("queue recover mail --copies 1")).toMatchObject(refusal);
+  expect(await run("queue recover --yes mail --copies 1")).toMatchObject(refusal);
   expect((await run("queue recover mial")).code).toBe(7);
   expect((await run("queue recover --copies 0")).code).toBe(2);
   await machines[0]!.peer.drain();
-  expect(await run(`queue recover --peer ${machines[1]!.peer.address}`)).toMatchObject(refusal);
+  expect(await run(`queue recover --yes --peer ${machines[1]!.peer.address}`)).toMatchObject(refusal);
 });
 
 test.each(["running", "stopped"])("a %s directory without a majority is inspected and recovered", async (state) => {
@@ -62,7 +62,7 @@ test.each(["running", "stopped"])("a %s directory without a majority is inspecte
   reading.child.kill();
   expect(await reading.exit()).toBe(130);
 
-  expect(await run(state === "stopped" ? "queue recover mail" : "queue recover --copies 1")).toEqual({
+  expect(await run(state === "stopped" ? "queue recover --yes mail" : "queue recover --yes --copies 1")).toEqual({
     code: 0,
     stdout: "Recovered mail with 1 voter and copies: 1\n",
     stderr: matching(/has no seeds or peers.*gives up 2 of its 3 voters.*are lost/s),
@@ -78,11 +78,11 @@ test("recovering a stopped directory without peers keeps its copies setting, and
   await stop(1);
   await machines[0]!.peer.drain();
   const peers = `--peer ${machines[1]!.peer.address}`;
-  expect(await run(`queue recover ${peers}`)).toMatchObject({
+  expect(await run(`queue recover --yes ${peers}`)).toMatchObject({
     code: 0,
     stderr: matching(/1 more replica.*--copies 1/),
   });
-  expect((await run(`queue recover --copies 1 ${peers}`)).code).toBe(0);
+  expect((await run(`queue recover --yes --copies 1 ${peers}`)).code).toBe(0);
   expect((await run(`queue jobs mail delayed --count ${peers}`)).stdout).toBe("10\n");
 });
 
@@ -91,7 +91,7 @@ test("recover refuses if a voter returns while it waits", async () => {
   await stop(2);
   await stop(1);
   const NODE_OPTIONS = `--import=${new URL("stop-at-wait.mjs", import.meta.url)}`;
-  const command = start("queue recover mail", { NODE_OPTIONS });
+  const command = start("queue recover --yes mail", { NODE_OPTIONS });
   await until(() => command.stderr().includes("for the missing voters"), "the wait");
   const peer = closedAtEnd(
     await createPeer({ ...access, dataDir: machines[1]!.dataDir, peers: [machines[0]!.peer.address] }),

@@ -1,10 +1,8 @@
-/** Shards and elections whose processes run the last release and the working tree. */
+/** Shards and elections without data directories, whose processes run the last release and the working tree. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { openShards } from "../../../src/durable/shards/index.ts";
-import { createTestNetwork } from "../../../src/index.ts";
+import { beforeAll, describe, expect, test } from "vitest";
 import { hasRelease, lastRelease } from "../../../tools/build/release.ts";
 import { bundleRelease } from "../../../tools/checker/machines/release-library.ts";
 import { addPeerOf, type ShardRelease } from "../../../tools/checker/shards/releases.ts";
@@ -65,28 +63,4 @@ describe.runIf(hasRelease(lastRelease))(`beside hosts of release ${lastRelease.v
       expect([loadsOf(...hosts), errors[0]?.code]).toEqual([[1, 1], "aborted"]);
     },
   );
-
-  test("an upgrade and its rollback keep the state of each key, and fail no call and no drain", async () => {
-    const network = await createTestNetwork({ peers: 0, dataDir: ["a", "b", "c"] });
-    onTestFinished(() => network.close());
-    function start(dataDir: string, isOld: boolean) {
-      const peer = isOld ? addPeerOf(release, network, { dataDir }) : network.addPeer({ dataDir });
-      const rooms = (isOld ? release.openShards : openShards)(peer, "rooms", { count: 12 });
-      rooms.serve<number>((call) => {
-        call.state = (call.state ?? 0) + 1;
-        return String(call.state);
-      });
-      return { dataDir, peer, rooms };
-    }
-    const hosts = [..."abc"].map((dataDir) => start(dataDir, true));
-    const keys = Array.from({ length: 24 }, (_key, at) => `room-${at}`);
-    for (let step = 1; step <= 6; step++) {
-      await network.advance(10_000);
-      const { peer, dataDir } = hosts.shift()!;
-      const calls = Promise.all(keys.map(async (key) => (await hosts[0]!.rooms.request(key)).text()));
-      await network.until(peer.drain());
-      hosts.push(start(dataDir, step > 3));
-      expect(await network.until(calls)).toEqual(keys.map(() => String(step)));
-    }
-  });
 });
