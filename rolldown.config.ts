@@ -5,7 +5,6 @@ import type { BuildOptions } from "rolldown";
 import { esmExternalRequirePlugin } from "rolldown/plugins";
 import packageJson from "./package.json" with { type: "json" };
 import { asciiOnly } from "./tools/build/ascii-only.ts";
-import { bareEngines } from "./tools/build/bare-engines.ts";
 import { declarations } from "./tools/build/declarations.ts";
 import { embedDashboard } from "./tools/build/embed-dashboard.ts";
 import { embedThread } from "./tools/build/embed-thread.ts";
@@ -103,7 +102,6 @@ export default [
       esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
       embedDashboard(),
       embedThread(),
-      bareEngines(),
       importStorage(),
       skipQueueEntry(),
       withoutUnusedParts(),
@@ -156,7 +154,6 @@ export default [
     plugins: [
       embedDashboard(),
       embedThread(),
-      bareEngines(),
       requireStorage(),
       skipQueueEntry(),
       withoutUnusedParts(),

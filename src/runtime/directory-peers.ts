@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { processName } from "../peer/api/data-directory.ts";
-import { usesRaft } from "../peer/api/engine-switch.ts";
 import { abortError, HearsayError } from "../peer/api/errors.ts";
 import type { StorageReport } from "../peer/api/events/storage-event.ts";
 import { onSharedNetwork } from "../peer/net/addresses/shared-network.ts";
@@ -230,7 +229,7 @@ export class DirectoryPeers {
       ips: this.#peer.ips(),
       isObserver: this.#open.options.observer === true,
       readsToEnd: canReadToEnd && this.#isDialedDirectly,
-      format: usesRaft() ? fencedFormat : undefined,
+      format: fencedFormat,
     };
   }
 

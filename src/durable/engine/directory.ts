@@ -8,7 +8,6 @@ import { fileTrouble } from "../../peer/storage/file-trouble.ts";
 import type { PeerId } from "../../protocol/core/model/identity.ts";
 import type { FoundingWait } from "../deployment/status.ts";
 import { type Affiliation, type Host, type HostTraits, Survey } from "../deployment/survey.ts";
-import type { QueueFolder } from "../queue/file/queue-folder.ts";
 import { type Condition, repeatDelayMs } from "../queue/group/condition.ts";
 import { describeFoundingWait } from "../queue/group/founding.ts";
 import { memberOf, queuePrefix } from "../queue/group/members.ts";
@@ -20,18 +19,18 @@ import {
   Requests,
 } from "../queue/group/storage-requests.ts";
 import { recoverAloneRemedy } from "../queue/group/voter-shortage.ts";
-import { Holder } from "../queue/host/holder.ts";
 import { registryOf } from "../queue/local-queues.ts";
 import { titleOf } from "../queue/model/store-name.ts";
 import { Announcements } from "./announcements.ts";
 import { Departure } from "./departure.ts";
 import type { DirectoryView } from "./directory-view.ts";
 import { firstStartWait, founderFor } from "./first-start.ts";
+import { Holder } from "./holder.ts";
 import { Homes } from "./homes.ts";
 import { OlderProcesses } from "./older-processes.ts";
+import { portOf } from "./port-of.ts";
 import { awaitVote } from "./readiness.ts";
 import { ReplicaHost } from "./replica-host.ts";
-import type { PortOpener } from "./replica-port.ts";
 import { Retirement } from "./retirement.ts";
 import { wishFor } from "./wishes.ts";
 
@@ -43,6 +42,8 @@ const settledMs = 5_000;
 const joinMaxMs = 1_000;
 /** How long a listing waits for the holder, which may be stalled or have another secret. It then lists what is known. */
 const openMaxMs = 30_000;
+/** The symbol is global, because a process may load several copies of this module. */
+const directoryKey = Symbol.for("hearsay.queues.directory");
 
 /** The data directory of one peer. */
 export class Directory implements DirectoryView {
@@ -52,8 +53,6 @@ export class Directory implements DirectoryView {
   readonly requests: Requests;
   readonly announcements: Announcements;
   readonly #directory: DataDirectory;
-  readonly #folder: QueueFolder;
-  readonly #openPort: PortOpener;
   readonly #holder: Holder;
   readonly #departure: Departure;
   readonly #homes: Homes;
@@ -79,15 +78,29 @@ export class Directory implements DirectoryView {
   #hasWarnedOfCutOff = false;
   #hasReportedUpgrade = false;
 
-  constructor(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder, openPort: PortOpener) {
+  /** @returns undefined if the peer has no directory, or has not begun to store its queues */
+  static of(peer: Peer): Directory | undefined {
+    return Reflect.get(peer, directoryKey);
+  }
+
+  /** Makes a peer take part in holding its directory. A second call does nothing. */
+  static start(peer: Peer, hooks: ExtensionHooks): void {
+    if (!(directoryKey in peer)) Object.defineProperty(peer, directoryKey, { value: new Directory(peer, hooks) });
+  }
+
+  /** Makes a peer leave the files to the other processes for good, even if its storage has yet to start. */
+  static optOut(peer: Peer): void {
+    Object.defineProperty(peer, optOutKey, { value: true });
+    Directory.of(peer)?.publishTraits();
+  }
+
+  private constructor(peer: Peer, hooks: ExtensionHooks) {
     const directory = hooks.dataDirectory!;
     const requests = Requests.of(peer, hooks);
     this.peer = peer;
     this.hooks = hooks;
     this.requests = requests;
     this.#directory = directory;
-    this.#folder = folder;
-    this.#openPort = openPort;
     this.announcements = new Announcements(peer, hooks, replicasTopic);
     this.#older = OlderProcesses.of(peer, hooks);
     this.retirement = new Retirement(this);
@@ -188,7 +201,7 @@ export class Directory implements DirectoryView {
 
   /** Whether the directory has shared a deployment with another, and has not been recovered to one copy since. */
   get isOneOfSeveral(): boolean {
-    return this.#folder.readCopies?.() === 2;
+    return this.#directory.readCopies() === 2;
   }
 
   get queues(): { replicas: { secure(isForced: boolean): Promise<void> }[] } {
@@ -377,7 +390,7 @@ export class Directory implements DirectoryView {
       hasFile: true,
       // Each presence list becomes ready by itself.
       isHeldBack: () => (this.#older.isReady ? this.#awaitsUpgrade : !this.#hasStored),
-      openPort: this.#openPort,
+      openPort: portOf(hooks),
       traits: () => this.#hostTraits(),
       circumstances: () => ({
         isExiting: this.#departure.isExiting,
@@ -546,8 +559,8 @@ export class Directory implements DirectoryView {
     const isSingle = leader === own && !hasCompany && this.#host!.names.values().every(({ copies }) => copies === 1);
     const { path } = this.#directory;
     try {
-      if (hasCompany && !this.isOneOfSeveral) this.#folder.writeCopies?.(2);
-      else if (isSingle && this.#host!.names.size > 0 && this.isOneOfSeveral) this.#folder.writeCopies?.(1);
+      if (hasCompany && !this.isOneOfSeveral) this.#directory.writeCopies(2);
+      else if (isSingle && this.#host!.names.size > 0 && this.isOneOfSeveral) this.#directory.writeCopies(1);
     } catch (error) {
       const message = `cannot record in ${path} how many copies its queues have: ${fileTrouble(error as Error)}`;
       if (this.#reported.get("") !== message)

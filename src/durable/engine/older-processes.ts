@@ -6,7 +6,6 @@
  * Specification: docs/internals/protocol/formats.md, "The upgrade from format 1".
  */
 import { processName } from "../../peer/api/data-directory.ts";
-import { usesRaft } from "../../peer/api/engine-switch.ts";
 import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
 import type { Presence, Present } from "../../peer/api/maps/shared-maps.ts";
 import type { Peer } from "../../peer/api/peer.ts";
@@ -134,7 +133,6 @@ export class OlderProcesses {
  * @returns `isOnly` if no process of this release has a queue or a store, so that the command would find none
  */
 export async function olderReleaseAt(peer: Peer): Promise<{ reason: string; isOnly: boolean } | undefined> {
-  if (!usesRaft()) return undefined;
   const members = peer.presence(`${queuePrefix}*`);
   await members.ready();
   const { reason } = OlderProcesses.of(peer, Reflect.get(peer, extensionKey));

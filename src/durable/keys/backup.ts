@@ -51,11 +51,7 @@ export async function* readBackup(
   let cursor: ArgsOf<"exportKeys">["cursor"];
   let exportedAt: number | undefined;
   do {
-    // A copy that was handed over delays its election, which must not count toward the timeout.
-    const call = {
-      waitMs: waitMs + Math.ceil(endpoint.electionDelayMs),
-      lane: isUnconfirmed ? "status" : "read",
-    } as const;
+    const call = { waitMs, lane: isUnconfirmed ? "status" : "read" } as const;
     const { value, records = [] } = await endpoint.client.command(queue, "exportKeys", { cursor }, call);
     const { now, floor, gap } = value!;
     if (gap !== undefined) onGap?.(gap);

@@ -1,7 +1,7 @@
 /** An operator's actions on a queue and its jobs. */
 import type { Peer } from "../../peer/api/peer.ts";
 import { openQueue, type Queue, type QueueCallOptions } from "../queue/index.ts";
-import { attributeRecords, checkedJob, DirectoryStorage, jobOf } from "../queue/internal.ts";
+import { attributeRecords, checkedJob, Directory, jobOf } from "../queue/internal.ts";
 import { endpointOf, senderOf, stateOf } from "./pages.ts";
 import { knownQueues } from "./survey.ts";
 
@@ -13,7 +13,7 @@ const retriesMax = 1_000;
  * it. Resolves with its handle, or with undefined if there is no directory, or a replica stores the queue already.
  */
 export async function createMissingQueue(peer: Peer, name: string, waitMs: number): Promise<Queue | undefined> {
-  const directory = DirectoryStorage.of(peer);
+  const directory = Directory.of(peer);
   if (directory === undefined) return undefined;
   // Only after the listing does a directory know which queues it has.
   const queues = await knownQueues(peer, waitMs);

@@ -6,7 +6,7 @@ import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
 import type { Peer } from "../../peer/api/peer.ts";
 import type { Queue, QueueListing, QueueStatus } from "../queue/index.ts";
 import {
-  DirectoryStorage,
+  Directory,
   damageOf,
   disagreementOf,
   listQueuesWithin,
@@ -51,7 +51,7 @@ export function knownQueues(peer: Peer, waitMs: number): Promise<QueueListing[]>
  * worker they are in no listing, although they have jobs.
  */
 export function unopenedQueues(peer: Peer): Map<string, SurveyedTrouble> {
-  const directory = DirectoryStorage.of(peer);
+  const directory = Directory.of(peer);
   const troubles = new Map<string, SurveyedTrouble>();
   if (directory === undefined) return troubles;
   const remedy = "remove the cause, or move the file away. The file is tried again every few seconds";

@@ -6,6 +6,7 @@
  */
 
 export { firstReaching } from "../../protocol/core/collections/binary-search.ts";
+export { Directory } from "../engine/directory.ts";
 export { olderReleaseAt } from "../engine/older-processes.ts";
 export { afterElapsed, type CommandOptions, callNameOf } from "./client/client.ts";
 export { errorOf, queueClosedError } from "./client/errors.ts";
@@ -22,10 +23,9 @@ export {
   sweep,
 } from "./client/paging.ts";
 export { Transfer } from "./client/transfer.ts";
-export { isBinding, type VoterList } from "./consensus/voter-list.ts";
 export { Endpoint, type LockUser } from "./endpoint/endpoint.ts";
 export { checkDeletable, deleteVisited } from "./entry/delete-queue.ts";
-export { measureHeap, openOnDisk, storeDirectory } from "./entry/file-storage.ts";
+export { openOnDisk, storeDirectory } from "./entry/file-storage.ts";
 export { checkedJob } from "./entry/handle.ts";
 export { type FactoryQueues, keepInMemory } from "./entry/keep-in-memory.ts";
 export { checkNotStore, listQueuesAndStores } from "./entry/open-queue.ts";
@@ -39,15 +39,6 @@ export {
   visitQueue,
   withVisitor,
 } from "./entry/visit-queue.ts";
-export { DiskBytes } from "./file/disk-bytes.ts";
-export { DiskFolder } from "./file/disk-folder.ts";
-export type { FileBytes } from "./file/file-bytes.ts";
-export { whyForeign } from "./file/format.ts";
-export { recordsInPage } from "./file/load.ts";
-export type { QueueFolder } from "./file/queue-folder.ts";
-export { readHead } from "./file/read-head.ts";
-export { readOnlyFile } from "./file/read-only-file.ts";
-export { readPages } from "./file/read-pages.ts";
 export { describeFoundingWait } from "./group/founding.ts";
 export type { Group } from "./group/group.ts";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.ts";
@@ -71,19 +62,16 @@ export {
   type Trouble,
   troublesOf,
 } from "./health/troubles.ts";
-export { DirectoryStorage } from "./host/directory-storage.ts";
-export type { StoragePolicy } from "./host/storage-policy.ts";
-export { StoredQueues } from "./host/stored-queues.ts";
 export { localQueues, noteWorker, registryOf, upgradeWaitOf } from "./local-queues.ts";
 export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.ts";
 export { type AttributeName, type AttributeValues, attributeRecords, logFloor, logPrefix } from "./model/attributes.ts";
 export type { EntryKind } from "./model/entries.ts";
 export { databaseLabel, isDatabaseLabel } from "./model/entries.ts";
-export { type EventHead, idsPerMs } from "./model/event-log.ts";
+export { type EventHead, idsPerMs } from "./model/events.ts";
 export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.ts";
-export { addTo, footprintOf, noFootprint } from "./model/footprint.ts";
+export { footprintOf } from "./model/footprint.ts";
 export { lockPrefix, type ValueRecord } from "./model/key-records.ts";
-export { type MissingJobs, missingJobsOf } from "./model/missing-jobs.ts";
+export type { MissingJobs } from "./model/missing-jobs.ts";
 export {
   type AttributeRecord,
   contentBytes,
@@ -94,6 +82,7 @@ export {
   durationMaxMs,
   type EntryRecord,
   type EventRecord,
+  extensionOf,
   idOf,
   isMarkedOverdue,
   isOfBullmq,
@@ -112,7 +101,6 @@ export {
   settingsOf,
 } from "./model/records.ts";
 export type { ScheduleEntry } from "./model/schedule-entry.ts";
-export { Store } from "./model/store.ts";
 export {
   commandFor,
   contentOf,
@@ -122,7 +110,6 @@ export {
   storeOfQueue,
   titleOf,
 } from "./model/store-name.ts";
-export { extensionOf } from "./model/transitions.ts";
 export { truncate } from "./model/truncate.ts";
 export { type JobView, viewsOf } from "./model/views.ts";
 export {

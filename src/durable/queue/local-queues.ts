@@ -1,7 +1,6 @@
 /** The queues that a peer has open. The admin endpoint reads them without loading the rest of `hearsay/queue`. */
 
 import type { Peer } from "../../peer/api/peer.ts";
-import { isCatalog } from "./model/catalog-entry.ts";
 import { isStore } from "./model/store-name.ts";
 import type { LocalQueue } from "./types.ts";
 
@@ -16,7 +15,7 @@ export interface Registry<Entry> {
   /** Whether this process has ever run jobs, or offered to. */
   hasWorked: boolean;
   onFirstWorker?: () => void;
-  /** Set if the peer stores the queues of a data directory: see `DirectoryStorage.awaitSeats`. */
+  /** Set if the peer stores the queues of a data directory: see `Directory.awaitSeats`. */
   awaitSeats?: () => Promise<void> | undefined;
   /** Set in the same case: what its queues wait for while its deployment has not been founded. */
   explainFirstStart?: () => string | undefined;
@@ -57,7 +56,5 @@ export function noteWorker(peer: Peer): void {
 
 /** What this process knows of each queue that it has open. It sends nothing, so it suits metrics scrapes. */
 export function localQueues(peer: Peer): LocalQueue[] {
-  return [...registryOf(peer).byName].flatMap(([name, entry]) =>
-    isCatalog(name) || isStore(name) ? [] : entry.snapshot(),
-  );
+  return [...registryOf(peer).byName].flatMap(([name, entry]) => (isStore(name) ? [] : entry.snapshot()));
 }

@@ -7,11 +7,6 @@ import { checkedCount } from "../../peer/api/options/limits.ts";
 import { checkNames, choice, type Known } from "../../peer/api/options/option-names.ts";
 import { checkedBackoff } from "../../peer/api/options/retry-backoff.ts";
 import { checkTopic, isBroad } from "../../peer/api/topics/topic.ts";
-import type { VoterList } from "./consensus/voter-list.ts";
-import type { QueueStorage } from "./file/queue-folder.ts";
-import type { Deployment } from "./group/founding.ts";
-import type { Standing } from "./group/members.ts";
-import type { Deletion } from "./model/deletion.ts";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.ts";
 import { asBuffer } from "./protocol/codec.ts";
 import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOptions } from "./types.ts";
@@ -27,70 +22,13 @@ const jobsMax = 5_000_000;
 const bytesMax = 1_073_741_824;
 
 /** The default limits of a replica that was opened with `store`, and keeps its jobs in memory. */
-export const defaultLimits = { maxJobs: 100_000, maxBytes: 67_108_864 } as const;
-/** What a job takes of the heap at most, apart from the bytes that count toward `maxBytes`. */
-const jobOverheadBytes = 1_024;
+const defaultLimits = { maxJobs: 100_000, maxBytes: 67_108_864 } as const;
 
-/** What a replica needs of the data directory that has its file. */
-export interface ReplicaDirectory {
-  /** The `copies` that the directory remembers for new queues. */
-  readonly copies: number | undefined;
-  /** Called with a queue's stored voter list when its file has been read, and whenever that list has changed. */
-  votersChanged(queue: string, list: VoterList): void;
-}
-
-/** The options of a replica. */
+/** The options of a replica in memory. */
 export interface ReplicaSettings {
-  /** The number of copies that this replica asks for. The leader decides which value applies. */
   readonly copies: number;
-  /** Whether the application of this process has chosen `copies`. Default: it has. */
-  readonly asksForCopies?: boolean | undefined;
-  readonly directory?: ReplicaDirectory | undefined;
-  /** Set together with `directory`. */
-  readonly deployment?: Deployment | undefined;
-  /** Reads the queue's deletions from the tombstones of its folder, oldest first. */
-  readonly deletions?: (() => readonly Deletion[]) | undefined;
-  /** The deletions that its folder already knew of when it found the queue's file. */
-  readonly deletionsBeforeFile?: readonly Deletion[] | undefined;
-  /**
-   * The queue may have been deleted while this replica's data directory was offline, and the replica would then run the
-   * deleted jobs. So it first calls this, which waits briefly for the records of deletions (tombstones) that other
-   * directories have. Returns undefined if there are none to fetch.
-   */
-  readonly fetchDeletions?: (() => Promise<unknown> | undefined) | undefined;
-  /**
-   * Whether a deleted queue's name is in use again: a process has it open, or this leader's copy is not erased. Default:
-   * it is, because the replica's own handle has it open.
-   */
-  readonly isReused?: ((leaderId: string | undefined) => boolean) | undefined;
-  /**
-   * Whether a CLI command has started this replica only to read a stopped replica's file. The command itself then
-   * reports what may be missing.
-   */
-  readonly isInspected?: boolean | undefined;
   readonly maxJobs: number;
   readonly maxBytes: number;
-  /** Whether its capacity is also limited by the share of the heap that all queues have in common. */
-  readonly sharesHeap: boolean;
-  readonly storage: QueueStorage | undefined;
-  readonly adoptFrom: string | undefined;
-  /**
-   * Whether the replica must hand its jobs over before it leaves. It need not if another process continues with its
-   * file. Default: it must.
-   */
-  readonly needsHandover?: (() => boolean) | undefined;
-  /** Whether its data directory is going away. */
-  readonly isRetiring?: (() => boolean) | undefined;
-  /** Whether an application waits for the queue, so that its file is read before others. Default: true. */
-  readonly isAwaited?: (() => boolean) | undefined;
-  /** Whether another process has a closed file of the queue: see `QueueRequest.dormantIn`. Default: none has. */
-  readonly hasDormantCopy?: (() => boolean) | undefined;
-  /** Default: `opened`. */
-  readonly standing?: Standing | undefined;
-  /** See `ReplicaTraits.isDedicated`. */
-  readonly isDedicated?: boolean | undefined;
-  /** See `ReplicaTraits.openedBy`. */
-  readonly openedBy?: readonly string[] | undefined;
 }
 
 /** All states in which a job can be listed. */
@@ -182,10 +120,9 @@ export function waitMsOf({ waitMs = 30_000, signal }: QueueCallOptions): number 
 /**
  * Checks the options of `openQueue`.
  *
- * @param storage - the replica's file. Default: it keeps its jobs only in memory
  * @returns undefined if the process is not a replica
  */
-export function replicaSettingsOf(options: QueueOptions, storage?: QueueStorage): ReplicaSettings | undefined {
+export function replicaSettingsOf(options: QueueOptions): ReplicaSettings | undefined {
   checkNames(options, optionsOf.open);
   const { adoptFrom, store = false, copies = 2 } = options;
   const { maxJobs = defaultLimits.maxJobs, maxBytes = defaultLimits.maxBytes } = options;
@@ -195,22 +132,7 @@ export function replicaSettingsOf(options: QueueOptions, storage?: QueueStorage)
   if (adoptFrom !== undefined && (typeof adoptFrom !== "string" || adoptFrom === ""))
     throw badOption("adoptFrom", "the name of a network", adoptFrom);
   if (!choice("store", store, [true, false])) return undefined;
-  return { copies, maxJobs, maxBytes, sharesHeap: false, adoptFrom, storage };
-}
-
-/**
- * The limits of a replica in a data directory or for BullMQ. The heap must not refuse what a given `maxBytes` allows,
- * so with that option the heap limits only the number of jobs.
- *
- * @param shareBytes - see `HeapShare.ownBytes`
- */
-export function sharedLimitsOf(
-  { maxJobs, maxBytes }: Pick<QueueOptions, "maxJobs" | "maxBytes">,
-  shareBytes: number,
-): Pick<ReplicaSettings, "maxJobs" | "maxBytes" | "sharesHeap"> {
-  if (maxBytes === undefined) return { maxJobs: maxJobs ?? jobsMax, maxBytes: bytesMax, sharesHeap: true };
-  const fitting = Math.min(jobsMax, Math.max(defaultLimits.maxJobs, Math.floor(shareBytes / jobOverheadBytes)));
-  return { maxJobs: maxJobs ?? fitting, maxBytes, sharesHeap: false };
+  return { copies, maxJobs, maxBytes };
 }
 
 function settingsTextOf(options: AddOptions, more: JobSettings | undefined): string {

@@ -3,7 +3,7 @@
  * drain, and its data directory would leave without passing on its seats. So the close of the last `Worker` offers them.
  */
 
-import { DirectoryStorage } from "../../durable/queue/internal.ts";
+import { Directory } from "../../durable/queue/internal.ts";
 import type { Peer } from "../../peer/api/peer.ts";
 import type { Connection } from "./connection.ts";
 
@@ -15,11 +15,10 @@ export function countWorker(connection: Connection): () => Promise<void> {
   connection.onStart((queues) => {
     peer = queues.peer;
     openWorkers.getOrInsertComputed(peer, () => new Set()).add(connection);
-    DirectoryStorage.of(peer)?.withdrawOffers();
+    Directory.of(peer)?.withdrawOffers();
   });
   return async () => {
     const workers = peer && openWorkers.get(peer);
-    if (workers?.delete(connection) && workers.size === 0 && !peer!.isDraining)
-      await DirectoryStorage.of(peer!)?.offerSeats();
+    if (workers?.delete(connection) && workers.size === 0 && !peer!.isDraining) await Directory.of(peer!)?.offerSeats();
   };
 }

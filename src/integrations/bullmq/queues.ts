@@ -2,7 +2,7 @@
 
 import type { Queue, QueueOptions } from "../../durable/queue/index.ts";
 import {
-  DirectoryStorage,
+  Directory,
   type Endpoint,
   type FactoryQueues,
   keepInMemory,
@@ -58,7 +58,7 @@ export class Queues {
     // A process that stores nothing still needs the other processes of its directory to store its queues.
     this.#handleOptions = shared === undefined ? { store: false } : limits;
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
-    if (store === false) DirectoryStorage.optOut(peer);
+    if (store === false) Directory.optOut(peer);
     if (shared !== undefined || !stores || hooks.schedule.isEnded) return;
     this.#stored = keepInMemory(peer, hooks, limits);
   }
@@ -87,7 +87,7 @@ export class Queues {
    * @param isForced - only warn, without waiting
    */
   async secure(isForced: boolean): Promise<void> {
-    const stored = this.#stored ?? DirectoryStorage.of(this.peer)?.queues;
+    const stored = this.#stored ?? Directory.of(this.peer)?.queues;
     if (!this.hooks.schedule.isEnded) await Promise.all(stored?.replicas.map((one) => one.secure(isForced)) ?? []);
   }
 }

@@ -1,11 +1,9 @@
 /** The methods with which BullMQ reads jobs. */
 import type { IQueueBackend, JobJson, JobState } from "bullmq";
 import {
-  addTo,
   countSchedules,
   extensionOf,
   footprintOf,
-  noFootprint,
   readLog,
   readNames,
   type Selection,
@@ -126,11 +124,11 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
 
     async hasSpaceFor(batches) {
       const { group } = (await connection.ready()).endpoint;
-      const more = noFootprint();
+      let more = footprintOf([]);
       for await (const jobs of batches) {
         for (const job of jobs) {
           try {
-            addTo(more, footprintOf({ record: recordOf(job, job.id, group, connection.clock.now()) }));
+            more = footprintOf([recordOf(job, job.id, group, connection.clock.now())], more);
           } catch (error) {
             // A job that this queue refuses takes no space.
             if (!(error instanceof HearsayError)) throw error;

@@ -70,6 +70,9 @@ export interface DataDirectory {
   /** Whether an operator has said that the directory is going away. Never throws. */
   readRetiring(): boolean;
   writeRetiring(isRetiring: boolean): Promise<void>;
+  /** 2 if the directory shares its queues with other directories, and 1 once it has been recovered to one copy. */
+  readCopies(): 1 | 2 | undefined;
+  writeCopies(copies: 1 | 2): void;
   /** The stored `latest` maps, which need no lock. Touches no file yet. */
   openMaps(user: MapFolderUser): MapFolder;
   hasQueueFiles(): boolean;

@@ -1,6 +1,5 @@
 /** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
 
-import type { QueueFolder } from "../../durable/queue/file/queue-folder.ts";
 import type { SimulatedDisk } from "../../durable/storage/simulated-volume.ts";
 import {
   type DataDirectory,
@@ -16,7 +15,6 @@ import { withService } from "../../peer/api/service.ts";
 import type { Contact } from "../../protocol/core/model/identity.ts";
 import type { PeerCore } from "../../protocol/core/peer-core.ts";
 import type { VirtualProcess } from "../process.ts";
-import { virtualFolder } from "./virtual-folder.ts";
 import { virtualMaps } from "./virtual-maps.ts";
 import { VirtualPipe } from "./virtual-pipe.ts";
 import { simulatedDisk } from "./virtual-replica.ts";
@@ -40,7 +38,6 @@ export interface VirtualDirectoryUser extends VolumeUser {
 export class VirtualDirectory implements DataDirectory {
   readonly path: string;
   readonly self: string;
-  readonly folder: QueueFolder;
   /** `volumeOf` finds this by its name. */
   readonly simulatedDisk: SimulatedDisk;
   readonly #volume: VirtualVolume;
@@ -60,7 +57,6 @@ export class VirtualDirectory implements DataDirectory {
   constructor(volume: VirtualVolume, self: string, entry: ListedProcess, user: VirtualDirectoryUser) {
     this.path = volume.path;
     this.self = self;
-    this.folder = virtualFolder(volume, self, user);
     this.simulatedDisk = simulatedDisk(volume, self, user, () => this.#hasEnded);
     this.#volume = volume;
     this.#entry = entry;
@@ -98,6 +94,14 @@ export class VirtualDirectory implements DataDirectory {
 
   hasQueueFiles(): boolean {
     return this.#volume.files.size > 0 || this.#volume.replicaFiles.size > 0;
+  }
+
+  readCopies(): 1 | 2 | undefined {
+    return this.#volume.copies as 1 | 2 | undefined;
+  }
+
+  writeCopies(copies: 1 | 2): void {
+    this.#volume.copies = copies;
   }
 
   readRetiring(): boolean {

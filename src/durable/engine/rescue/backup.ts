@@ -7,7 +7,6 @@ import { pagesOf } from "../../../protocol/core/maps/entry.ts";
 import type { BackupPoint, BackupRequest } from "../../deployment/rescue/requests.ts";
 import { areKin, type Host, Survey } from "../../deployment/survey.ts";
 import { Condition } from "../../queue/group/condition.ts";
-import { DirectoryStorage } from "../../queue/host/directory-storage.ts";
 import { Announcements } from "../announcements.ts";
 import { Directory, replicasTopic } from "../directory.ts";
 import { askForBackup } from "./backup-calls.ts";
@@ -103,8 +102,7 @@ async function takeSnapshot(
   { service, allowsIncomplete, waitMs }: BackupOptions,
 ): Promise<{ host: Host; point: BackupPoint; isConfirmed: boolean }> {
   const { schedule } = hooks;
-  const storage: unknown = DirectoryStorage.of(peer);
-  const directory = storage instanceof Directory ? storage : undefined;
+  const directory = Directory.of(peer);
   const announcements = directory?.announcements ?? new Announcements(peer, hooks, replicasTopic);
   const changes = new Condition(schedule);
   announcements.onChange(() => changes.notify());

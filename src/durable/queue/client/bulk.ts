@@ -1,7 +1,7 @@
 /** The sender's side of a bulk, whose jobs are added all together or not at all. */
 
 import type { Group } from "../group/group.ts";
-import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.ts";
+import { type Footprint, footprintOf } from "../model/footprint.ts";
 import { sourceOf, takePage } from "../model/pages.ts";
 import { type JobRecord, nameOf } from "../model/records.ts";
 import type { ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.ts";
@@ -23,9 +23,7 @@ export interface BulkParts {
 }
 
 function leastOf(jobs: readonly JobRecord[]): Footprint {
-  const least = noFootprint();
-  for (const record of jobs) if (!record.key && record.dedupeKey === "") addTo(least, footprintOf({ record }));
-  return least;
+  return footprintOf(jobs.filter(({ key, dedupeKey }) => !key && dedupeKey === ""));
 }
 
 /** Thrown to stop sending a bulk whose call has ended. */

@@ -16,7 +16,6 @@ import {
   lanes,
   type ResultOf,
 } from "../protocol/commands.ts";
-import type { StreamPosition } from "../protocol/messages.ts";
 import type { QueueCallOptions, RecoveryOptions, RecoveryResult } from "../types.ts";
 import { errorOf, queueClosedError } from "./errors.ts";
 import { Lane } from "./lane.ts";
@@ -93,12 +92,7 @@ export class Client {
   /** Why the leader has refused the last request. */
   #reason: string | undefined;
 
-  /** @param reaches - see `Follower.reaches` */
-  constructor(
-    group: Group,
-    sender: Sender,
-    reaches: (at: StreamPosition, timeoutMs: number) => Promise<boolean> | false,
-  ) {
+  constructor(group: Group, sender: Sender) {
     this.#group = group;
     const onReason = (reason: string | undefined): void => {
       this.#reason = reason;
@@ -110,7 +104,6 @@ export class Client {
           if (name !== "status" && name !== "read") sender.unanswered += change;
         },
         onReason,
-        ...((name === "add" || name === "work") && { reaches }),
       });
     this.lanes = {
       status: lane("status"),

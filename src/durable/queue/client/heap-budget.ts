@@ -2,39 +2,26 @@
  * Bounds the heap that pending calls take. A limit per queue can't do that: a process may have many queues, and its heap
  * may be small.
  */
-import type { HeapShare } from "../model/heap-share.ts";
 
 /** The heap that the promises, closures and timer of one call take. Node.js 26 needs 2.9 kB, and 3.1 kB with a `catch`. */
 const callBytes = 3_200;
 /** The caller or an interceptor often holds on to the original payload until the call settles. */
 const payloadCopies = 2;
-/**
- * The share of the heap for pending calls. The rest is for the application, and for the jobs that the process stores.
- */
+/** The share of the heap for pending calls. The rest is for the application. */
 const callsShare = 0.5;
-/** The share of the heap for pending calls and stored jobs together. */
-const jointShare = 0.7;
-
-type Heap = Pick<HeapShare, "heapBytes" | "usedBytes" | "maxBytes">;
 
 const costOf = (jobBytes: number): number => callBytes + payloadCopies * jobBytes;
 
 /** The budget of all queues that share a heap. */
 export class HeapBudget {
-  #heap: Heap | undefined;
+  /** How large the heap can become. Until that is known, every call fits. */
+  heapBytes: number | undefined;
   #usedBytes = 0;
-
-  /** Sets the heap whose share applies. Until then, every call fits. */
-  setHeap(heap: Heap | undefined): void {
-    this.#heap = heap;
-  }
 
   /** Whether one more call fits. If no other call is pending, it always does, because waiting would free no memory. */
   fits(jobBytes: number): boolean {
-    if (this.#usedBytes === 0 || this.#heap === undefined) return true;
-    const { heapBytes, usedBytes, maxBytes } = this.#heap;
-    const budget = Math.min(callsShare * heapBytes, jointShare * heapBytes - Math.min(usedBytes, maxBytes));
-    return this.#usedBytes + costOf(jobBytes) <= budget;
+    if (this.#usedBytes === 0 || this.heapBytes === undefined) return true;
+    return this.#usedBytes + costOf(jobBytes) <= callsShare * this.heapBytes;
   }
 
   take(jobBytes: number): void {

@@ -8,7 +8,6 @@
 
 import type { Group } from "../group/group.ts";
 import { type Item, isJob, scheduleIn, type WholeJob } from "../model/export-items.ts";
-import { stateOf } from "../model/job-life-cycle.ts";
 import { contentBytes, type EntryRecord, idOf, type QueueRecord, recordBytes } from "../model/records.ts";
 
 /** `head` holds the records that must share a page. The records of `tail` go into the same page if they fit. */
@@ -28,7 +27,7 @@ async function* unitsOf(items: AsyncIterable<Item>, jobMaxBytes: number): AsyncI
       const run = scheduleIn(item)?.run;
       if (run === undefined) yield [[item], []];
       else schedulesByRun.set(idOf(run), item);
-    } else if (stateOf(item) === "parked") parked.push(item);
+    } else if (item.state?.phase === "waiting" && item.state.extension?.dedupeRole === "parked") parked.push(item);
     else {
       const id = idOf(item.record);
       const schedule = schedulesByRun.get(id);

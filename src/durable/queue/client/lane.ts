@@ -1,32 +1,15 @@
 /**
  * All commands reach the leader through a lane. It sends them in order, one batch at a time, and retries until a leader
  * answers.
- *
- * With `copies: 2`, a follower that adds jobs is itself the second copy, which saves a round trip. The leader replies
- * once its own copy is written, and names the position that the follower must reach before `add` resolves. Under a
- * binding list, the same goes for a follower's `work` lane, if it and the leader are a majority.
  */
 
 import type { Group } from "../group/group.ts";
-import { leadOf, type Member } from "../group/members.ts";
+import { leadOf } from "../group/members.ts";
 import type { QueueRecord } from "../model/records.ts";
 import { itemBytes, pack, unpack } from "../protocol/batch.ts";
 import type { Command, CommandName, CommandResult, LaneName } from "../protocol/commands.ts";
 import { lanes } from "../protocol/commands.ts";
-import type { Answer, Reply, StreamPosition } from "../protocol/messages.ts";
-
-/**
- * How long a producer waits for its own replica to receive its jobs. It then resends them, so that any follower can
- * confirm them.
- */
-const ownCopyTimeoutMs = 250;
-
-/**
- * How long a worker waits for its own replica to receive a change. After a timeout, it lets the leader confirm its
- * changes for the next `slowCopyPauseMs`.
- */
-const slowCopyMs = 50;
-const slowCopyPauseMs = 10_000;
+import type { Answer, Reply } from "../protocol/messages.ts";
 
 /** A batch of changes may exceed a page while it has fewer commands than this, which take little time to run. */
 const largeBatchMax = 64;
@@ -54,8 +37,6 @@ export interface LaneOwner {
   countUnanswered(change: 1 | -1): void;
   /** Called after each request with the reason for the leader's refusal, or with undefined if there is none. */
   onReason(reason: string | undefined): void;
-  /** If defined, this process's own replica may confirm a change as its second copy. See `Follower.reaches`. */
-  reaches?(at: StreamPosition, timeoutMs: number): Promise<boolean> | false;
 }
 
 interface Pending {
@@ -79,7 +60,6 @@ export class Lane {
   readonly #owner: LaneOwner;
   readonly #pending = new Set<Pending>();
   #isSending = false;
-  #mayConfirmAt = Number.NEGATIVE_INFINITY;
 
   constructor(group: Group, name: LaneName, owner: LaneOwner) {
     this.#group = group;
@@ -141,22 +121,17 @@ export class Lane {
       if (batch.length === 0) break;
       const [commands, records] = pack(batch.map(({ command }) => command));
       const sentAt = group.schedule.now;
-      // After a failure, any follower may confirm the change.
-      const mayConfirm =
-        (failures === 0 && this.#owner.reaches !== undefined && sentAt >= this.#mayConfirmAt) || undefined;
       const { inDoubtSince } = batch[0]!;
       this.#owner.countUnanswered(1);
-      let reply: Reply<"commands"> | undefined = await group.call(leader, {
+      const reply: Reply<"commands"> | undefined = await group.call(leader, {
         op: "commands",
         lane: this.#name,
         member: group.self,
         commands,
         records,
-        mayConfirm,
         resentForMs: inDoubtSince === undefined ? undefined : Math.ceil(sentAt - inDoubtSince),
       });
       if (reply !== undefined) this.#owner.countUnanswered(-1);
-      if (reply?.ok && reply.awaits !== undefined && !(await this.#confirm(leader, reply.awaits))) reply = undefined;
       this.#owner.onReason(reply?.ok ? undefined : reply?.reason);
       if (reply?.ok) this.#take(batch, reply);
       else this.#fail(batch, reply === undefined || reply.isApplied === true, sentAt);
@@ -164,22 +139,12 @@ export class Lane {
       // A batch of at most two commands, a result and a claim, comes from a worker that runs one job at a time. It has
       // nothing to batch, so the lane skips the wait below. A reply from another process or thread needs a turn of the
       // event loop anyway.
-      const isRemote = leader?.name !== group.self || (leader.replica.term !== undefined && leader.replica.hasFile);
+      const isRemote = leader?.name !== group.self || leader.replica.hasFile;
       if (reply?.ok && this.#pending.size === 0 && batch.length <= 2 && isRemote) break;
       // During the next turn, the callers that have just been resumed fill the next batch.
       await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++ - tried!.afterFailures));
     }
     this.#isSending = false;
-  }
-
-  /** Waits for the second copy of a batch. A claim can't be resent, so a worker whose own copy is late asks the leader. */
-  async #confirm(leader: Member | undefined, at: StreamPosition): Promise<boolean> {
-    const group = this.#group;
-    if (this.#name !== "work") return await this.#owner.reaches!(at, ownCopyTimeoutMs);
-    if (await this.#owner.reaches!(at, slowCopyMs)) return true;
-    if (group.changes.isEnded) return false;
-    this.#mayConfirmAt = group.schedule.now + slowCopyPauseMs;
-    return (await group.call(leader, { op: "confirm", ...at }))?.ok === true;
   }
 
   #nextBatch(isResend: boolean): Pending[] {

@@ -5,7 +5,7 @@
  * an event's ID among those that `add` has returned would then miss the event, so listeners wait for these calls.
  */
 
-import type { EventHead } from "../model/event-log.ts";
+import type { EventHead } from "../model/events.ts";
 import { MultiMap } from "../model/multi-map.ts";
 import { type JobRecord, keyOf } from "../model/records.ts";
 

@@ -1,7 +1,7 @@
 /** Events as the listeners of `Queue.listen` get them. */
 
 import type { Group } from "../group/group.ts";
-import type { EventHead } from "../model/event-log.ts";
+import type { EventHead } from "../model/events.ts";
 import { lostResultPrefix } from "../model/job-ending.ts";
 import { processOf } from "../model/records.ts";
 import type { QueueEvent } from "../types.ts";

@@ -34,12 +34,9 @@ export class Transfer {
    * @throws HearsayError as a rejection: `timeout`, `closed`
    */
   static async begin(peer: Peer, name: string, waitMs: number): Promise<Transfer> {
-    type Endpoint = { client: Client; group: Group; electionDelayMs: number; snapshot(): LocalQueue };
-    const endpoint = registryOf<Endpoint>(peer).byName.get(name)!;
-    const { client, group } = endpoint;
-    // A copy that was handed over delays its election for as long as the default timeout, so that delay does not count.
-    const send: Send = (command, args, records) =>
-      client.command(group, command, args, { waitMs: waitMs + Math.ceil(endpoint.electionDelayMs), records });
+    type Endpoint = { client: Client; group: Group; snapshot(): LocalQueue };
+    const { client, group } = registryOf<Endpoint>(peer).byName.get(name)!;
+    const send: Send = (command, args, records) => client.command(group, command, args, { waitMs, records });
     const sendUnconfirmed: Send = (command, args) => client.command(group, command, args, { waitMs, lane: "status" });
     return new Transfer(group, send, sendUnconfirmed, (await send("status", {})).value!);
   }

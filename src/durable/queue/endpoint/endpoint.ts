@@ -15,17 +15,13 @@ import { reportCrash } from "../group/unheard-failures.ts";
 import { TroubleWatch } from "../health/trouble-watch.ts";
 import { storedJobsOf } from "../health/troubles.ts";
 import { noteWorker, registryOf } from "../local-queues.ts";
-import { idOf } from "../model/records.ts";
 import { titleOf } from "../model/store-name.ts";
 import { type Reply, type Request, refusal } from "../protocol/messages.ts";
-import { type HostedReplica, leaving, ReplicaSlot } from "../replica/replica-slot.ts";
-import type { Totals } from "../replication/term.ts";
 import type { JobHandler, LocalQueue, QueueStatus } from "../types.ts";
 import { AwaitedWork } from "../worker/awaited-work.ts";
-import { JobStarter, type LocalReplica } from "../worker/job-starter.ts";
+import { JobStarter } from "../worker/job-starter.ts";
 import { Worker } from "../worker/worker.ts";
 import type { HeldReplica, HostedName, LeavingReplica } from "./hosted-name.ts";
-import { reportLostMajority } from "./lost-majority.ts";
 import { describeOpenWork } from "./open-work.ts";
 
 /** The queues of a peer share its event loop, so they share one {@link JobStarter}. */
@@ -56,7 +52,6 @@ export class Endpoint implements GroupListener {
   readonly waits: JobWaits;
   readonly awaitedWork: AwaitedWork;
   readonly openAdds: OpenAdds;
-  readonly slot: ReplicaSlot;
   readonly lockUsers: Set<LockUser> = new Set();
   /** Set while the replica of this process has the queue. */
   hosted: HostedName | undefined;
@@ -64,7 +59,6 @@ export class Endpoint implements GroupListener {
   memory: HeldReplica | undefined;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
-  readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0, evicted: { completed: 0, failed: 0 } };
   readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #workCall: WorkCall | undefined;
@@ -81,11 +75,8 @@ export class Endpoint implements GroupListener {
 
   static #starterOf(peer: Peer, { schedule, dataDirectory }: ExtensionHooks): JobStarter {
     const { byName } = registryOf<Endpoint>(peer);
-    const replicas = (): LocalReplica[] =>
-      [...byName.values()].flatMap((one) =>
-        one.#replica || one.hosted ? (one.#replica?.copy.journal ?? { isWriting: false }) : [],
-      );
-    if (!starters.has(peer)) starters.set(peer, new JobStarter(schedule, replicas, dataDirectory));
+    const hasReplica = (): boolean => byName.values().some(({ hosted }) => hosted !== undefined);
+    if (!starters.has(peer)) starters.set(peer, new JobStarter(schedule, hasReplica, dataDirectory));
     return starters.get(peer)!;
   }
 
@@ -100,12 +91,7 @@ export class Endpoint implements GroupListener {
     this.#peer = peer;
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self: sender.name }, this);
-    this.slot = new ReplicaSlot(peer, this.group, this.#totals);
-    this.client = new Client(
-      this.group,
-      sender,
-      (at, timeoutMs) => this.#replica?.follower.reaches(at, timeoutMs) ?? false,
-    );
+    this.client = new Client(this.group, sender);
     this.listeners = new Listeners(this.group);
     this.waits = new JobWaits(this.group, this.client, sender.jobNumbers);
     this.openAdds = new OpenAdds(sender.name, () => hooks.schedule.now);
@@ -122,10 +108,7 @@ export class Endpoint implements GroupListener {
       worker: this.worker,
       others: () => [...registry.byName.values()].flatMap((one) => (one === this ? [] : one.worker)),
     });
-    this.#troubles = new TroubleWatch(peer, this.group, {
-      status: () => this.#status(),
-      isOpening: () => this.#replica?.copy.journal?.isOpening === true,
-    });
+    this.#troubles = new TroubleWatch(peer, this.group, () => this.#status());
     this.#cleanUps = [
       () => this.#troubles.end(),
       () => registry.byName.delete(queue),
@@ -145,15 +128,6 @@ export class Endpoint implements GroupListener {
 
   async release(): Promise<void> {
     if (--this.#handles === 0) await this.#end();
-  }
-
-  /** See `Replication.electionDelayMs`. 0 unless this peer leads. */
-  get electionDelayMs(): number {
-    return this.#replica?.leader?.electionDelayMs ?? 0;
-  }
-
-  get #replica(): HostedReplica | undefined {
-    return this.slot.replica;
   }
 
   /** @returns a function that stops the worker */
@@ -185,12 +159,6 @@ export class Endpoint implements GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply> {
     const isFromLeader = from === this.group.leader?.id;
     switch (request.op) {
-      case "vote":
-      case "open":
-      case "list":
-      case "fetch":
-      case "append":
-        return (isFromLeader && this.#replica?.respond(request)) || refusal;
       case "attach":
       case "run":
       case "dismiss":
@@ -205,15 +173,15 @@ export class Endpoint implements GroupListener {
         if (request.lock === undefined) this.#wake();
         else for (const user of this.lockUsers) user.wake(request.lock);
         return { ok: true };
+      case "recover":
+        return this.hosted?.recover(request) ?? refusal;
       default:
-        if (request.op === "recover" && this.hosted !== undefined) return this.hosted.recover(request);
-        return this.#replica?.leader?.respond(request, from) ?? refusal;
+        return refusal;
     }
   }
 
   membersChanged(hasNewLeader: boolean): void {
     if (hasNewLeader) this.worker.leaderChanged();
-    this.#replica?.membersChanged(hasNewLeader);
     this.hosted?.membersChanged();
     this.memory?.membersChanged();
     if (hasNewLeader) this.#wake();
@@ -230,47 +198,25 @@ export class Endpoint implements GroupListener {
     this.#troubles.changed();
   }
 
-  /** The IDs of the jobs in this process's memory. The checker reads them to learn who holds a copy. */
-  storedIds(): string[] {
-    return this.#replica?.copy.store.jobs().map(({ record }) => idOf(record)) ?? [];
-  }
-
   /** Undefined unless the clients of the queue call this process. */
   #status(): QueueStatus | undefined {
-    if (this.hosted === undefined) return this.#replica?.leader?.status();
-    return this.group.leader?.name === this.group.self ? (this.hosted.summary()?.status as QueueStatus) : undefined;
+    return this.group.leader?.name === this.group.self ? (this.hosted?.summary()?.status as QueueStatus) : undefined;
   }
 
   snapshot(): LocalQueue {
-    const { hosted } = this;
-    if (hosted !== undefined) {
-      const status = hosted.summary()?.status as QueueStatus | undefined;
-      const { evicted, ...totals } = this.#totals;
-      const isFirst = this.group.leader?.name === this.group.self;
-      return {
-        name: this.group.queue,
-        role: isFirst ? "leader" : hosted.role,
-        leader: this.group.leader?.id,
-        storedJobs: status === undefined ? 0 : storedJobsOf(status) + status.completedJobs,
-        runningJobs: this.worker.running,
-        totals: status?.totals ?? totals,
-        evicted: status?.evicted ?? { ...evicted },
-        fileError: hosted.error,
-        status: isFirst ? status : undefined,
-      };
-    }
-    const replica = this.#replica;
-    const { evicted, ...totals } = this.#totals;
+    const { hosted, group } = this;
+    const status = hosted?.summary()?.status as QueueStatus | undefined;
+    const isFirst = group.leader?.name === group.self;
     return {
-      name: this.group.queue,
-      role: replica?.role ?? "client",
-      leader: this.group.leader?.id,
-      storedJobs: replica?.copy.store.size ?? 0,
+      name: group.queue,
+      role: hosted === undefined ? "client" : isFirst ? "leader" : hosted.role,
+      leader: group.leader?.id,
+      storedJobs: status === undefined ? 0 : storedJobsOf(status) + status.completedJobs,
       runningJobs: this.worker.running,
-      totals,
-      evicted: { ...evicted },
-      fileError: replica?.copy.journal?.error?.message,
-      status: replica?.leader?.status(),
+      totals: status?.totals ?? { added: 0, completed: 0, retried: 0, failed: 0 },
+      evicted: status?.evicted ?? { completed: 0, failed: 0 },
+      fileError: hosted?.error,
+      status: isFirst ? status : undefined,
     };
   }
 
@@ -333,20 +279,17 @@ export class Endpoint implements GroupListener {
   }
 
   async #drain(): Promise<void> {
-    const { group } = this;
-    const replica = this.#replica;
     this.awaitedWork.beginDrain();
     this.worker.claims.stop();
     const call = this.#workCall;
     const finishing = this.finish({
-      replica: this.memory ?? leaving(replica),
+      replica: this.memory,
       works: true,
-      deadline: group.hooks.drainDeadline,
+      deadline: this.group.hooks.drainDeadline,
     });
     if (call !== undefined) this.#serveAwaited(call);
     this.#stayForAwaited();
     await finishing;
-    if (replica !== undefined) reportLostMajority(replica, group, Requests.of(this.#peer, group.hooks), this.#peer.id);
   }
 
   /** Lets a worker that the drain has stopped run awaited jobs, unless the application stops it too. */
@@ -365,7 +308,7 @@ export class Endpoint implements GroupListener {
   #stayForAwaited(): void {
     const task = { name: `the jobs of ${titleOf(this.group.queue)} that another process awaits` };
     this.#peer.onDrain({
-      tasks: () => ((this.#replica?.leader ?? this.hosted?.summary())?.servesAwaitedJobs ? [task] : []),
+      tasks: () => (this.hosted?.summary()?.servesAwaitedJobs ? [task] : []),
     });
   }
 
@@ -374,10 +317,8 @@ export class Endpoint implements GroupListener {
     this.#workCall = undefined;
     this.worker.claims.stop();
     if (this.worker.hasOpenWork) await this.worker.leave({ isGraceful: this.group.hooks.hasDrainBegun });
-    if (this.lockUsers.size === 0) return await this.#end();
-    // A closing peer answers no calls, so a leader would wait in vain for its copy of the release, or for its vote.
-    const withdrawing = this.#replica?.leader === undefined ? this.slot.withdraw() : undefined;
-    await Promise.all([withdrawing, this.#releaseLocks().then(() => this.#end())]);
+    if (this.lockUsers.size > 0) await this.#releaseLocks();
+    await this.#end();
   }
 
   /** Locks expire anyway, so a closing peer does not wait for a store that can't take a write. */
@@ -393,7 +334,7 @@ export class Endpoint implements GroupListener {
   async #end(): Promise<void> {
     if (this.group.changes.isEnded) return;
     for (const cleanUp of this.#cleanUps) cleanUp();
-    const ending = this.memory?.end() ?? this.slot.end();
+    const ending = this.memory?.end();
     this.group.end();
     this.client.abort();
     this.waits.abort();

@@ -3,10 +3,8 @@
 import { queueStorage } from "../../../peer/api/data-directory.ts";
 import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
+import { Directory } from "../../engine/directory.ts";
 import { heapBudget } from "../client/heap-budget.ts";
-import { DiskFolder } from "../file/disk-folder.ts";
-import { DirectoryStorage } from "../host/directory-storage.ts";
-import { HeapShare } from "../model/heap-share.ts";
 import type { Queue, QueueOptions } from "../types.ts";
 import { heapLimitOf, memoryFacts } from "./heap-limit.ts";
 import { type OpenOptions, openQueue } from "./open-queue.ts";
@@ -30,12 +28,10 @@ export async function openOnDisk<Value, Result = unknown>(
  * Tells the queues of a real peer the size of its heap. It does nothing for a virtual peer, or a value that is not a
  * peer.
  */
-export function measureHeap(peer: Peer): void {
+function measureHeap(peer: Peer): void {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   if (hooks === undefined || hooks.schedule.runner.isVirtual) return;
-  const heap = HeapShare.of(hooks.schedule);
-  heap.setLimit(heapLimitOf(memoryFacts()));
-  heapBudget.setHeap(heap);
+  heapBudget.heapBytes ??= heapLimitOf(memoryFacts());
 }
 
 /**
@@ -44,14 +40,10 @@ export function measureHeap(peer: Peer): void {
  */
 export function storeDirectory(peer: Peer): void {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
-  const directory = hooks?.dataDirectory;
-  if (directory === undefined || hooks!.schedule.isEnded || DirectoryStorage.of(peer) !== undefined) return;
-  const isHolder = (): boolean => directory.readLock().holder === directory.self;
+  if (hooks?.dataDirectory === undefined || hooks.schedule.isEnded) return;
   measureHeap(peer);
-  const report = (path: string, message: string): void =>
-    hooks!.emit({ type: "storage", code: "file-duplicate", path, message });
-  DirectoryStorage.start(peer, hooks!, new DiskFolder(directory.path, { isHolder, report }));
+  Directory.start(peer, hooks);
 }
 
 queueStorage.start = (peer) => storeDirectory(peer as Peer);
-queueStorage.isOneOfSeveral = (peer) => DirectoryStorage.of(peer as Peer)?.isOneOfSeveral === true;
+queueStorage.isOneOfSeveral = (peer) => Directory.of(peer as Peer)?.isOneOfSeveral === true;

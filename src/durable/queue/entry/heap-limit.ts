@@ -6,7 +6,6 @@ import { resourceLimits } from "node:worker_threads";
 import { runtimeName as runtime } from "../../../peer/api/js-runtime.ts";
 import { cgroupMemory, type ReadFile } from "../../../peer/net/platform/cgroup-memory.ts";
 import { mayReadMemoryLimit } from "../../../peer/net/platform/permissions.ts";
-import type { MemoryLimit } from "../model/memory-limit.ts";
 
 const mebibyte = 1_048_576;
 /** The largest young generation that Node.js chooses. */
@@ -50,7 +49,7 @@ export function memoryFacts(read?: ReadFile): MemoryFacts {
 }
 
 /**
- * The limit of the old generation, where stored jobs end up. V8 reports it only together with the young generation,
+ * The limit of the old generation, where long-lived objects end up. V8 reports it only together with the young generation,
  * which can be the larger part of a small heap. So an explicit limit is preferred.
  */
 function oldGenerationBytes(facts: MemoryFacts): number {
@@ -65,11 +64,7 @@ function oldGenerationBytes(facts: MemoryFacts): number {
   return reportedBytes - Math.min(youngMaxBytes, youngBytes, 0.6 * reportedBytes);
 }
 
-/** How large the heap can become, and which limit decides that. */
-export function heapLimitOf(facts: MemoryFacts): { readonly heapBytes: number; readonly limitedBy: MemoryLimit } {
-  const heapBytes = oldGenerationBytes(facts);
-  const fittingBytes = containerShare * facts.containerBytes;
-  return heapBytes < fittingBytes
-    ? { heapBytes, limitedBy: "heap" }
-    : { heapBytes: fittingBytes, limitedBy: "container" };
+/** How large the heap can become, in bytes. */
+export function heapLimitOf(facts: MemoryFacts): number {
+  return Math.min(oldGenerationBytes(facts), containerShare * facts.containerBytes);
 }

@@ -4,10 +4,7 @@ import type { Peer } from "../../../peer/api/peer.ts";
 import { severalCopies } from "../../deployment/copies.ts";
 import { KeptQueues } from "../../engine/memory/kept-queues.ts";
 import { sharedMemoryOf } from "../../engine/memory/shared-memory.ts";
-import { usesRaft } from "../../engine/switch.ts";
 import type { ReplicaOptions } from "../group/storage-requests.ts";
-import { storeInMemory } from "../host/memory-storage.ts";
-import { measureHeap } from "./file-storage.ts";
 import { heapLimitOf, memoryFacts } from "./heap-limit.ts";
 
 /** A queue may fill 3/8 of the shared memory, and SQLite can copy no database of more than 2 GiB for another replica. */
@@ -22,14 +19,10 @@ export interface FactoryQueues {
 
 /** Begins to store BullMQ's queues in this process's memory. */
 export function keepInMemory(peer: Peer, hooks: ExtensionHooks, options: ReplicaOptions): FactoryQueues {
-  if (!usesRaft()) {
-    measureHeap(peer);
-    return storeInMemory(peer, hooks, options);
-  }
   const { schedule } = hooks;
   // The jobs are not on the heap, but its limit tells how much memory the process was meant to use.
   if (!schedule.runner.isVirtual)
-    sharedMemoryOf(schedule).limitBytes = Math.min(sharedMaxBytes, heapLimitOf(memoryFacts()).heapBytes);
+    sharedMemoryOf(schedule).limitBytes = Math.min(sharedMaxBytes, heapLimitOf(memoryFacts()));
   const { copies = severalCopies, maxJobs, maxBytes } = options;
   return new KeptQueues(peer, hooks, { copies, maxJobs, maxBytes });
 }

@@ -5,18 +5,15 @@ import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.t
 import { checkNames } from "../../../peer/api/options/option-names.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import { abortable } from "../../../peer/api/scheduling/waiting.ts";
+import { Directory } from "../../engine/directory.ts";
 import { MemoryReplica } from "../../engine/memory/memory-replica.ts";
-import { usesRaft } from "../../engine/switch.ts";
 import { Endpoint } from "../endpoint/endpoint.ts";
 import { memberOf, queuePrefix } from "../group/members.ts";
 import { Requests } from "../group/storage-requests.ts";
-import { DirectoryStorage } from "../host/directory-storage.ts";
-import { isCatalog } from "../model/catalog-entry.ts";
 import { isStore } from "../model/store-name.ts";
-import { checkName, defaultsOf, type ReplicaSettings, replicaSettingsOf } from "../options.ts";
-import { leaving } from "../replica/replica-slot.ts";
+import { checkName, defaultsOf, replicaSettingsOf } from "../options.ts";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions } from "../types.ts";
-import { type OwnedReplica, QueueHandle } from "./handle.ts";
+import { QueueHandle } from "./handle.ts";
 
 /** The least `maxPayloadBytes` with which a queue's message has room for its head and a page of records. */
 const payloadMinBytes = 16_384;
@@ -49,14 +46,12 @@ export async function openQueue<Value = unknown, Result = unknown>(
   if (hooks.maxPayloadBytes < payloadMinBytes)
     throw new HearsayError("bad-option", `queues need a maxPayloadBytes of at least ${payloadMinBytes}`);
   checkName(name);
-  if (isCatalog(name))
-    throw new HearsayError("bad-topic", `the name ${JSON.stringify(name)} is reserved for the catalog of queues`);
   if (role !== "keys" && role !== "visitor") checkNotStore(name);
   const settings = replicaSettingsOf(options);
   const defaults = defaultsOf(options);
   const { store, copies, maxJobs, maxBytes, adoptFrom } = options;
   const isDeclined = store === false || role === "visitor";
-  const directory = isDeclined ? undefined : DirectoryStorage.of(peer);
+  const directory = isDeclined ? undefined : Directory.of(peer);
   const endpoint = Endpoint.acquire(peer, hooks, name);
   const requests = Requests.of(peer, hooks);
   const owner = {};
@@ -72,7 +67,7 @@ export async function openQueue<Value = unknown, Result = unknown>(
   const resumeUnclaimed = hooks.pauseUnclaimed();
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
-    const replica = isInMemory && (await holdReplica(peer, endpoint, settings!));
+    const replica = isInMemory && (await MemoryReplica.hold(peer, endpoint, { options: settings! }));
     return new QueueHandle<Value, Result>(endpoint, replica, defaults, withdraw);
   } catch (error) {
     withdraw();
@@ -81,14 +76,6 @@ export async function openQueue<Value = unknown, Result = unknown>(
   } finally {
     resumeUnclaimed();
   }
-}
-
-/** @throws HearsayError `bad-option` as a rejection, if the peer stores the queue already */
-async function holdReplica(peer: Peer, endpoint: Endpoint, settings: ReplicaSettings): Promise<OwnedReplica> {
-  const { copies, maxJobs, maxBytes } = settings;
-  if (usesRaft()) return MemoryReplica.hold(peer, endpoint, { options: { copies, maxJobs, maxBytes } });
-  const { replica, release } = await endpoint.slot.hold(settings);
-  return Object.assign(leaving(replica)!, { end: release });
 }
 
 /**
@@ -108,7 +95,7 @@ export async function listQueuesAndStores(
   checkNames(options, { signal: true });
   const presence = peer.presence(`${queuePrefix}*`);
   await presence.ready(options);
-  const directory = DirectoryStorage.of(peer);
+  const directory = Directory.of(peer);
   // The holder may still be reading the files.
   if (
     directory !== undefined &&
@@ -121,7 +108,7 @@ export async function listQueuesAndStores(
     const name = entry.map.slice(queuePrefix.length);
     const replicas = (queues.get(name)?.replicas ?? 0) + Number(member?.replica !== undefined);
     const workers = (queues.get(name)?.workers ?? 0) + Number(member?.worker === "active");
-    if (replicas + workers > 0 && !isCatalog(name)) queues.set(name, { name, replicas, workers });
+    if (replicas + workers > 0) queues.set(name, { name, replicas, workers });
   }
   return [...queues.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
 }

@@ -2,10 +2,10 @@
  * Refuses the options with which release 1.2 kept jobs outside a data directory. The error for an unknown option would
  * suggest deleting it, and the queue would then start empty. So these errors say how to take the files along.
  */
+import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { HearsayError } from "../../../peer/api/errors.ts";
 import { realPathOf } from "../../../peer/storage/real-path.ts";
-import { fileNameOf } from "../file/file-names.ts";
 import { checkName } from "../options.ts";
 
 /**
@@ -44,4 +44,11 @@ export function refuseFolder(options: unknown, directory: string | undefined): v
         ? "remove it. The peer already has that directory, which keeps its jobs"
         : `stop the queues' replicas, move the .queue files from ${folder} into the peer's data directory ${directory}, remove the option, and start them all`;
   throw new HearsayError("bad-option", `createBackendFactory no longer has the option dataDir: ${step}`);
+}
+
+/** The name under which a data directory finds a queue's file, and converts it. A long name is cut to 200 characters. */
+function fileNameOf(queue: string): string {
+  const escaped = queue.replace(/[^a-z0-9_-]+/g, (text) => Buffer.from(text).toString("hex").replace(/../g, "%$&"));
+  if (escaped.length <= 200) return `${escaped}.queue`;
+  return `${escaped.slice(0, 135)}.${createHash("sha256").update(queue).digest("hex")}.queue`;
 }

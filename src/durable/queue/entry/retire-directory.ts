@@ -3,8 +3,8 @@ import { closedError, HearsayError } from "../../../peer/api/errors.ts";
 import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
 import { checkNames } from "../../../peer/api/options/option-names.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
-import { DirectoryStorage } from "../host/directory-storage.ts";
-import type { Retirement, RetirementResult } from "../host/retirement.ts";
+import { Directory } from "../../engine/directory.ts";
+import type { Retirement, RetirementResult } from "../../engine/retirement.ts";
 import { optionsOf, waitMsOf } from "../options.ts";
 import type { QueueCallOptions } from "../types.ts";
 import { storeDirectory } from "./file-storage.ts";
@@ -54,5 +54,5 @@ function retirementOf(peer: Peer, call: string): Retirement {
     throw new HearsayError("bad-option", `${call} needs a peer from \`await createPeer()\` with a data directory`);
   if (hooks.schedule.isEnded) throw closedError();
   storeDirectory(peer);
-  return DirectoryStorage.of(peer)!.retirement;
+  return Directory.of(peer)!.retirement;
 }

@@ -3,7 +3,7 @@ import { closedError, HearsayError } from "../../../peer/api/errors.ts";
 import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import { abortable } from "../../../peer/api/scheduling/waiting.ts";
-import { DirectoryStorage } from "../host/directory-storage.ts";
+import { Directory } from "../../engine/directory.ts";
 import { isStore, titleOf } from "../model/store-name.ts";
 import { waitMsOf } from "../options.ts";
 import type { Queue, QueueCallOptions, QueueListing } from "../types.ts";
@@ -55,7 +55,7 @@ export async function visitQueue<Result>(
 /** @throws HearsayError as a rejection: `no-responder` if a queue or store has no replica; `storage` if its file is unusable */
 export async function checkHasReplica(peer: Peer, name: string, options: QueueCallOptions): Promise<void> {
   if ((await listQueuesAndStoresWithin(peer, options)).find((known) => known.name === name)?.replicas) return;
-  const directory = DirectoryStorage.of(peer);
+  const directory = Directory.of(peer);
   const error = directory?.errorOf(name);
   if (error !== undefined) throw new HearsayError("storage", error);
   // The queue has a file but no replica while the directory's holder changes.

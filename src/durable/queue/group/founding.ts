@@ -1,42 +1,6 @@
-/** What a queue without voters asks of its deployment, and the messages for the wait. */
-import type { Voter, VoterList } from "../consensus/voter-list.ts";
-import type { Deletion } from "../model/deletion.ts";
-import type { QueueRecord } from "../model/records.ts";
-import type { Store } from "../model/store.ts";
+/** The messages for a queue that data directories may not begin yet. */
 import { commandFor, contentOf } from "../model/store-name.ts";
 import type { FoundingWait } from "../types.ts";
-import type { Condition } from "./condition.ts";
-import type { ReplicaMember } from "./members.ts";
-
-/** A candidate that has found no voter list in any replica. Its properties follow the election. */
-export interface Founder {
-  readonly queue: string;
-  /** Notified when a replica has voted. It ends with the candidacy. */
-  readonly changes: Condition;
-  /** The data directories that have voted, beginning with the candidate's. */
-  readonly directories: readonly { readonly member: ReplicaMember; readonly copyId: string }[];
-  /** The list that it would choose. Undefined while too few directories can take a seat. */
-  readonly list: VoterList | undefined;
-  /** Whether the replicas are enough to confirm a call. */
-  readonly hasCopies: boolean;
-  /** The last deletion in a lineage that any replica knows of. */
-  deletionIn(lineage: string): Deletion | undefined;
-}
-
-/** The queue's first list, or what it waits for. With neither, the answer is not known yet. */
-export interface Consent {
-  readonly list?: VoterList | undefined;
-  readonly wait?: FoundingWait | undefined;
-}
-
-/** What a replica needs of its data directory's deployment. No promise rejects. */
-export interface Deployment {
-  consent(founder: Founder): Promise<Consent>;
-  /** The records with which a new copy must begin. Undefined if it needs none. */
-  firstRecords(queue: string, store: Store): Promise<readonly QueueRecord[]> | undefined;
-  /** Called when an operator has given up a queue's missing voters, with those that continue it. */
-  recovered(queue: string, voters: readonly Voter[], copies: number | undefined): Promise<void>;
-}
 
 /** @returns a string that continues "the queue …", and what to do */
 export function describeFoundingWait(

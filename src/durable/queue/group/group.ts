@@ -1,5 +1,4 @@
 /** One process's view of a queue's members, and its calls to them. */
-import { usesRaft } from "../../../peer/api/engine-switch.ts";
 import { unconfiguredText } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Presence } from "../../../peer/api/maps/shared-maps.ts";
@@ -128,7 +127,7 @@ export class Group {
     this.schedule = hooks.schedule;
     this.changes = new Condition(hooks.schedule);
     this.ownJobMaxBytes = this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
-    this.#topic = (usesRaft() ? callPrefix : queuePrefix) + names.queue;
+    this.#topic = callPrefix + names.queue;
     this.#presence = peer.presence(queuePrefix + names.queue);
     this.#peer = peer;
     this.#listener = listener;
@@ -147,9 +146,7 @@ export class Group {
       const reply = request === undefined ? refusal : this.#respond(request, origin);
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
-    const stopRefusing = usesRaft()
-      ? hooks.answer(queuePrefix + names.queue, () => encodeReply(olderCallRefusal))
-      : undefined;
+    const stopRefusing = hooks.answer(queuePrefix + names.queue, () => encodeReply(olderCallRefusal));
     const updates = this.#presence.changes();
     const announceAgain = (): void => {
       const replica = this.#announcement?.replica;
@@ -162,7 +159,7 @@ export class Group {
       stopFollowing?.();
       stopAwaitingPause();
       stopAnswering();
-      stopRefusing?.();
+      stopRefusing();
       this.#stallDetector.end();
       void updates.return?.();
     };
@@ -184,7 +181,7 @@ export class Group {
   /** Set if the queue has no leader, and can't get one while processes of an earlier release run. */
   get upgradeWait(): string | undefined {
     const { hasFile, term } = this.leader?.replica ?? {};
-    if (hasFile || term || this.changes.isEnded || this.hooks.isClosing || !usesRaft()) return undefined;
+    if (hasFile || term || this.changes.isEnded || this.hooks.isClosing) return undefined;
     return OlderProcesses.of(this.#peer, this.hooks).reason;
   }
 

@@ -1,12 +1,9 @@
 /** The replicas and workers of a queue, which announce themselves through presence. */
 
-import { usesRaft } from "../../../peer/api/engine-switch.ts";
 import type { Present } from "../../../peer/api/maps/shared-maps.ts";
 import { queuePrefix } from "../../../peer/api/outbound/queue-name-hints.ts";
 import { isServiceName, servicesMax } from "../../../peer/api/service.ts";
 import { type Address, splitAddress } from "../../../protocol/core/model/address.ts";
-import type { CopyKind } from "../consensus/voter-list.ts";
-import type { Deletion } from "../model/deletion.ts";
 import { contentBytes, idOf, type QueueRecord } from "../model/records.ts";
 import { isStore } from "../model/store-name.ts";
 import type { FoundingWait } from "../types.ts";
@@ -53,7 +50,7 @@ export interface ReplicaTraits {
   readonly wantedCopies?: number | undefined;
   /** Whether the replica's own application has set `copies`, as opposed to a default or another process. */
   readonly asksForCopies?: boolean | undefined;
-  readonly kind: CopyKind;
+  readonly kind: "directory" | "temporary";
   /** When the replica's data directory was created, in milliseconds since 1970. Only for the kind `directory`. */
   readonly createdAt?: number | undefined;
   /** The services of the replica's data directory, or else that of its peer, sorted. Left out if there is none. */
@@ -68,8 +65,6 @@ export interface ReplicaTraits {
   readonly isRetiring?: boolean | undefined;
   /** Whether the replica is in a binding voter list, as far as it knows. */
   readonly isVoter?: boolean | undefined;
-  /** The latest deletions of this queue that the replica's folder knows of. */
-  readonly deletions?: readonly Deletion[] | undefined;
   /** Set by a leader that waits for a majority of the voters. */
   readonly shortage?: VoterShortage | undefined;
   /** Set by a candidate that may not found the queue yet. */
@@ -126,7 +121,6 @@ const barrier: ReplicaTraits = { rank: -1e15, copies: 1, kind: "directory", hasF
  */
 export function entryValueOf(queue: string, announcement: Announcement): object {
   const wrapped = (value: object): object => (isStore(queue) ? { store: value } : value);
-  if (!usesRaft()) return wrapped(announcement);
   const { name, replica } = announcement;
   // Release 2.0 does not see the member. It sees a replica that has the queue as a leader that refuses all calls, and so
   // never leads that queue, or founds it anew.
@@ -146,8 +140,7 @@ export function isOlderEntry(entry: Present): boolean {
 /** Parses a presence entry. @returns undefined if the entry is not an announcement */
 export function memberOf(entry: Present): Member | undefined {
   try {
-    const value = entry.json<Announcement & { store: Announcement; member: Announcement }>();
-    const announcement = usesRaft() ? value.member : isStore(entry.map.slice(queuePrefix.length)) ? value.store : value;
+    const announcement = entry.json<{ member: Announcement }>().member;
     const { name, maxPayloadBytes, format, rules, listens, replica, worker, stalled } = announcement;
     if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
     const { id, address, zone } = entry.peer;
@@ -174,14 +167,13 @@ export function memberOf(entry: Present): Member | undefined {
  * announces neither.
  */
 function validated(replica: ReplicaTraits): ReplicaTraits {
-  const { kind, createdAt, services, openedBy, deletions } = replica;
+  const { kind, createdAt, services, openedBy } = replica;
   const hasAge = kind === "directory" && Number.isFinite(createdAt);
   return {
     ...replica,
     createdAt: hasAge ? createdAt : undefined,
     services: namesIn(services),
     openedBy: namesIn(openedBy),
-    deletions: Array.isArray(deletions) ? deletions.map(Object) : undefined,
   };
 }
 
@@ -208,14 +200,6 @@ export function isLasting({ replica }: ReplicaMember): boolean {
 /** Whether a record fits a member's payload limit. The record may have been written before that member joined. */
 export function fits(record: QueueRecord, { maxPayloadBytes = Number.POSITIVE_INFINITY }: Member): boolean {
   return record.type === "state" || contentBytes(record) + reservedBytes <= maxPayloadBytes;
-}
-
-/**
- * Whether a record is sent to a replica. A copy is complete without events and results of commands, so those are left
- * out if they are too large.
- */
-export function isSentTo(record: QueueRecord, member: Member): boolean {
-  return (record.type !== "event" && record.type !== "calls") || fits(record, member);
 }
 
 /** The error message for a record that exceeds a member's payload limit, with the remedy. */

@@ -4,7 +4,6 @@
  */
 
 import { processName } from "../../../peer/api/data-directory.ts";
-import { usesRaft } from "../../../peer/api/engine-switch.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Change } from "../../../peer/api/maps/changes.ts";
 import type { Presence, Present } from "../../../peer/api/maps/shared-maps.ts";
@@ -16,7 +15,7 @@ import type { QueueOptions } from "../types.ts";
 import { repeatDelayMs } from "./condition.ts";
 
 /** Release 2.0 must not see these requests, because it would create files for them. */
-const listName = (): string => (usesRaft() ? "\u0001hearsay/requests" : "\u0001hearsay/storage");
+const listName = "\u0001hearsay/requests";
 const processKey = "process";
 const tombstonesKeyPrefix = "endings/";
 const queueKeyPrefix = "queue/";
@@ -147,7 +146,7 @@ export class Requests {
   private constructor(peer: Peer, hooks: ExtensionHooks) {
     this.#hooks = hooks;
     this.#self = { id: peer.id, process: processName(hooks.peer(peer.id)!) };
-    this.#presence = peer.presence(listName());
+    this.#presence = peer.presence(listName);
     this.#refreshSoon = hooks.schedule.once(() => hooks.schedule.runner.isolated(() => this.#refresh()));
     const updates = this.#presence.changes();
     // `ready` rejects only if the peer closes.

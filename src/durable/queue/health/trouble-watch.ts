@@ -10,7 +10,6 @@ import { queuePrefix } from "../../../peer/api/outbound/queue-name-hints.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import type { Group } from "../group/group.ts";
 import { describeShortage, ownServicesOf, runningReplicasOf } from "../group/voter-shortage.ts";
-import { isCatalog } from "../model/catalog-entry.ts";
 import { contentOf, storeOfQueue, titleOf } from "../model/store-name.ts";
 import type { QueueStatus } from "../types.ts";
 import { LastingTroubles } from "./lasting-troubles.ts";
@@ -23,7 +22,6 @@ import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles
 const samplePauseMs = 2_000;
 const graceMs = 8_000;
 const presenceKey = "troubles";
-const openingKey = "opening";
 
 /**
  * A new value of `QueueTroubleCause` would break exhaustive `switch` statements in applications. So a new cause is
@@ -45,45 +43,37 @@ const resolutions: Readonly<Record<Cause, string>> = {
  */
 const sharedReporters = { jobs: new WeakMap<Peer, TroubleWatch>(), keys: new WeakMap<Peer, TroubleWatch>() };
 
-/** What a {@link TroubleWatch} asks about the replica of its own process. */
-export interface WatchedReplica {
-  /** Undefined unless this process leads. */
-  status(): QueueStatus | undefined;
-  /** Whether the replica is reading its file, or waits for its turn to do so. */
-  isOpening(): boolean;
-}
-
 /** Samples the troubles of one queue in one process. It has a timer only after a change, or during a grace period. */
 export class TroubleWatch {
   readonly #peer: Peer;
   readonly #group: Group;
   readonly #presence: Presence;
-  readonly #own: WatchedReplica;
+  /** Gives undefined unless this process leads. */
+  readonly #status: () => QueueStatus | undefined;
   readonly #reporters: WeakMap<Peer, TroubleWatch>;
   readonly #lasting = new LastingTroubles<Cause>(graceMs);
-  /** By key, this process's entries in JSON. */
-  readonly #published = new Map<string, string | undefined>();
+  /** This process's entry in JSON. */
+  #published: string | undefined;
   #cancelSample: (() => void) | undefined;
 
-  constructor(peer: Peer, group: Group, own: WatchedReplica) {
+  constructor(peer: Peer, group: Group, status: () => QueueStatus | undefined) {
     this.#peer = peer;
     this.#group = group;
     this.#presence = peer.presence(queuePrefix + group.queue);
-    this.#own = own;
+    this.#status = status;
     this.#reporters = sharedReporters[contentOf(group.queue)];
   }
 
   /** Schedules a sample, because the members or the jobs may have changed. */
   changed(): void {
-    // A catalog's trouble matters only to a new queue, which then reports it.
-    if (this.#group.changes.isEnded || isCatalog(this.#group.queue)) return;
+    if (this.#group.changes.isEnded) return;
     this.#cancelSample ??= this.#group.schedule.after(samplePauseMs, () => this.#sample());
   }
 
   end(): void {
     this.#cancelSample?.();
     this.#stopReportingShared();
-    this.#withdraw();
+    this.#publish(undefined);
   }
 
   #sample(): void {
@@ -92,20 +82,17 @@ export class TroubleWatch {
     // A draining peer reports no troubles. The drain itself reports what it waits for, and the rest of the application
     // may be shutting down too.
     if (this.#peer.isDraining) {
-      this.#withdraw();
+      this.#publish(undefined);
       return;
     }
-    const status = this.#own.status();
+    const status = this.#status();
     const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
-    const isOpening = this.#own.isOpening();
-    this.#publish(presenceKey, found?.length ? found : undefined);
-    this.#publish(openingKey, isOpening || undefined);
+    this.#publish(found?.length ? found : undefined);
     const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
-    const all = [
+    const troubles = [
       ...(found ?? this.#heard()).map((one) => this.#withOwnRemedy(one)),
       ...(disagreement ? [disagreement] : []),
     ];
-    const troubles = all.filter(({ cause }) => cause !== "missing-copies" || !this.#areReplicasComing);
     for (const { cause, text, remedy } of this.#lasting.update(this.#withoutRepeated(troubles), schedule.now)) {
       const isResolved = !this.#lasting.isLasting(cause);
       // The message names the directory, because processes that were meant to share one may each have their own by
@@ -116,7 +103,7 @@ export class TroubleWatch {
       const store = storeOfQueue(queue);
       hooks.emit({ type: "queue-trouble", queue, ...(store !== undefined && { store }), ...kind, isResolved, message });
     }
-    if (this.#lasting.isUndecided || isOpening || troubles.length < all.length) this.changed();
+    if (this.#lasting.isUndecided) this.changed();
   }
 
   /** The leader publishes one remedy for all processes, but the one for missing voters depends on the reader's service. */
@@ -125,17 +112,6 @@ export class TroubleWatch {
     const shortage = leader?.replica.shortage;
     if (trouble.cause !== "missing-copies" || shortage === undefined) return trouble;
     return { ...trouble, ...describeShortage(queue, shortage, runningReplicasOf(replicas), ownServicesOf(hooks)) };
-  }
-
-  /**
-   * Whether the missing replicas are only reading their files. With many files that takes longer than the grace period,
-   * and advice to start more processes would be wrong. A shortage that has been reported ends only when they have joined.
-   */
-  get #areReplicasComing(): boolean {
-    if (this.#lasting.isLasting("missing-copies")) return false;
-    const { leader, replicas } = this.#group;
-    const opening = this.#presence.list().filter(({ key }) => key === openingKey).length;
-    return opening > 0 && replicas.length + opening >= (leader?.replica.copies ?? 1);
   }
 
   /**
@@ -166,17 +142,13 @@ export class TroubleWatch {
     return shortage === undefined || isExplained ? published : [...published, shortage];
   }
 
-  #withdraw(): void {
-    for (const key of this.#published.keys()) this.#publish(key, undefined);
-  }
-
-  #publish(key: string, value: readonly Trouble[] | true | undefined): void {
+  #publish(value: readonly Trouble[] | undefined): void {
     const text = JSON.stringify(value);
-    if (text === this.#published.get(key) || this.#group.schedule.isEnded) return;
+    if (text === this.#published || this.#group.schedule.isEnded) return;
     try {
-      if (value === undefined) this.#presence.untrack(key);
-      else this.#presence.track(key, json(value));
-      this.#published.set(key, text);
+      if (value === undefined) this.#presence.untrack(presenceKey);
+      else this.#presence.track(presenceKey, json(value));
+      this.#published = text;
     } catch {
       // Full shared maps refuse the entry. This process still reports the trouble, and the next sample tries again.
     }

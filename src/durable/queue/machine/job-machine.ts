@@ -4,7 +4,7 @@
  */
 import type { EntryContext, Resource, StateMachine } from "../../deployment/service.ts";
 import type { Sql } from "../../storage/types.ts";
-import { databaseLabel, isDatabaseLabel } from "../model/labels.ts";
+import { databaseLabel, isDatabaseLabel } from "../model/entries.ts";
 import type { EventRecord } from "../model/records.ts";
 import type { ArgsOf, CommandContext, CommandName, Handlers, ResultOf } from "../protocol/commands.ts";
 import { addJobs, releaseDedupeKey } from "./admission.ts";

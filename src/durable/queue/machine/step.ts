@@ -1,7 +1,7 @@
 /** One change of one queue while it is applied, and the moves of a job that all commands share, each with its events. */
 import type { EntryContext, Resource } from "../../deployment/service.ts";
 import type { AttributeName } from "../model/attributes.ts";
-import { type EventHead, idsPerMs } from "../model/event-log.ts";
+import { type EventHead, idsPerMs } from "../model/events.ts";
 import { type EventRecord, idOf, type JobSettings, type Outcome } from "../model/records.ts";
 import type { JobListState } from "../types.ts";
 import { type ReplyLimits, replyLimitsOf } from "./batches.ts";

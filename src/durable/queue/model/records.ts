@@ -1,13 +1,12 @@
 /**
- * The records of which messages and files consist. Times are on the queue's clock.
+ * The records of which messages and commands consist. Times are on the queue's clock.
  *
  * Specification: docs/internals/protocol/formats.md, "Records".
  */
 import type { MessageHeaders } from "../../../peer/api/messages/message-note.ts";
 import type { Backoff } from "../../../peer/api/options/retry-backoff.ts";
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
-import type { VoterList } from "../consensus/voter-list.ts";
-import type { KeysRecord, RawValueRecord, ValueRecord } from "./key-records.ts";
+import type { RawValueRecord, ValueRecord } from "./key-records.ts";
 
 /** Identifies a job: the name of its producer, and a number from 1. */
 export interface JobKey {
@@ -92,7 +91,7 @@ export const durationMaxMs = 3_155_760_000_000;
 /** Limit for the error in a state. */
 export const errorCharactersMax = 1_000;
 
-/** The values of {@link StateRecord.phase}. The index of a phase is its code, and `job-life-cycle.ts` explains them. */
+/** The values of {@link StateRecord.phase}. The index of a phase is its code. */
 export const phases = ["waiting", "running", "failed", "completed", "doubtful", "detached"] as const;
 
 /** The error that applications see in a doubtful job. Formats 1 and 2 mark such a job by it, so it must never change. */
@@ -162,7 +161,7 @@ export interface StateExtension {
   readonly isStalled: boolean;
 }
 
-/** The part of a job that changes. `versions.ts` explains its version. */
+/** The part of a job that changes. Each change raises its version. */
 export interface StateRecord extends JobKey {
   readonly type: "state";
   readonly version: number;
@@ -177,14 +176,10 @@ export interface StateRecord extends JobKey {
    * that has changed since it was added. For a waiting job, {@link overdueDetail} or nothing.
    */
   readonly detail: string;
-  /** The version at which a call has last retried the job. */
-  readonly retriedVersion?: number;
-  /** The version of the last payload that a call has changed together with the state. */
-  readonly payloadVersion?: number;
   readonly extension?: StateExtension;
 }
 
-/** A named value of a job, such as its progress or a line of its log. The highest version wins, and then the value. */
+/** A named value of a job, such as its progress or a line of its log. */
 export interface AttributeRecord extends JobKey {
   readonly type: "attribute";
   readonly name: string;
@@ -193,21 +188,19 @@ export interface AttributeRecord extends JobKey {
   readonly value: string;
 }
 
-/** A named value of the queue, such as a limit or a schedule. The highest `at` wins, then `step`, then `term`. */
+/** A named value of the queue, such as a limit or a schedule. */
 export interface EntryRecord {
   readonly type: "entry";
   readonly name: string;
   readonly at: number;
   readonly step: number;
-  /** The term in which a call has set it. */
-  readonly term?: number;
   /** 0 if it never expires. */
   readonly expiresAt: number;
   /** JSON, or empty if it was deleted. */
   readonly value: string;
 }
 
-/** An event for listeners. Replicas keep the latest ones in memory, so that a new leader can still deliver them. */
+/** An event for listeners. */
 export interface EventRecord {
   readonly type: "event";
   readonly id: number;
@@ -217,72 +210,6 @@ export interface EventRecord {
   readonly head: string;
   /** A result, error or progress. It can be as large as a job, so it is not escaped as part of the head. */
   readonly data: string;
-}
-
-/** The jobs from `seq` to `last` were completed or removed, no later than `at`. */
-export interface DoneRecord extends JobKey {
-  readonly type: "done";
-  readonly last: number;
-  readonly at: number;
-}
-
-/**
- * Hides a job that is to be deleted. A merge can discard an unconfirmed removal, but can't take back a completion
- * record. So that record follows only once the removal is confirmed.
- */
-export interface RemovalRecord extends JobKey {
-  readonly type: "removal";
-  readonly at: number;
-  /**
-   * Whether the job is deleted because an attempt has completed or failed it, and not because of a call or a retention
-   * limit.
-   */
-  readonly isOutcome: boolean;
-}
-
-/** The results of the latest commands in one lane of a process. They keep a resent command from running again. */
-export interface CallsRecord {
-  readonly type: "calls";
-  readonly sender: string;
-  /** All commands up to this number have run, or have been given up. */
-  readonly last: number;
-  /** JSON: the results of the last batch by number, apart from the empty ones. */
-  readonly results: string;
-}
-
-/** How much of one leader's log a copy contains. */
-export interface TermSpan {
-  readonly term: number;
-  /** The leader's member name. The two sides of a partition may choose the same term. */
-  readonly leader: string;
-  readonly position: number;
-  /** The position up to which `copies` replicas are known to have had the log. */
-  readonly confirmed: number;
-}
-
-/**
- * A *founding* is the creation of a queue without any earlier state. It is identified by its first term. See
- * `recovery/foundings.ts`.
- */
-export interface Founding extends Pick<TermSpan, "term" | "leader"> {
-  /** No job of this founding was added before this time. */
-  readonly at: number;
-  /**
-   * When the merge of this founding's jobs began. It is set while the copy has only some of them. If the merge was
-   * interrupted, the founding counts as seen once the horizon has passed this time, since the copy may then have
-   * forgotten those jobs.
-   */
-  readonly partialAt?: number;
-}
-
-/** What a replica must remember of elections, even if it holds no copy. */
-export interface VoteRecord {
-  readonly type: "vote";
-  /** The highest term that the replica has voted for, and that term's leader. */
-  readonly term: number;
-  readonly leader: string;
-  /** The ID of this copy. Empty if it needs a new one. Undefined in a file of release 0.7. */
-  readonly copyId?: string | undefined;
 }
 
 /**
@@ -321,21 +248,17 @@ export type ResultRecord = JobKey &
 /** The error of a job whose last attempt has the outcome `crashed`. Formats 1 and 2 mark that outcome by it. */
 export const closedWorkerError = "its worker crashed or was closed without a drain";
 
-/** Whether the queue is paused. The highest version wins, and a pause wins a tie. */
+/** Whether the queue is paused. */
 export interface PauseRecord {
   readonly type: "pause";
   readonly version: number;
   readonly isPaused: boolean;
 }
 
-/** Any record that a message or a file can contain. */
+/** Any record that a message or a command can contain. */
 export type QueueRecord =
   | JobRecord
   | StateRecord
-  | DoneRecord
-  | RemovalRecord
-  | CallsRecord
-  | VoteRecord
   | PauseRecord
   | ResultRecord
   | AttributeRecord
@@ -343,35 +266,8 @@ export type QueueRecord =
   | EventRecord
   | ValueRecord
   | RawValueRecord
-  | KeysRecord
-  /** Drops the completion records of a producer. */
-  | { readonly type: "forget"; readonly producer: string }
-  /** Completion records up to this time may have been dropped. */
-  | { readonly type: "horizon"; readonly at: number }
-  /** How far the queue's clock is ahead of the machine's. Only in files. */
-  | { readonly type: "clock"; readonly skewMs: number }
-  /** The replica has become a standby. */
-  | { readonly type: "clear" }
-  /** Replaces the list of voters. */
-  | { readonly type: "voters"; readonly list: VoterList }
-  /** Replaces the foundings whose jobs the copy has. */
-  | { readonly type: "foundings"; readonly list: readonly Founding[] }
-  /** See `replica-count.ts`. */
-  | { readonly type: "replicaCount"; readonly count: number }
-  /** Replaces the history of the copy. */
-  | { readonly type: "history"; readonly spans: readonly TermSpan[] }
-  /** Extends the last span of the history, if that has this term. */
-  | ({ readonly type: "mark" } & Omit<TermSpan, "leader">)
-  /**
-   * Drops the state, the attributes and the removal of a job. The following records replace them with another copy's.
-   */
-  | (JobKey & { readonly type: "reset" })
-  /**
-   * Drops the pause, the entries and the results of commands. The following records replace them with another copy's.
-   */
-  | { readonly type: "resetValues" }
-  /** `key`: a replica has or wants the job. `cancel`: its handler should stop. */
-  | (JobKey & { readonly type: "key" | "cancel" })
+  /** The handler of this job should stop. */
+  | (JobKey & { readonly type: "cancel" })
   /** The worker may forget this result or claim. */
   | (JobKey & { readonly type: "settled"; readonly version: number });
 
@@ -380,9 +276,6 @@ export const recordOverheadBytes = 128;
 
 /** Upper bound for the encoded numbers of a {@link StateExtension}. */
 const extensionBytes = 64;
-
-/** Upper bound for the encoded numbers of a {@link TermSpan}. */
-const spanBytes = 32;
 
 /** The newest format of records and files. Release 0.5 has format 1, and 0.6 has format 2. */
 export const latestFormat = 3;
@@ -410,22 +303,10 @@ export function contentBytes(record: QueueRecord): number {
         ("stack" in record ? utf8Bytes(record.stack ?? "") : 0) +
         ("detail" in record ? utf8Bytes(record.detail ?? "") : 0)
       );
-    case "calls":
-      return utf8Bytes(record.sender) + utf8Bytes(record.results);
-    case "vote":
-      return utf8Bytes(record.leader) + utf8Bytes(record.copyId ?? "");
     case "value":
-    case "storedValue":
-    case "stagedValue":
       return utf8Bytes(record.key) + utf8Bytes(record.value);
     case "rawValue":
       return utf8Bytes(record.key) + record.value.length;
-    case "keys":
-    case "voters":
-    case "foundings":
-      return utf8Bytes(JSON.stringify(record));
-    case "history":
-      return record.spans.reduce((sum, { leader }) => sum + spanBytes + utf8Bytes(leader), 0);
     case "attribute":
       return utf8Bytes(record.name) + Buffer.byteLength(record.value, encodingOf(record.name));
     case "entry":
@@ -514,4 +395,39 @@ export function scheduleOf(job: JobRecord): string | undefined {
 export function keyOf(id: string): JobKey {
   const [, producer = "", seq = "0"] = /^([\w-]{1,64})\.([1-9]\d{0,14})$/.exec(id) ?? [];
   return { producer, seq: Number(seq) };
+}
+
+/** A job's state extension. If it has none, the default values are derived from its job record. */
+export function extensionOf({ record, state }: { record: JobRecord; state: StateRecord | undefined }): StateExtension {
+  return (
+    state?.extension ?? {
+      priority: record.priority,
+      placement: "kept",
+      dedupeRole: "holder",
+      delayMs: record.dueAt - record.addedAt,
+      claims: 0,
+      claimedAt: -1,
+      finishedAt: -1,
+      token: "",
+      claimer: "",
+      leaseMs: 0,
+      endedVersion: 0,
+      isStalled: false,
+    }
+  );
+}
+
+/** The name of the worker that runs a job, if it runs. */
+export function workerOf({ state }: { state: StateRecord | undefined }): string | undefined {
+  return state?.phase === "running" || state?.phase === "detached" ? state.detail : undefined;
+}
+
+/** Whether a job is given up if its running attempt ends in this way. */
+export function isLastAttempt(
+  record: JobRecord,
+  { attempts: made, crashes }: StateRecord,
+  kind: "error" | "fatal" | "crash",
+): boolean {
+  const { attempts = defaultAttempts, maxCrashes = defaultMaxCrashes } = settingsOf(record);
+  return kind === "fatal" || made >= attempts || (kind === "crash" && crashes + 1 >= maxCrashes);
 }

@@ -1,13 +1,9 @@
-/**
- * Encodes pages of records. Files contain these bytes, so the codes and fields must never change. A page of an older
- * format uses some of the codes, with the meanings that `file/older-records.ts` translates.
- */
+/** Encodes pages of records. The log and backups contain these bytes, so the codes and fields must never change. */
 import { ByteReader } from "../../../protocol/wire/native/byte-reader.ts";
 import { putVarint } from "../../../protocol/wire/native/byte-writer.ts";
-import type { RawValueRecord, ValueRecord } from "../model/key-records.ts";
+import type { RawValueRecord } from "../model/key-records.ts";
 import {
   dedupeRoles,
-  type EntryRecord,
   encodingOf,
   type JobRecord,
   type Outcome,
@@ -28,13 +24,7 @@ const codes = {
   producer: 0,
   job: 1,
   state: 2,
-  done: 3,
   pause: 4,
-  forget: 5,
-  horizon: 6,
-  clock: 7,
-  clear: 8,
-  key: 9,
   cancel: 10,
   settled: 11,
   result: 12,
@@ -43,22 +33,9 @@ const codes = {
   attribute: 15,
   entry: 16,
   event: 17,
-  removal: 18,
-  reset: 19,
-  resetValues: 20,
-  calls: 21,
-  history: 22,
-  mark: 23,
-  vote: 24,
-  calledState: 25,
-  termEntry: 26,
-  replicaCount: 27,
   tracedResult: 28,
   value: 29,
   rawValue: 29,
-  storedValue: 30,
-  stagedValue: 31,
-  keys: 32,
 } as const;
 
 class PageWriter {
@@ -150,19 +127,11 @@ export function encodeInto(records: readonly QueueRecord[], bytes: Buffer, start
       producer = record.producer;
       to.uint(codes.producer).string(producer);
     }
-    // These three codes are prefixes: each precedes the code of the record that it extends.
-    if (record.type === "state" && (record.retriedVersion || record.payloadVersion))
-      to.uint(codes.calledState)
-        .uint(record.retriedVersion ?? 0)
-        .uint(record.payloadVersion ?? 0);
-    else if (record.type === "entry" && record.term) to.uint(codes.termEntry).uint(record.term);
-    else if (record.type === "result") writeTrace(to, record);
+    if (record.type === "result") writeTrace(to, record);
     if (record.type === "job" && record.key !== undefined)
       writeFields(to.uint(codes.extendedJob), record).string(record.key);
     else if (record.type === "state" && record.extension !== undefined)
       writeExtension(writeFields(to.uint(codes.extendedState), record), record.extension);
-    else if (record.type === "voters" || record.type === "foundings")
-      writeFields(to.uint(codes.result), wrapped(record));
     else writeFields(to.uint(codes[record.type]), record);
   }
   return to.at;
@@ -178,31 +147,7 @@ function writeTrace(to: PageWriter, result: ResultRecord): void {
   if (detail) to.uint(codes.tracedResult).string(detail);
 }
 
-/**
- * Format 3 has no code for voters and foundings, and a reader takes an unknown code for damage. So these records are
- * encoded as the result of job 0, which does not exist.
- */
-function wrapped(record: QueueRecord): ResultRecord {
-  const noAttempt = { producer: "", seq: 0, version: 0, attempts: 0 };
-  return resultOf(noAttempt, { outcome: "completed", value: JSON.stringify(record) });
-}
-
-function readResult(from: PageReader, producer: string): QueueRecord {
-  const attempt = { producer, seq: from.varint(), version: from.varint(), attempts: from.varint() };
-  const outcome = readOutcome(from);
-  return attempt.seq === 0 && outcome.outcome === "completed" ? JSON.parse(outcome.value) : resultOf(attempt, outcome);
-}
-
-/**
- * The copy's ID is appended to the leader's name. A vote of release 0.7 has none.
- */
-function readVote(from: PageReader): QueueRecord {
-  const term = from.varint();
-  const [leader = "", copyId] = from.string().split(" ");
-  return { type: "vote", term, leader, copyId };
-}
-
-function writeFields(to: PageWriter, record: Exclude<QueueRecord, { type: "voters" | "foundings" }>): PageWriter {
+function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
   switch (record.type) {
     case "job":
       to.uint(record.seq)
@@ -213,34 +158,10 @@ function writeFields(to: PageWriter, record: Exclude<QueueRecord, { type: "voter
     case "state":
       to.uint(record.seq).uint(record.version).uint(phases.indexOf(record.phase));
       return to.uint(record.attempts).uint(record.crashes).int(record.at).string(record.detail);
-    case "done":
-      return to.uint(record.seq).uint(record.last).int(record.at);
     case "pause":
       return to.uint(record.version).uint(Number(record.isPaused));
-    case "horizon":
-      return to.int(record.at);
-    case "clock":
-      return to.int(record.skewMs);
-    case "key":
     case "cancel":
-    case "reset":
       return to.uint(record.seq);
-    case "removal":
-      return to.uint(record.seq).int(record.at).uint(Number(record.isOutcome));
-    case "calls":
-      return to.string(record.sender).uint(record.last).string(record.results);
-    case "history":
-      to.uint(record.spans.length);
-      for (const span of record.spans) to.uint(span.term).string(span.leader).uint(span.position).uint(span.confirmed);
-      return to;
-    case "mark":
-      return to.uint(record.term).uint(record.position).uint(record.confirmed);
-    case "vote":
-      return to
-        .uint(record.term)
-        .string(record.copyId === undefined ? record.leader : `${record.leader} ${record.copyId}`);
-    case "replicaCount":
-      return to.uint(record.count);
     case "settled":
       return to.uint(record.seq).uint(record.version);
     case "result":
@@ -254,17 +175,9 @@ function writeFields(to: PageWriter, record: Exclude<QueueRecord, { type: "voter
     case "event":
       return to.uint(record.id).uint(record.previousId).string(record.head).string(record.data);
     case "value":
-    case "storedValue":
-    case "stagedValue":
       return to.string(record.key).uint(record.version).int(record.expiresAt).string(record.value);
     case "rawValue":
       return to.string(record.key).uint(record.version).int(record.expiresAt).raw(record.value);
-    case "keys":
-      return to.string(JSON.stringify(record));
-    case "forget":
-    case "clear":
-    case "resetValues":
-      return to;
   }
 }
 
@@ -355,29 +268,8 @@ function readState(from: PageReader, producer: string, isExtended: boolean): Sta
   const at = from.int();
   const detail = from.string();
   const type = "state";
-  const retriedVersion = 0;
-  const payloadVersion = 0;
-  if (!isExtended)
-    return { type, producer, seq, version, phase, attempts, crashes, at, detail, retriedVersion, payloadVersion };
-  const extension = readExtension(from);
-  return {
-    type,
-    producer,
-    seq,
-    version,
-    phase,
-    attempts,
-    crashes,
-    at,
-    detail,
-    retriedVersion,
-    payloadVersion,
-    extension,
-  };
-}
-
-function readValue(from: PageReader, type: ValueRecord["type"]): ValueRecord {
-  return { type, key: from.string(), version: from.varint(), expiresAt: from.int(), value: from.string() };
+  if (!isExtended) return { type, producer, seq, version, phase, attempts, crashes, at, detail };
+  return { type, producer, seq, version, phase, attempts, crashes, at, detail, extension: readExtension(from) };
 }
 
 function readFields(from: PageReader, code: number, producer: string): QueueRecord {
@@ -388,26 +280,17 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     case codes.state:
     case codes.extendedState:
       return readState(from, producer, code === codes.extendedState);
-    case codes.done:
-      return { type: "done", producer, seq: from.varint(), last: from.varint(), at: from.int() };
     case codes.pause:
       return { type: "pause", version: from.varint(), isPaused: from.varint(1) === 1 };
-    case codes.forget:
-      return { type: "forget", producer };
-    case codes.horizon:
-      return { type: "horizon", at: from.int() };
-    case codes.clock:
-      return { type: "clock", skewMs: from.int() };
-    case codes.clear:
-      return { type: "clear" };
-    case codes.key:
-      return { type: "key", producer, seq: from.varint() };
     case codes.cancel:
       return { type: "cancel", producer, seq: from.varint() };
     case codes.settled:
       return { type: "settled", producer, seq: from.varint(), version: from.varint() };
     case codes.result:
-      return readResult(from, producer);
+      return resultOf(
+        { producer, seq: from.varint(), version: from.varint(), attempts: from.varint() },
+        readOutcome(from),
+      );
     case codes.attribute: {
       const seq = from.varint();
       const name = from.string();
@@ -424,45 +307,8 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
       };
     case codes.event:
       return { type: "event", id: from.varint(), previousId: from.varint(), head: from.string(), data: from.string() };
-    case codes.removal:
-      return { type: "removal", producer, seq: from.varint(), at: from.int(), isOutcome: from.varint(1) === 1 };
-    case codes.reset:
-      return { type: "reset", producer, seq: from.varint() };
-    case codes.resetValues:
-      return { type: "resetValues" };
-    case codes.calls:
-      return { type: "calls", sender: from.string(), last: from.varint(), results: from.string() };
-    case codes.history: {
-      const spans = Array.from({ length: from.varint(from.left) }, () => ({
-        term: from.varint(),
-        leader: from.string(),
-        position: from.varint(),
-        confirmed: from.varint(),
-      }));
-      return { type: "history", spans };
-    }
-    case codes.mark:
-      return { type: "mark", term: from.varint(), position: from.varint(), confirmed: from.varint() };
-    case codes.vote:
-      return readVote(from);
-    case codes.replicaCount:
-      return { type: "replicaCount", count: from.varint() };
     case codes.value:
-      return readValue(from, "value");
-    case codes.storedValue:
-      return readValue(from, "storedValue");
-    case codes.stagedValue:
-      return readValue(from, "stagedValue");
-    case codes.keys:
-      return JSON.parse(from.string());
-    case codes.calledState: {
-      const versions = { retriedVersion: from.varint(), payloadVersion: from.varint() };
-      return Object.assign(readFields(from, from.u8(), producer) as StateRecord, versions);
-    }
-    case codes.termEntry: {
-      const term = from.varint();
-      return Object.assign(readFields(from, from.u8(), producer) as EntryRecord, { term });
-    }
+      return { type: "value", key: from.string(), version: from.varint(), expiresAt: from.int(), value: from.string() };
     case codes.tracedResult: {
       const stack = from.string();
       const next = from.u8();

@@ -15,27 +15,20 @@ const longHandlerMs = 50;
 /** A break lasts for this share of the handler's time, within which an idle member can send its next request. */
 const breakShare = 0.05;
 const breakMaxMs = 10;
-/** A break is extended while a file is being written, up to this share of the handler's time. */
-const writeShare = 0.25;
-
-/** A replica in the same process. */
-export interface LocalReplica {
-  readonly isWriting: boolean;
-}
 
 /** Starts handlers one at a time, with a break after each long one if the peer has a replica. */
 export class JobStarter {
   readonly #schedule: Schedule;
-  readonly #replicas: () => readonly LocalReplica[];
+  readonly #hasReplica: () => boolean;
   readonly #directory: DataDirectory | undefined;
   readonly #starts = new Queue<() => void>();
   readonly #waits: (() => void)[] = [];
   #state: "idle" | "starting" | "resting" = "idle";
 
-  constructor(schedule: Schedule, replicas: () => readonly LocalReplica[], directory?: DataDirectory) {
+  constructor(schedule: Schedule, hasReplica: () => boolean, directory?: DataDirectory) {
     this.#directory = directory;
     this.#schedule = schedule;
-    this.#replicas = replicas;
+    this.#hasReplica = hasReplica;
   }
 
   /** @param start - calls a handler, and never throws */
@@ -70,19 +63,13 @@ export class JobStarter {
     const begunAt = slices.checkedAt;
     runner.isolated(start);
     const tookMs = slices.now - begunAt;
-    if (tookMs >= longHandlerMs && this.#replicas().length > 0) this.#rest(tookMs);
+    if (tookMs >= longHandlerMs && this.#hasReplica()) this.#rest(tookMs);
     else slices.run(this.#step);
   };
 
   #rest(handlerMs: number): void {
-    const schedule = this.#schedule;
-    const endsAt = schedule.slices.now + writeShare * handlerMs;
-    const check = (): void => {
-      if (schedule.slices.now < endsAt && this.#replicas().some(({ isWriting }) => isWriting)) schedule.after(1, check);
-      else this.#resume();
-    };
     this.#stop("resting");
-    schedule.after(Math.min(breakMaxMs, breakShare * handlerMs), check);
+    this.#schedule.after(Math.min(breakMaxMs, breakShare * handlerMs), () => this.#resume());
   }
 
   #stop(state: "idle" | "resting"): void {

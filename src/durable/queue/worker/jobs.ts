@@ -16,9 +16,9 @@ import {
   processOf,
   type StateRecord,
   settingsOf,
+  workerOf,
 } from "../model/records.ts";
 import { lastStackIn } from "../model/trace.ts";
-import { workerOf } from "../model/transitions.ts";
 import type { JobView } from "../model/views.ts";
 import type { FailedJob, Job, JobInfo, JobListState } from "../types.ts";
 

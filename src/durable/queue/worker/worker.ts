@@ -13,6 +13,7 @@ import { takePage } from "../model/pages.ts";
 import {
   contentBytes,
   idOf,
+  isLastAttempt,
   type JobRecord,
   keepResultMsOf,
   nameOf,
@@ -25,7 +26,6 @@ import {
   type StateRecord,
   settingsOf,
 } from "../model/records.ts";
-import { isLastAttempt } from "../model/transitions.ts";
 import { type AwaitedJobs, type AwaitedNames, canBeAwaited } from "../protocol/awaited.ts";
 import { type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.ts";
 import type { JobHandler } from "../types.ts";

@@ -1,7 +1,7 @@
 /** A data directory on a real disk, from the start of a peer to its end. */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type {
   DataDirectory,
@@ -127,6 +127,21 @@ export class DiskDirectory implements DataDirectory {
   onProfileChange(listener: () => void): () => void {
     this.#profileListeners.add(listener);
     return () => void this.#profileListeners.delete(listener);
+  }
+
+  /** A file that is unreadable or was cut short must not weaken the guarantee, so it counts as 2. */
+  readCopies(): 1 | 2 | undefined {
+    const path = layoutOf(this.path).copies;
+    try {
+      return readFileSync(path, "utf8").trim() === "1" ? 1 : 2;
+    } catch {
+      return existsSync(path) ? 2 : undefined;
+    }
+  }
+
+  /** This write needs no sync, because each start derives the value again from the voters. */
+  writeCopies(copies: 1 | 2): void {
+    writeFileSync(layoutOf(this.path).copies, `${copies}\n`, { mode: 0o600 });
   }
 
   hasQueueFiles(): boolean {

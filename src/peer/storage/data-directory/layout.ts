@@ -4,7 +4,6 @@ import { randomUUID } from "node:crypto";
 import { existsSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { link } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { usesRaft } from "../../api/engine-switch.ts";
 import { HearsayError } from "../../api/errors.ts";
 import { readTextFile } from "../../net/platform/text-file.ts";
 import { fileTrouble } from "../file-trouble.ts";
@@ -15,7 +14,7 @@ import { UnfitFolderError } from "./unfit-folder.ts";
 /** The format of a directory whose queues and stores are in a log and a database. Until then it has format 1. */
 export const fencedFormat = 2;
 
-type Part = "manifest" | "profile" | "secret" | "processes" | "lock" | "olderLock" | "stored";
+type Part = "manifest" | "profile" | "secret" | "processes" | "lock" | "olderLock" | "stored" | "copies";
 
 /** The paths in a data directory, apart from those of its queues and stores. */
 export function layoutOf(directory: string): Readonly<Record<Part, string>> {
@@ -27,6 +26,7 @@ export function layoutOf(directory: string): Readonly<Record<Part, string>> {
     lock: join(directory, "hearsay.lock"),
     olderLock: join(directory, "holder"),
     stored: join(directory, "hearsay.stored"),
+    copies: join(directory, "hearsay.copies"),
   };
 }
 
@@ -182,11 +182,10 @@ export async function networkOfDirectory(directory: string): Promise<string> {
   } catch {
     // Invalid JSON is reported below, like a manifest that lacks its fields.
   }
-  const format = usesRaft() ? fencedFormat : 1;
-  if (typeof stored?.format === "number" && stored.format > format)
-    throw new Error(`it has format ${stored.format}, and this release reads up to ${format}`);
+  if (typeof stored?.format === "number" && stored.format > fencedFormat)
+    throw new Error(`it has format ${stored.format}, and this release reads up to ${fencedFormat}`);
   if (
-    (stored?.format === 1 || stored?.format === format) &&
+    (stored?.format === 1 || stored?.format === fencedFormat) &&
     typeof stored.network === "string" &&
     stored.network !== ""
   )

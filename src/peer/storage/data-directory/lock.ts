@@ -12,7 +12,6 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { DirectoryLock } from "../../api/data-directory.ts";
-import { usesRaft } from "../../api/engine-switch.ts";
 import { removeFile } from "../remove-file.ts";
 import { layoutOf, removeIfPossible } from "./layout.ts";
 
@@ -26,7 +25,7 @@ const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoExc
 
 function folderOf(directory: string): string {
   const { lock, olderLock } = layoutOf(directory);
-  const isFenced = existsSync(lock) || (usesRaft() && statSync(olderLock, { throwIfNoEntry: false })?.isFile());
+  const isFenced = existsSync(lock) || statSync(olderLock, { throwIfNoEntry: false })?.isFile();
   return isFenced ? lock : olderLock;
 }
 

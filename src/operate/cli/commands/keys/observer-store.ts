@@ -7,7 +7,7 @@ import {
   type StoreClient,
   visitStore,
 } from "../../../../durable/keys/internal.ts";
-import { DirectoryStorage, queueOfStore } from "../../../../durable/queue/internal.ts";
+import { Directory, queueOfStore } from "../../../../durable/queue/internal.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
 import type { ObserverOptions } from "../../observer.ts";
 import type { Output } from "../../terminal/output.ts";
@@ -30,7 +30,7 @@ export function withObserverStore(
 
 /** Only a command with a data directory creates a store. Its handle stays open until the peer closes. */
 async function createStore(peer: Peer, name: string, waitMs: number, output: Output): Promise<void> {
-  const directory = DirectoryStorage.of(peer);
+  const directory = Directory.of(peer);
   if (directory === undefined) return;
   // Only after the listing does a directory know which stores it has.
   const stores = await listStoresWithin(peer, { waitMs });

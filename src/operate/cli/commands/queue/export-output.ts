@@ -1,6 +1,6 @@
 /** What the exports of queues and stores share: they refuse to be incomplete, and replace a file only when they are whole. */
 import { type FileHandle, open, rename, stat } from "node:fs/promises";
-import { DirectoryStorage, damageOf, type MissingJobs, Transfer, titleOf } from "../../../../durable/queue/internal.ts";
+import { Directory, damageOf, type MissingJobs, Transfer, titleOf } from "../../../../durable/queue/internal.ts";
 import { lostMajorityText } from "../../../../durable/queue-admin/voters.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
@@ -41,7 +41,7 @@ export async function beginExport(
   if (lostMajority !== undefined && !options.allowIncomplete)
     throw new HearsayError("storage", `the export may be outdated, so it needs --allow-incomplete: ${lostMajority}`);
   // A copied file has no majority by nature. The advice to recover it could be taken for the running replicas.
-  const isCopy = status.leader === peer.id && DirectoryStorage.of(peer) === undefined;
+  const isCopy = status.leader === peer.id && Directory.of(peer) === undefined;
   const cause = isCopy ? `this file is only one of the copies of ${titleOf(name)}` : lostMajority;
   if (lostMajority !== undefined) output.warning(`the export may be outdated: ${cause}`);
   const damage = damageOf(status);

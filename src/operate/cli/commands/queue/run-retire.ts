@@ -1,7 +1,7 @@
 /** `hearsay queue retire`: moves the seats of a data directory to other machines, or lets it take seats again. */
 
 import { reinstateDirectory, retireDirectory } from "../../../../durable/queue/index.ts";
-import { DirectoryStorage } from "../../../../durable/queue/internal.ts";
+import { Directory } from "../../../../durable/queue/internal.ts";
 import { addressesOf } from "../../../../durable/queue-admin/voters.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
@@ -50,7 +50,7 @@ export async function runRetire(options: RetireOptions): Promise<number> {
 }
 
 async function retire(peer: Peer, output: Output, dataDir: string, waitMs: number): Promise<void> {
-  const progress = (): string => `Retiring: ${DirectoryStorage.of(peer)?.retirement.progress ?? "reading the queues"}`;
+  const progress = (): string => `Retiring: ${Directory.of(peer)?.retirement.progress ?? "reading the queues"}`;
   const { queues, stores } = await withProgressReports(output, progress, retireDirectory(peer, { waitMs }));
   for (const { name, voters } of queues) output.line(printable(`${name}: voters at ${addressesOf(voters)}`));
   for (const { name, voters } of stores) output.line(printable(`store ${name}: voters at ${addressesOf(voters)}`));

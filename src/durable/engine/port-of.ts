@@ -1,11 +1,9 @@
-/** Chooses between the two engines, while there are two. */
+/** Gives the replica of a real directory a thread, and runs that of a simulated one on the event loop. */
 import type { ExtensionHooks } from "../../peer/api/extension.ts";
 import { lockFileOf } from "../../peer/storage/data-directory/lock.ts";
 import { volumeOf } from "../storage/simulated-volume.ts";
 import { localPort, type PortOpener } from "./replica-port.ts";
 import { threadPort } from "./thread-port.ts";
-
-export { usesRaft } from "../../peer/api/engine-switch.ts";
 
 /** How a peer runs the replica of its data directory. */
 export function portOf({ dataDirectory, schedule }: ExtensionHooks): PortOpener {

@@ -9,13 +9,13 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The directory's lock".
  */
-import type { DataDirectory, DirectoryLock } from "../../../peer/api/data-directory.ts";
-import type { ExtensionHooks } from "../../../peer/api/extension.ts";
-import type { Peer } from "../../../peer/api/peer.ts";
-import { fileTrouble } from "../../../peer/storage/file-trouble.ts";
-import type { Writable } from "../../../protocol/core/writable.ts";
-import { Condition, repeatDelayMs } from "../group/condition.ts";
-import type { ProcessTraits, Published, Requests } from "../group/storage-requests.ts";
+import type { DataDirectory, DirectoryLock } from "../../peer/api/data-directory.ts";
+import type { ExtensionHooks } from "../../peer/api/extension.ts";
+import type { Peer } from "../../peer/api/peer.ts";
+import { fileTrouble } from "../../peer/storage/file-trouble.ts";
+import type { Writable } from "../../protocol/core/writable.ts";
+import { Condition, repeatDelayMs } from "../queue/group/condition.ts";
+import type { ProcessTraits, Published, Requests } from "../queue/group/storage-requests.ts";
 
 /**
  * How long a process waits for a more suitable process to take a free lock. The wait is short, because that process may
