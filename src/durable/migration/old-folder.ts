@@ -100,12 +100,7 @@ export class DiskOldFolder implements OldFolder {
   tombstones(): Tombstone[] {
     return [this.#subfolder, this.#path].flatMap((folder) => {
       const entries = parsed(textOf(join(folder, "hearsay.obliterated")));
-      return (Array.isArray(entries) ? entries : []).flatMap((entry): Tombstone | [] => {
-        const fields = String(entry).startsWith(tombstoneMark) && parsed(entry.slice(tombstoneMark.length));
-        if (!Array.isArray(fields) || fields[1] !== "deleted") return [];
-        const [, , name, lineage, term, position] = fields;
-        return { name, lineage, term, position };
-      });
+      return tombstonesIn(Array.isArray(entries) ? entries : []);
     });
   }
 
@@ -140,6 +135,16 @@ export class DiskOldFolder implements OldFolder {
       this.names();
     }
   }
+}
+
+/** The deletions among the entries of `hearsay.obliterated`. */
+export function tombstonesIn(entries: readonly string[]): Tombstone[] {
+  return entries.flatMap((entry): Tombstone | [] => {
+    const fields = String(entry).startsWith(tombstoneMark) && parsed(entry.slice(tombstoneMark.length));
+    if (!Array.isArray(fields) || fields[1] !== "deleted") return [];
+    const [, , name, lineage, term, position] = fields;
+    return { name, lineage, term, position };
+  });
 }
 
 function move(from: string, file: string, to: string): void {

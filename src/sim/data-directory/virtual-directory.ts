@@ -1,5 +1,6 @@
 /** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
 
+import type { PortChooser } from "../../durable/engine/port-of.ts";
 import type { SimulatedDisk } from "../../durable/storage/simulated-volume.ts";
 import {
   type DataDirectory,
@@ -35,7 +36,7 @@ export interface VirtualDirectoryUser extends VolumeUser {
 }
 
 /** The lock, the sockets and the process list of a {@link VirtualVolume}, as one process sees them. */
-export class VirtualDirectory implements DataDirectory {
+export class VirtualDirectory implements DataDirectory, PortChooser {
   readonly path: string;
   readonly self: string;
   /** `volumeOf` finds this by its name. */
@@ -96,8 +97,16 @@ export class VirtualDirectory implements DataDirectory {
     return this.#volume.files.size > 0 || this.#volume.replicaFiles.size > 0;
   }
 
+  hasStored(): boolean {
+    return this.#volume.replicaFiles.size > 0;
+  }
+
+  get localPort(): PortChooser["localPort"] {
+    return this.#volume.localPort;
+  }
+
   readCopies(): 1 | 2 | undefined {
-    return this.#volume.copies as 1 | 2 | undefined;
+    return this.#volume.copies;
   }
 
   writeCopies(copies: 1 | 2): void {

@@ -12,6 +12,7 @@ export type Backup = Omit<
   | "reserveBytes"
   | "capacityBytes"
   | "beforeCall"
+  | "localPort"
   | "processes"
   | "sockets"
   | "fileLocks"
@@ -98,7 +99,7 @@ export class VirtualDisk {
 
   /** Like `cp -r`. */
   backUp(): Backup {
-    const { path, syncMs, isFull, reserveBytes, capacityBytes, beforeCall, processes, sockets, fileLocks, ...stored } =
+    const { path, syncMs, isFull, reserveBytes, capacityBytes, beforeCall, localPort, processes, sockets, fileLocks, ...stored } =
       this.volume;
     return structuredClone(stored);
   }

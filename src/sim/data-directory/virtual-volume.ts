@@ -1,4 +1,5 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
+import type { PortChooser } from "../../durable/engine/port-of.ts";
 import type { MemoryFile } from "../../durable/storage/memory-volume.ts";
 import type { DirectoryLock, DirectoryProfile } from "../../peer/api/data-directory.ts";
 import type { Contact } from "../../protocol/core/model/identity.ts";
@@ -74,25 +75,27 @@ export class VirtualVolume {
   capacityBytes: number = Number.POSITIVE_INFINITY;
   /** Makes a disk slow or broken: each call waits for the result, and fails if this throws. */
   declare beforeCall?: ((call: DiskCall, queue: string) => unknown) | undefined;
+  /** The checker sets this to let the directory import the files of an earlier release. */
+  declare localPort?: PortChooser["localPort"];
   isRetiring = false;
-  /** The number of copies that the directory remembers for new queues. */
-  copies: number | undefined;
+  /** See `DataDirectory.readCopies`. */
+  copies: 1 | 2 | undefined;
   /** Undefined until a process has recorded it. */
   profile: DirectoryProfile | undefined;
   readonly processes = new Map<string, ListedProcess>();
   readonly sockets = new Map<string, ProcessSocket>();
-  /** The files, by the name of their queue. */
+  /** The files of release 2.0, by the name of their queue. The checker runs that release on the same volumes. */
   readonly files = new Map<string, Inode>();
   /** The log and the database, by their names. Replace a database's object to make a change of its bytes count. */
   readonly replicaFiles = new Map<string, MemoryFile>();
-  /** The copies that were kept of damaged files and deleted queues, by names such as `mail.queue.damaged`. */
+  /** The files that release 2.0 has set aside, and the notes of the migration. */
   readonly aside = new Map<string, Uint8Array>();
   /** The handle that created each queue's lock file. A lock file stays behind when its process is killed. */
   readonly fileLocks = new Map<string, object>();
   /** The newest stored entry of each key of the `latest` maps, and how often they were written. */
   readonly maps = new Map<string, Entry>();
   mapsVersion = 0;
-  /** See `QueueFolder.obliterated`. */
+  /** The lines of `hearsay.obliterated`, in which release 2.0 has recorded deletions. */
   obliterated: readonly string[] = [];
   /** See `DataDirectory.readId`. The first process that asks for it sets it. */
   id: string | undefined;

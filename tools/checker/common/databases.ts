@@ -4,7 +4,6 @@ import type { DatabaseSync } from "node:sqlite";
 import { idOfHistory } from "../../../src/durable/deployment/history.ts";
 import type { Host } from "../../../src/durable/deployment/survey.ts";
 import { Directory } from "../../../src/durable/engine/directory.ts";
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
 import { databaseName, databasesAmong } from "../../../src/durable/storage/files.ts";
 import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
@@ -24,7 +23,7 @@ export function noteDamage({ volume }: VirtualDisk): void {
 }
 
 function directoryOf(peer: Peer): Directory | undefined {
-  const directory: unknown = DirectoryStorage.of(peer);
+  const directory: unknown = Directory.of(peer);
   return directory instanceof Directory ? directory : undefined;
 }
 

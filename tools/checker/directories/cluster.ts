@@ -1,6 +1,6 @@
 /** The simulator's back end for processes with data directories. */
 
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
+import { Directory } from "../../../src/durable/engine/directory.ts";
 import { processName } from "../../../src/peer/api/data-directory.ts";
 import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
@@ -107,7 +107,7 @@ export class DirectoryCluster extends VirtualCluster {
       beginning: { seeds: [], peers: isBeforeGrowth ? [] : options.beginning.peers, contacts: dataDirectory.enter() },
       startApp(peer, own) {
         options.onActivity();
-        DirectoryStorage.start(peer, hooksOf(peer), dataDirectory.folder);
+        Directory.start(peer, hooksOf(peer));
         return options.startApp(peer, own);
       },
     });

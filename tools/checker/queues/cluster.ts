@@ -1,6 +1,6 @@
 /** The simulator's back end for processes that store a queue in memory, or in a data directory of their own. */
 
-import { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
+import { Directory } from "../../../src/durable/engine/directory.ts";
 import { processName } from "../../../src/peer/api/data-directory.ts";
 import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extension.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
@@ -105,7 +105,7 @@ export class QueueCluster extends VirtualCluster {
       self: { ...options.self, tags },
       beginning: { ...options.beginning, contacts: directory.enter() },
       startApp(peer, own) {
-        DirectoryStorage.start(peer, hooks, directory.folder);
+        Directory.start(peer, hooks);
         return options.startApp(peer, own);
       },
     });

@@ -17,10 +17,10 @@ export const pollMs = 100;
 export function watchHoldings(peer: Peer, host: Host, queue: string): () => void {
   const receivedBytes = countReceivedBytes(Reflect.get(peer, extensionKey));
   const watch = async (): Promise<void> => {
-    const { byName } = registryOf<Endpoint>(peer);
+    const { byName } = registryOf<Endpoint & { storedIds?(): string[] }>(peer);
     let held = new Set<string>();
     for (let endpoint = byName.get(queue); endpoint !== undefined; endpoint = byName.get(queue)) {
-      const ids = new Set(endpoint.storedIds());
+      const ids = new Set(endpoint.storedIds?.());
       const [stored, deleted] = [[...ids].filter((id) => !held.has(id)), [...held].filter((id) => !ids.has(id))];
       if (stored.length + deleted.length > 0 || receivedBytes.isWorthReporting)
         host.record({ event: "holds", stored, deleted, receivedBytes: receivedBytes.take() });

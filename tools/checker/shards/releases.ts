@@ -1,13 +1,13 @@
 /** Puts hosts of the last release into a test network. */
 
 import type { openKeys } from "../../../src/durable/keys/index.ts";
-import type { DirectoryStorage } from "../../../src/durable/queue/host/directory-storage.ts";
 import type { openShards } from "../../../src/durable/shards/index.ts";
 import type { AnswerError, Peer, TestNetwork, TestPeerOptions } from "../../../src/index.ts";
 import type { peerConfig } from "../../../src/protocol/core/config.ts";
 import type { virtualClassicSide } from "../../../src/sim/classic-side.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import { type StartPeer, startKey, type VirtualPeer } from "../../../src/sim/virtual-peer.ts";
+import type { MachineLibrary } from "../machines/library.ts";
 import { hooksOf } from "../directories/cluster.ts";
 
 /** What hosts need of a bundle of `bundleRelease`. */
@@ -18,7 +18,7 @@ export interface ShardRelease {
   readonly openShards: typeof openShards;
   readonly openKeys: typeof openKeys;
   readonly AnswerError: typeof AnswerError;
-  readonly DirectoryStorage: typeof DirectoryStorage;
+  readonly DirectoryStorage: MachineLibrary["DirectoryStorage"];
 }
 
 /**
@@ -43,6 +43,6 @@ export function addPeerOf(
   // The network starts the working tree's storage a moment later, unless the peer already has one.
   const hooks = hooksOf(peer);
   const directory = hooks.dataDirectory as VirtualDirectory | undefined;
-  if (directory !== undefined) release.DirectoryStorage.start(peer, hooks, directory.folder);
+  if (directory !== undefined) release.DirectoryStorage.start(peer, hooks, Reflect.get(directory, "folder"));
   return peer;
 }

@@ -1,15 +1,14 @@
 /** A test network on the Raft log, whose machines can be stopped and started by name. */
 import { vi } from "vitest";
-import type { Directory } from "../../../../src/durable/engine/directory.ts";
+import { Directory } from "../../../../src/durable/engine/directory.ts";
 import { recoverStore } from "../../../../src/durable/keys/index.ts";
 import { visitStore } from "../../../../src/durable/keys/operations.ts";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
 import type { TestNetworkOptions } from "../../../../src/index.ts";
 import type { Peer } from "../../../../src/peer/api/peer.ts";
 import { atEnd } from "../../../support/cleanup.ts";
 import { deployment } from "../../keys/support.ts";
 
-export const directoryOf = (peer: Peer) => DirectoryStorage.of(peer) as unknown as Directory;
+export const directoryOf = (peer: Peer) => Directory.of(peer)!;
 
 export async function machines(options: TestNetworkOptions) {
   vi.stubEnv("HEARSAY_ENGINE", "raft");
