@@ -1,19 +1,15 @@
-/** The migration's reader, compared with the engine that has written the files. */
+/** The migration's reader, compared with that of release 2.0. */
 import { globSync, readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.ts";
+import { test as anyTest, expect } from "vitest";
 import { Contents } from "../../../src/durable/migration/contents.ts";
-import { asFileBytes } from "../../../src/durable/queue/file/file-bytes.ts";
-import { load } from "../../../src/durable/queue/file/load.ts";
-import { readHead } from "../../../src/durable/queue/file/read-head.ts";
-import { openQueue } from "../../../src/durable/queue/index.ts";
-import { Store } from "../../../src/durable/queue/model/store.ts";
-import { createTestNetwork } from "../../../src/index.ts";
 import { seededRandom } from "../../../src/protocol/core/random.ts";
-import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { propertyRuns } from "../../support/seeded.ts";
+import { release } from "./release-2.0.ts";
+
+const { asFileBytes, createTestNetwork, diskOf, load, openKeys, openQueue, readHead, Store } = release ?? {};
+const test = anyTest.skipIf(release === undefined);
 
 const byName = (one, other) => (one.name < other.name ? -1 : 1);
 const byKey = (one, other) => (one.key < other.key ? -1 : 1);
@@ -50,7 +46,7 @@ async function asWritten(bytes: Buffer) {
       replicaCount: store.replicaCount,
       isCleared: store.isCleared,
     },
-    // The engine frees a window once a later entry shows that it has expired.
+    // Release 2.0 frees a window once a later entry shows that it has expired.
     windows: store.entries.records().filter(({ expiresAt }) => expiresAt !== 0),
   };
 }
@@ -76,14 +72,14 @@ async function expectSame(bytes: Buffer, title: string) {
   return read;
 }
 
-const paths = globSync(["test/released/**/*.{queue,keys,backup}", "test/durable/queue/file/*.queue"]).sort();
+const paths = globSync(["test/released/**/*.{queue,keys,backup}", "test/durable/migration/*.queue"]).sort();
 
-test("every stored file has the content that its engine finds in it", async () => {
+test("every stored file has the content that release 2.0 finds in it", async () => {
   expect(paths.length).toBeGreaterThan(170);
   for (const path of paths) await expectSame(readFileSync(path), path);
 });
 
-test("a file that is cut short, overwritten in part or missing a part has the content that its engine finds in it", async () => {
+test("a file that is cut short, overwritten in part or missing a part has the content that release 2.0 finds in it", async () => {
   const share = fc.oneof(fc.constant(0), fc.double({ min: 0, max: 1, noNaN: true }));
   const damage = fc.record({
     kind: fc.constantFrom("cut", "zero", "flip", "drop"),
@@ -114,7 +110,7 @@ test("a file that is cut short, overwritten in part or missing a part has the co
 });
 
 test.each([1])(
-  "the files of machines that crash, drain and are cut off have their engine's content (seed %i)",
+  "the files of machines that crash, drain and are cut off have the content that release 2.0 finds in them (seed %i)",
   async (seed) => {
     const random = seededRandom(seed);
     const names = [..."abcde"];

@@ -1,49 +1,36 @@
-/**
- * Upgrades simulated machines. They first run the engine of release 2.0, whose virtual files are then copied to real
- * folders. A test file must replace `portOf` by {@link portWithOldFiles}, which gives those to the simulated replicas.
- */
+/** Upgrades simulated machines. They first run release 2.0, whose virtual files are then copied to real folders. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { vi } from "vitest";
 import { portTo } from "../../../src/durable/engine/replica-port.ts";
 import { replicaOfDirectory } from "../../../src/durable/engine/upgrade.ts";
-import { fileNameOf } from "../../../src/durable/queue/file/file-names.ts";
-import { volumeOf } from "../../../src/durable/storage/simulated-volume.ts";
+import { openKeys } from "../../../src/durable/keys/index.ts";
+import { openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../src/index.ts";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { tempFolder } from "../../support/cleanup.ts";
+import { release } from "./release-2.0.ts";
 
 /** Machines with one process each, which are named by letters. They join through a peer that stores nothing. */
 export async function upgradeWorld(options = {}) {
-  vi.stubEnv("HEARSAY_ENGINE", "");
-  const network = await createTestNetwork({ peers: 1, latencyMs: [1, 5], ...options });
+  const settings = { peers: 1, latencyMs: [1, 5], ...options };
   const root = tempFolder();
   const peers = new Map();
   const services = new Map<string, string | undefined>();
   const events: { machine: string; code: string; message: string }[] = [];
   const folders = new Map<string, string>();
-  vi.stubGlobal("portWithOldFiles", ({ dataDirectory, schedule }) =>
-    portTo(schedule, (runtime, options) =>
-      replicaOfDirectory(
-        folders.get(dataDirectory.path.split("/").at(-1)) ?? root,
-        volumeOf(dataDirectory)!,
-        runtime,
-        options,
-      ),
-    ),
-  );
   const world = {
-    network,
+    network: await release.createTestNetwork(settings),
+    library: release,
     events,
     folders,
     at: (machine: string) => peers.get(machine),
-    until: network.until.bind(network),
+    until: (awaited) => world.network.until(awaited),
     start(machines: string, service?: string) {
       for (const machine of machines) {
         services.set(machine, service ?? services.get(machine));
         if (!folders.has(machine)) folders.set(machine, join(root, machine));
         mkdirSync(folders.get(machine)!, { recursive: true });
-        const peer = network.addPeer({ dataDir: machine, service: services.get(machine) });
+        const peer = world.network.addPeer({ dataDir: machine, service: services.get(machine) });
         peer.on("storage", ({ code, message }) => events.push({ machine, code, message }));
         peer.on("queue-trouble", () => {});
         peers.set(machine, peer);
@@ -51,23 +38,30 @@ export async function upgradeWorld(options = {}) {
     },
     crash(machines: string) {
       for (const machine of machines) {
-        network.crash(peers.get(machine));
+        world.network.crash(peers.get(machine));
         peers.delete(machine);
       }
     },
-    /** Stops all machines. Those that start afterwards run the new engine. */
+    /** Stops all machines. Those that start afterwards run this version. */
     async upgrade() {
       world.crash([...peers.keys()].join(""));
-      await network.advance(15_000);
+      const before = world.network;
+      await before.advance(15_000);
+      // With the same seed, the new peers would have the IDs of the old ones.
+      world.network = await createTestNetwork({ ...settings, randomSeed: 1_000 + (settings.randomSeed ?? 0) });
+      world.library = { openKeys, openQueue, recoverQueue };
+      await world.network.advance(before.now - world.network.now);
       for (const [machine, folder] of folders) {
-        const disk = diskOf(network, machine);
-        const { obliterated, copies } = disk.volume;
-        for (const name of disk.files) writeFileSync(join(folder, fileNameOf(name)), disk.read(name));
+        const old = release.diskOf(before, machine);
+        const { obliterated, copies, profile, files } = old.volume;
+        for (const name of old.files) writeFileSync(join(folder, release.fileNameOf(name)), old.read(name));
         writeFileSync(join(folder, "hearsay.obliterated"), JSON.stringify(obliterated));
         if (copies !== undefined) writeFileSync(join(folder, "hearsay.copies"), `${copies}\n`);
+        const localPort = (schedule, volume) =>
+          portTo(schedule, (runtime, options) => replicaOfDirectory(folder, volume, runtime, options));
+        Object.assign(diskOf(world.network, machine).volume, { copies, profile, files, localPort });
       }
       events.length = 0;
-      vi.stubEnv("HEARSAY_ENGINE", "raft");
     },
   };
   return world;

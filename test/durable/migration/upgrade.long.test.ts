@@ -1,22 +1,17 @@
 /** Upgrades of several simulated machines, with voters that are missing, outdated or of other services. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test, vi } from "vitest";
-import { openKeys } from "../../../src/durable/keys/index.ts";
-import { deleteQueue, listQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { describe, expect, test } from "vitest";
+import { listQueues } from "../../../src/durable/queue/index.ts";
 import { seededRandom } from "../../../src/protocol/core/random.ts";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { release } from "./release-2.0.ts";
 import { upgradeWorld } from "./upgrade-world.ts";
-
-vi.mock("../../../src/durable/engine/switch.ts", async (original) => ({
-  ...(await original()),
-  portOf: (hooks) => globalThis.portWithOldFiles(hooks),
-}));
 
 const hourMs = 3_600_000;
 
 async function add(world, machine: string, name: string, count: number, options = {}, bytes = 10) {
-  const queue = await world.until(openQueue(world.at(machine), name, options));
+  const queue = await world.until(world.library.openQueue(world.at(machine), name, options));
   const adds = Array.from({ length: count }, () => queue.add("x".repeat(bytes), { delayMs: 1_000 * hourMs }));
   const ids = await world.until(Promise.all(adds));
   await world.network.advance(1_000);
@@ -24,12 +19,12 @@ async function add(world, machine: string, name: string, count: number, options 
 }
 
 async function count(world, machine: string, name: string, waitMs = 20_000) {
-  const queue = await world.until(openQueue(world.at(machine), name));
+  const queue = await world.until(world.library.openQueue(world.at(machine), name));
   return await world.until(queue.count("delayed", { waitMs }));
 }
 
 async function status(world, machine: string, name: string) {
-  return await world.until((await world.until(openQueue(world.at(machine), name))).status());
+  return await world.until((await world.until(world.library.openQueue(world.at(machine), name))).status());
 }
 
 async function started(machines: string, options = {}) {
@@ -41,7 +36,7 @@ async function started(machines: string, options = {}) {
 
 const codesOf = (world) => world.events.map(({ machine, code }) => `${machine} ${code}`);
 
-describe("three directories", () => {
+describe.skipIf(release === undefined)("three directories", () => {
   test("continue from the most advanced copy of a majority, and import nothing again when the third returns", async () => {
     const world = await started("abc");
     await add(world, "a", "mail", 5);
@@ -50,7 +45,7 @@ describe("three directories", () => {
     await world.upgrade();
     world.start("ab");
     expect(await count(world, "a", "mail")).toBe(7);
-    await world.until((await world.until(openQueue(world.at("a"), "mail"))).remove(last));
+    await world.until((await world.until(world.library.openQueue(world.at("a"), "mail"))).remove(last));
     await world.network.advance(10_000);
     world.start("c");
     await world.network.advance(10_000);
@@ -67,14 +62,14 @@ describe("three directories", () => {
     await add(world, "a", "other", 2);
     await world.upgrade();
     world.start("b");
-    const mail = await world.until(openQueue(world.at("b"), "mail", { copies: 1 }));
+    const mail = await world.until(world.library.openQueue(world.at("b"), "mail", { copies: 1 }));
     await expect(world.until(mail.add("new", { waitMs: 30_000 }))).rejects.toMatchObject({
       code: "timeout",
       message: expect.stringContaining("waits for a majority of the data directories that an earlier release has used"),
     });
     expect(readdirSync(world.folders.get("b"))).not.toContain("hearsay.old");
     expect(world.events).toEqual([]);
-    await world.until(recoverQueue(mail, { copies: 1 }));
+    await world.until(world.library.recoverQueue(mail, { copies: 1 }));
     expect([await count(world, "b", "mail"), await count(world, "b", "other")]).toEqual([5, 2]);
   });
 
@@ -83,7 +78,7 @@ describe("three directories", () => {
     for (const name of ["gone", "again"]) await add(world, "c", name, 3);
     world.crash("c");
     await world.network.advance(60_000);
-    for (const name of ["gone", "again"]) await world.until(deleteQueue(world.at("a"), name));
+    for (const name of ["gone", "again"]) await world.until(world.library.deleteQueue(world.at("a"), name));
     await world.network.advance(60_000);
     await add(world, "a", "again", 1);
     await world.upgrade();
@@ -104,7 +99,7 @@ describe("three directories", () => {
     world.crash("ab");
     await world.network.advance(60_000);
     world.start("c");
-    await world.until(recoverQueue(await world.until(openQueue(world.at("c"), "mail")), { copies: 1 }));
+    await world.until(world.library.recoverQueue(await world.until(world.library.openQueue(world.at("c"), "mail")), { copies: 1 }));
     await add(world, "c", "mail", 1);
     await world.upgrade();
     world.start("abc");
@@ -135,22 +130,22 @@ describe("three directories", () => {
     await world.upgrade();
     world.start(first + others[0]);
     await expect(count(world, first, "single", 5_000)).rejects.toMatchObject({ code: "timeout" });
-    const single = await world.until(openQueue(world.at(first), "single"));
-    await world.until(recoverQueue(single));
+    const single = await world.until(world.library.openQueue(world.at(first), "single"));
+    await world.until(world.library.recoverQueue(single));
     expect(await count(world, first, "single")).toBe(3);
-    await expect(world.until(recoverQueue(single))).rejects.toThrow("needs no recovery");
+    await expect(world.until(world.library.recoverQueue(single))).rejects.toThrow("needs no recovery");
   });
 
   test("keep the copies that an application has chosen, a key's version and time to live, and a lock's token", async () => {
     const world = await started("abc");
     await add(world, "a", "mail", 1, { copies: 3 });
-    const before = await world.until(openKeys(world.at("a"), "app"));
+    const before = await world.until(world.library.openKeys(world.at("a"), "app"));
     const version = await world.until(before.set("session", "ann", { ttlMs: 90_000 }));
     const endsAt = world.network.now + 90_000;
     const { token } = await world.until(before.lock("billing", { ttlMs: 20_000 }));
     await world.upgrade();
     world.start("abc");
-    const keys = await world.until(openKeys(world.at("b"), "app"));
+    const keys = await world.until(world.library.openKeys(world.at("b"), "app"));
     expect(await world.until(keys.get("session"))).toMatchObject({ value: "ann", version });
     expect((await status(world, "b", "mail")).copies).toBe(3);
     expect((await world.until(keys.lock("billing", { waitMs: 60_000 }))).token).toBeGreaterThan(token);
@@ -167,7 +162,7 @@ describe("three directories", () => {
     await world.upgrade();
     const client = world.network.addPeer({ dataDir: undefined });
     client.on("queue-trouble", () => {});
-    const mail = await world.until(openQueue(client, "mail"));
+    const mail = await world.until(world.library.openQueue(client, "mail"));
     const counts = new Set<number>();
     const look = () =>
       void mail.count("delayed", { waitMs: 100 }).then(
@@ -191,7 +186,7 @@ describe("three directories", () => {
   });
 });
 
-describe("five directories of two services", () => {
+describe.skipIf(release === undefined)("five directories of two services", () => {
   async function shopAndBilling() {
     const world = await upgradeWorld();
     world.start("abc", "shop");

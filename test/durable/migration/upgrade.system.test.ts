@@ -14,7 +14,6 @@ import { restoreDirectory } from "../../released/restore-directory.ts";
 import { killedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 const secret = createSecret();
-const raft = { ...process.env, HEARSAY_ENGINE: "raft" };
 const { exports } = JSON.parse(readFileSync("package.json", "utf8"));
 const entries = {
   new: [".", "./queue", "./keys"].map((name) => resolve(exports[name].default ?? exports[name])),
@@ -26,7 +25,7 @@ let releaseFolder: string;
 async function start(release: "old" | "new", options: object) {
   const setup = JSON.stringify({ entries: entries[release], options });
   const child = killedAtEnd(
-    fork(join(import.meta.dirname, "upgrade-process.mjs"), [setup], { env: raft, execArgv: [] }),
+    fork(join(import.meta.dirname, "upgrade-process.mjs"), [setup], { execArgv: [] }),
   );
   const events: { code: string; message: string }[] = [];
   const open = new Map<number, PromiseWithResolvers<never>>([[0, Promise.withResolvers()]]);
@@ -89,7 +88,7 @@ function importedIn(folder: string): string[] {
 }
 
 function hearsay(...words: string[]) {
-  const env = { ...raft, HEARSAY_NETWORK: "shop", ...(words.includes("--peer") && { HEARSAY_SECRET: secret }) };
+  const env = { ...process.env, HEARSAY_NETWORK: "shop", ...(words.includes("--peer") && { HEARSAY_SECRET: secret }) };
   return promisify(execFile)(process.execPath, ["lib/cli/main.js", ...words], { env, maxBuffer: 2 ** 28 });
 }
 
