@@ -99,8 +99,19 @@ export class VirtualDisk {
 
   /** Like `cp -r`. */
   backUp(): Backup {
-    const { path, syncMs, isFull, reserveBytes, capacityBytes, beforeCall, localPort, processes, sockets, fileLocks, ...stored } =
-      this.volume;
+    const {
+      path,
+      syncMs,
+      isFull,
+      reserveBytes,
+      capacityBytes,
+      beforeCall,
+      localPort,
+      processes,
+      sockets,
+      fileLocks,
+      ...stored
+    } = this.volume;
     return structuredClone(stored);
   }
 

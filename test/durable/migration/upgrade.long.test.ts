@@ -99,7 +99,9 @@ describe.skipIf(release === undefined)("three directories", () => {
     world.crash("ab");
     await world.network.advance(60_000);
     world.start("c");
-    await world.until(world.library.recoverQueue(await world.until(world.library.openQueue(world.at("c"), "mail")), { copies: 1 }));
+    await world.until(
+      world.library.recoverQueue(await world.until(world.library.openQueue(world.at("c"), "mail")), { copies: 1 }),
+    );
     await add(world, "c", "mail", 1);
     await world.upgrade();
     world.start("abc");

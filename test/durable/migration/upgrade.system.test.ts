@@ -24,9 +24,7 @@ let releaseFolder: string;
 
 async function start(release: "old" | "new", options: object) {
   const setup = JSON.stringify({ entries: entries[release], options });
-  const child = killedAtEnd(
-    fork(join(import.meta.dirname, "upgrade-process.mjs"), [setup], { execArgv: [] }),
-  );
+  const child = killedAtEnd(fork(join(import.meta.dirname, "upgrade-process.mjs"), [setup], { execArgv: [] }));
   const events: { code: string; message: string }[] = [];
   const open = new Map<number, PromiseWithResolvers<never>>([[0, Promise.withResolvers()]]);
   child.on("message", ({ event, number, value, error }) => {

@@ -100,7 +100,8 @@ export class MachineCluster extends VirtualCluster {
       beginning: { seeds: [], peers: others, contacts: directory?.enter() ?? [] },
       startApp(peer, own) {
         options.onActivity();
-        if (directory !== undefined) library.DirectoryStorage.start(peer, hooksOf(peer), Reflect.get(directory, "folder"));
+        if (directory !== undefined)
+          library.DirectoryStorage.start(peer, hooksOf(peer), Reflect.get(directory, "folder"));
         return options.startApp(peer, own);
       },
     });

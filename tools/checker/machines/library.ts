@@ -1,8 +1,9 @@
 /** The code that a machine runs. `--release` and `--upgrade-from` find the same names in the last release. */
+
+import { Directory } from "../../../src/durable/engine/directory.ts";
 import { deleteQueue } from "../../../src/durable/queue/entry/delete-queue.ts";
 import { openQueue } from "../../../src/durable/queue/entry/open-queue.ts";
 import { recoverQueue } from "../../../src/durable/queue/entry/recover-queue.ts";
-import { Directory } from "../../../src/durable/engine/directory.ts";
 import { localQueues } from "../../../src/durable/queue/local-queues.ts";
 import { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import { ownLibrary } from "../common/library.ts";

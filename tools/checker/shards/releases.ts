@@ -7,8 +7,8 @@ import type { peerConfig } from "../../../src/protocol/core/config.ts";
 import type { virtualClassicSide } from "../../../src/sim/classic-side.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import { type StartPeer, startKey, type VirtualPeer } from "../../../src/sim/virtual-peer.ts";
-import type { MachineLibrary } from "../machines/library.ts";
 import { hooksOf } from "../directories/cluster.ts";
+import type { MachineLibrary } from "../machines/library.ts";
 
 /** What hosts need of a bundle of `bundleRelease`. */
 export interface ShardRelease {

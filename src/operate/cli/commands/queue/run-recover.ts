@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../../durable/queue/index.ts";
 import {
   checkHasReplica,
-  DirectoryStorage,
+  Directory,
   describeFoundingWait,
   isStore,
   listQueuesAndStoresWithin,
@@ -88,7 +88,7 @@ function withInput(work: (input: StandardInput) => Promise<number>): Promise<num
 
 /** The queues and stores of the data directory, or of the network if there is no data directory. */
 async function storedNames(peer: Peer, waitMs: number): Promise<string[]> {
-  const directory = DirectoryStorage.of(peer);
+  const directory = Directory.of(peer);
   const known = await listQueuesAndStoresWithin(peer, { waitMs });
   const stored = known.filter(({ name, replicas }) => directory?.hasFile(name) ?? replicas > 0);
   return [...new Set([...stored.map(({ name }) => name), ...unopenedQueues(peer).keys()])];
