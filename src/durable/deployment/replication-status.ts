@@ -5,6 +5,8 @@ import { type Host, majorityOf, type Survey } from "./survey.ts";
 
 /** How many more voters must run before a resource with these `copies` takes changes. */
 export function missingCopiesOf(survey: Survey, copies: number): number {
+  // Before a first start nobody votes, but each directory that runs will.
+  if (survey.voters.length === 0) return Math.max(1, copies - survey.hosts.length);
   return Math.max(0, Math.max(copies, majorityOf(survey.voters)) - survey.healthyVoters.length);
 }
 

@@ -183,17 +183,19 @@ export class Departure {
     const changes = this.#changes;
     const halfTimeAt = (schedule.now + drainDeadline) / 2;
     const halfLeftMs = (): number => Math.max(0, halfTimeAt - schedule.now);
-    if (!this.#mustPassVote) {
+    const ownId = (): string | undefined => directory.announcements.own?.id;
+    if (!this.#mustPassVote && directory.survey.voters.length > 0 && !directory.survey.isVoter(ownId())) {
       // The leader would prefer this standby to a new machine, although the directory's other processes may end next.
-      if (directory.survey.voters.length > 0 && !directory.survey.isVoter(directory.announcements.own?.id))
-        this.#openOffer();
-      return await this.passLead();
+      this.#openOffer();
+      // A learner may get its vote before the leader hears of the offer, and must then pass it on like any voter.
+      await changes.until(() => !this.#isLearner, halfLeftMs());
     }
+    if (!this.#mustPassVote) return await this.passLead();
     this.isDraining = this.isExiting = true;
     directory.host?.refresh();
     await changes.until(() => this.#isAtRest);
     // A voter that left at once could be missed by a majority that turns out to stop with it, and still has results to store.
-    if (directory.survey.hasMajority && directory.survey.isVoter(directory.announcements.own?.id))
+    if (directory.survey.hasMajority && directory.survey.isVoter(ownId()))
       await changes.until(() => this.#isEndingMajority, Math.min(togetherMs, halfLeftMs()));
     // Voters can be replaced only while a majority of them still runs.
     if (this.#isEndingMajority) {
@@ -211,6 +213,11 @@ export class Departure {
     await changes.until(() => awaited() !== "results");
     await changes.until(() => this.#isAtRest);
     if (this.#isEndingMajority && !changes.isEnded) this.#reportLostMajority(directory.survey);
+  }
+
+  get #isLearner(): boolean {
+    const { survey, announcements } = this.#directory;
+    return survey.hasMajority && survey.leadership?.learners.some((id) => id === announcements.own?.id) === true;
   }
 
   get #isEndingMajority(): boolean {

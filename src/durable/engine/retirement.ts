@@ -5,11 +5,13 @@
 import { closedError, HearsayError } from "../../peer/api/errors.ts";
 import { abortable } from "../../peer/api/scheduling/waiting.ts";
 import { fileTrouble } from "../../peer/storage/file-trouble.ts";
+import { severalCopies } from "../deployment/copies.ts";
 import { isAtRest } from "../deployment/placement.ts";
-import { votersOf } from "../deployment/replication-status.ts";
+import { votersOf, votingOf } from "../deployment/replication-status.ts";
 import type { VoterStatus } from "../deployment/status.ts";
 import { majorityOf } from "../deployment/survey.ts";
 import { memberOf, queuePrefix } from "../queue/group/members.ts";
+import { describeShortage, voterShortageOf } from "../queue/group/voter-shortage.ts";
 import { isStore, storeOfQueue } from "../queue/model/store-name.ts";
 import type { DirectoryView } from "./directory-view.ts";
 
@@ -142,8 +144,11 @@ export class Retirement {
     if (error === undefined && !replica?.isRetiring)
       return { state: "moving", why: "waits for the process that holds its files" };
     const isVoter = survey.isVoter(replica?.id);
-    if (!survey.hasMajority)
-      return { state: isVoter ? "stuck" : "unneeded", why: "is unavailable, because most of its voters are missing" };
+    if (!survey.hasMajority) {
+      const shortage = voterShortageOf(votingOf(survey, severalCopies));
+      const cause = shortage === undefined ? "has no voters" : describeShortage(names[0] ?? "", shortage, []).text;
+      return { state: isVoter ? "stuck" : "unneeded", why: `is unavailable: it ${cause}` };
+    }
     if (!isAtRest(survey) || survey.kin.some((one) => one.history === undefined && one.error === undefined))
       return { state: "moving", why: "is copying its data to the new voters" };
     // A vote that has only moved to another retiring directory would still be lost when the two stop.

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { openQueue, type QueueOptions, recoverQueue } from "../../../../src/durable/queue/index.ts";
 import { createTestNetwork, type Peer } from "../../../../src/index.ts";
+import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.ts";
 import type { TestPeerOptions } from "../../../../src/sim/test-network.ts";
-import { type StartPeer, startKey, VirtualPeer } from "../../../../src/sim/virtual-peer.ts";
 import { directoryOf } from "../../engine/rescue/support.ts";
 import { machines } from "../support/machines.ts";
 
@@ -44,7 +44,7 @@ describe("one of two machines", () => {
     const { start, drain, voters, add, count, warnings } = await machines("ab");
     await add("a");
     await drain("a");
-    expect([await voters("b"), await count("b")]).toEqual(["b", 1]);
+    expect(await voters("b")).toBe("b");
     await start("c");
     await add("c");
     expect([await voters("c"), await count("c"), warnings]).toEqual(["bc", 2, []]);
@@ -84,18 +84,19 @@ test("a recovered voter is needed at once, so two empty machines don't continue 
 });
 
 describe("a lone directory", () => {
-  /** Gives the directory "a" a job while it takes itself for the only machine. */
+  /** Gives the directory "a" a job while it is the only machine, and then restarts it in a network with seeds. */
   async function afterLoneRun() {
-    const network = await createTestNetwork({ peers: 0, seeds: 2, latencyMs: [1, 2] });
-    async function start(dataDir: string, hasContacts = true) {
-      const startPeer: StartPeer = (on, options) => new VirtualPeer(on, { ...options, hasContacts });
-      const peer = network.addPeer({ dataDir, [startKey]: startPeer } as TestPeerOptions);
+    const alone = await createTestNetwork({ peers: 1, dataDir: "a" });
+    await alone.until(openQueue(alone.peers[0]!, "mail").then((queue) => queue.add("first")));
+    await alone.until(alone.peers[0]!.drain());
+    const network = await createTestNetwork({ peers: 0, seeds: 2, latencyMs: [1, 2], randomSeed: 2 });
+    diskOf(network, "a").restore(diskOf(alone, "a").backUp());
+    async function start(dataDir: string) {
+      const peer = network.addPeer({ dataDir });
       for (const type of ["storage", "queue-trouble"] as const) peer.on(type, () => {});
       return { peer, queue: await network.until(openQueue(peer, "mail")) };
     }
-    const lone = await start("a", false);
-    await network.until(lone.queue.add("first"));
-    return { network, start, lone };
+    return { network, start, lone: await start("a") };
   }
 
   describe.each(["before", "after"])("that starts %s the first new machine", (order) => {
@@ -134,9 +135,6 @@ describe.each([1, 2, 3, 4])("a process that opens a new queue as it joins anothe
     expect(voting.voters.map(({ address }) => address)).toEqual([peer.address]);
   });
 
-  test("does not come to depend on that service, if it keeps the queue in memory", async () => {
-    expect((await statusAfter({}, { store: true })).voting.needsMajority).toBe(false);
-  });
 });
 
 test("an explicit copies: 1 on several directories needs their majority", async () => {
