@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import type { StatefulSet } from "kubernetes-types/apps/v1.js";
 import { afterAll, describe, expect, test } from "vitest";
 import { createSecret } from "../../src/peer/net/security/secret.ts";
+import { exampleOutputs } from "../docs/example-outputs.ts";
 import { until, Workshop } from "../operate/cli/running.ts";
 import { tempFolder } from "../support/cleanup.ts";
 import { freePorts } from "../support/ports.ts";
@@ -36,6 +37,10 @@ const examples = [
   ...readdirSync("docs/guides")
     .filter((name) => !name.startsWith("testing"))
     .flatMap((name) => programsOf(`docs/guides/${name}`)),
+  ...readdirSync("examples/recipes").map((name) => ({
+    path: resolve("examples/recipes", name),
+    output: exampleOutputs[`recipes/${name}`],
+  })),
 ];
 const queues = ["mail", "receipts", "primes", "index", "webhooks", "bull:mail"];
 

@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import { killedAtEnd, tempFolder } from "../support/cleanup.ts";
 import { inTime, patienceMs } from "../support/patience.ts";
+import { exampleOutputs } from "./example-outputs.ts";
 
 const run = promisify(execFile);
 
@@ -17,9 +18,18 @@ async function runExample(name: string, variables: NodeJS.ProcessEnv = {}): Prom
 }
 
 describe("the examples", () => {
+  test.each(
+    ["adapters", "recipes"].flatMap((folder) => readdirSync(`examples/${folder}`).map((name) => `${folder}/${name}`)),
+  )("%s runs, and ends by itself", async (path) => {
+    const env = { ...process.env, ...(path.startsWith("recipes/") && { HEARSAY_DATA_DIR: tempFolder() }) };
+    const { stdout } = await run(process.execPath, [`examples/${path}`], { env, timeout: patienceMs });
+    expect(stdout).toBe(exampleOutputs[path]);
+  });
+
   test("each have a test", () => {
     const names = readdirSync("examples").sort();
     expect(names).toEqual([
+      "adapters",
       "cache-invalidation.ts",
       "config-push.ts",
       "data-directory.ts",
@@ -31,6 +41,7 @@ describe("the examples", () => {
       "one-job.ts",
       "one-loader.ts",
       "presence.ts",
+      "recipes",
       // It runs in several processes: test/environments/example-service.system.test.ts.
       "service.ts",
       // These two: test/peer/api/membership/sharded-cache.sim.test.ts and sharded-cache.system.test.ts.
@@ -71,7 +82,7 @@ describe("the examples", () => {
   test("the data directory example uses a deployment's volume, and leaves it in place", async () => {
     const volume = tempFolder();
     expect(await runExample("data-directory", { HEARSAY_DATA_DIR: volume })).toContain("has sent: welcome, Ann\n");
-    expect(readdirSync(volume)).toContain("example-mail.queue");
+    expect(readdirSync(volume)).toContain("hearsay.db");
   });
 
   test("a simulated network keeps its guarantees under injected faults, and the run is repeatable", async () => {
