@@ -152,6 +152,10 @@ export class Survey {
   readonly leader: Host | undefined;
   readonly leadership: Leadership | undefined;
   readonly voters: readonly Voter[];
+  readonly healthyVoters: readonly Host[];
+  readonly hasMajority: boolean;
+  /** Whether the deployment has a majority, and will have none once the voters that drain have left. */
+  readonly isMajorityLeaving: boolean;
   readonly #byId = new Map<ReplicaId, Host>();
 
   constructor(all: readonly Host[], own: Affiliation) {
@@ -171,6 +175,11 @@ export class Survey {
     this.leader = first?.leadership === undefined ? undefined : first;
     this.leadership = first?.leadership;
     this.voters = first?.voters ?? [];
+    this.healthyVoters = this.voters.flatMap(({ id }) => (this.isHealthy(id) ? this.#byId.get(id)! : []));
+    const majority = majorityOf(this.voters);
+    this.hasMajority = this.healthyVoters.length >= majority;
+    this.isMajorityLeaving =
+      this.hasMajority && this.healthyVoters.filter(({ isDraining }) => !isDraining).length < majority;
   }
 
   /** The process that runs a replica, even if that can't use its files. */
@@ -188,18 +197,4 @@ export class Survey {
     return this.voters.some((voter) => voter.id === id);
   }
 
-  get healthyVoters(): Host[] {
-    return this.voters.flatMap(({ id }) => (this.isHealthy(id) ? this.#byId.get(id)! : []));
-  }
-
-  get hasMajority(): boolean {
-    return this.healthyVoters.length >= majorityOf(this.voters);
-  }
-
-  /** Whether the deployment has a majority, and will have none once the voters that drain have left. */
-  get isMajorityLeaving(): boolean {
-    return (
-      this.hasMajority && this.healthyVoters.filter(({ isDraining }) => !isDraining).length < majorityOf(this.voters)
-    );
-  }
 }

@@ -1,9 +1,10 @@
 /** How inputs and outputs cross between a host and the thread of its replica. */
 import type { Worker } from "node:worker_threads";
 import type { Input, Output, ReplicaOptions } from "../deployment/channel.ts";
+import { asBuffer } from "../queue/protocol/codec.ts";
 
-/** Handing memory over costs about as much as copying this many bytes. */
-const transferMinBytes = 16_384;
+/** Fewer bytes travel as a string, because each `ArrayBuffer` costs both threads an allocation outside their heaps. */
+const transferMinBytes = 4_096;
 
 /** What the thread starts with. */
 export interface ThreadData {
@@ -31,26 +32,30 @@ export function clockOrigin(): number {
 
 /** Collects the messages of one `postMessage`. */
 export class Parcel {
-  readonly #messages: (Input | Output)[] = [];
+  readonly #messages: object[] = [];
   readonly #transferred: ArrayBuffer[] = [];
 
   /** A view would be cloned with all the memory behind it, such as a socket's buffer. So its bytes are copied first. */
   add(message: Input | Output): void {
     if (!("bytes" in message) || message.bytes === undefined) return void this.#messages.push(message);
-    const bytes = new Uint8Array(message.bytes);
+    const view = message.bytes;
+    const bytes = view.length < transferMinBytes ? asBuffer(view).toString("latin1") : new Uint8Array(view).buffer;
     this.#messages.push({ ...message, bytes });
-    if (bytes.length >= transferMinBytes) this.#transferred.push(bytes.buffer);
+    if (typeof bytes !== "string") this.#transferred.push(bytes);
   }
 
   post(to: Pick<Worker, "postMessage">): void {
-    const posted: Posted<Input | Output> = { messages: this.#messages, clockOrigin: clockOrigin() };
+    const posted: Posted<object> = { messages: this.#messages, clockOrigin: clockOrigin() };
     to.postMessage(posted, this.#transferred);
   }
 }
 
-/** A `Buffer` arrives as a plain `Uint8Array`, and under Jest as one of another realm. This undoes that in place. */
+/** Turns the bytes of the messages that have arrived into buffers again, in place. */
 export function asBuffers<Message extends Input | Output>(messages: Message[]): Message[] {
-  for (const message of messages as { bytes?: Uint8Array | undefined }[])
-    if (message.bytes !== undefined) message.bytes = Buffer.from(message.bytes.buffer);
+  for (const message of messages as { bytes?: unknown }[]) {
+    const { bytes } = message;
+    if (bytes !== undefined)
+      message.bytes = typeof bytes === "string" ? Buffer.from(bytes, "latin1") : Buffer.from(bytes as ArrayBuffer);
+  }
   return messages;
 }
