@@ -295,14 +295,14 @@ program
 program
   .command("restart")
   .description(
-    "the memory and time of a restart, and the stalls of a large queue, compared with the last release (Linux)",
+    "what many jobs, keys and queues cost in memory, CPU, stalls and restarts, compared with the last release (Linux)",
   )
   .option("--parts <list>", "what to measure", someOf("Parts", restartParts), [...restartParts])
-  .option("--jobs <n>", "backlog, completed: jobs of 200 bytes", integer(1, 500_000), 100_000)
+  .option("--jobs <n>", "backlog, keys, completed: jobs or keys of 200 bytes", integer(1, 100_000_000), 100_000)
   .option("--large-jobs <n>", "large: retained jobs of 40 kB, in a heap of 256 MiB", integer(1, 2_000), 1_500)
-  .option("--queues <n>", "tenants: the number of queues", integer(1, 1_000), 50)
+  .option("--queues <n>", "queues: the number of queues", integer(2, 1_000), 100)
   .option("--stall-jobs <n>", "stalls: jobs of 200 bytes", integer(1, 1_000_000), 500_000)
-  .option("--rounds <n>", "restarts for each median", integer(1, 100), 3)
+  .option("--rounds <n>", "restarts or turns for each median", integer(1, 100), 3)
   .option("--no-release", "leave out the last release, which is built from Git history")
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, ...plan }: RestartFlags) => {

@@ -1,6 +1,5 @@
 // A process of the restart benchmark. It uses only calls that the last release has too.
-import { readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { watchStalls } from "./stalls.mjs";
 
@@ -11,7 +10,8 @@ const batchMaxBytes = 200_000;
 
 let peer;
 let queues;
-let firstFile;
+let keys;
+let completed = 0;
 let stopWatching;
 
 async function until(isDone, intervalMs) {
@@ -22,46 +22,70 @@ async function storedJobs(queue) {
   return (await queue.count("waiting", patient)) + (await queue.count("completed", patient));
 }
 
+/** Makes `count` calls, as many at a time as have `batchMaxBytes`. */
+async function inBatches({ count, bytes }, call, afterBatch) {
+  const batch = Math.ceil(batchMaxBytes / bytes);
+  for (let done = 0; done < count;) {
+    const next = () => call(String(done).padEnd(bytes, "x"), done++);
+    await Promise.all(Array.from({ length: Math.min(batch, count - done) }, next));
+    await afterBatch?.(done);
+  }
+}
+
+/** Consecutive keys would all go to the last page of an index. This order is scattered, as with IDs of sessions. */
+const keyOf = (index) => `key/${(Math.imul(index, 0x9e3779b1) >>> 0).toString(16)}`;
+
 const commands = {
-  async open({ build, options, queueCount = 1, watches }) {
+  async open({ build, options, queueCount = 1, hasKeys, watches }) {
     const [{ createPeer }, { openQueue }] = await Promise.all([import(build.index), import(build.queue)]);
     peer = await createPeer(options);
     if (watches) commands.watch();
-    firstFile = join(options.dataDir, "jobs-0.queue");
-    queues = await Promise.all(Array.from({ length: queueCount }, (_, index) => openQueue(peer, `jobs-${index}`)));
+    if (hasKeys) keys = await (await import(build.keys)).openKeys(peer, "keys");
+    else queues = await Promise.all(Array.from({ length: queueCount }, (_, index) => openQueue(peer, `jobs-${index}`)));
   },
-  /** Returns the number of stored jobs. */
+  /** Returns the number of stored jobs. A store has no count, so it returns the one that was written with its last key. */
   async start(settings) {
     await commands.open(settings);
+    if (keys !== undefined) return (await keys.get("count", patient)).value;
     return (await Promise.all(queues.map(storedJobs))).reduce((sum, count) => sum + count);
   },
-  /** Adds jobs to each queue. With `retained`, they run, and that many stay. */
-  async fill({ jobs, jobBytes, retained }) {
-    const batch = Math.ceil(batchMaxBytes / jobBytes);
-    const runs = retained !== undefined;
-    for (const queue of queues) {
-      if (retained > 0) await queue.configure({ keepCompleted: { count: retained } });
-      if (runs) queue.work(() => {}, { concurrency: batch });
-      for (let added = 0; added < jobs;) {
-        const add = () => queue.add(String(added++).padEnd(jobBytes, "x"), patient);
-        await Promise.all(Array.from({ length: Math.min(batch, jobs - added) }, add));
-        if (runs) await until(async () => (await queue.status()).totals.completed === added, 1);
-      }
+  /** Adds keys or jobs. With `retained`, the jobs run, and that many stay. */
+  async fill(plan) {
+    const { count, bytes, retained } = plan;
+    if (keys !== undefined) {
+      await inBatches(plan, (text, index) => keys.set(keyOf(index), text, patient));
+      return await keys.set("count", count, patient);
     }
-  },
-  /** Adds and removes jobs until the file has been replaced. */
-  async compact() {
     const [queue] = queues;
-    const payload = "x".repeat(batchMaxBytes);
-    const { ino } = statSync(firstFile);
-    while (statSync(firstFile).ino === ino) await queue.remove(await queue.add(payload, patient), patient);
+    if (retained === undefined) return await inBatches(plan, (text) => queue.add(text, patient));
+    await queue.configure({ keepCompleted: { count: retained } });
+    queue.work(() => {}, { concurrency: Math.ceil(batchMaxBytes / bytes) });
+    const whenRun = (added) => until(async () => (await queue.status()).totals.completed === added, 1);
+    await inBatches(plan, (text) => queue.add(text, patient), whenRun);
+  },
+  work({ batch }) {
+    for (const queue of queues) queue.work(() => void completed++, { concurrency: batch });
+  },
+  /** Gives each queue a job in turn, and returns when all have run. */
+  async spread({ jobs, batch, bytes }) {
+    const payload = "x".repeat(bytes);
+    let added = 0;
+    completed = 0;
+    const addAll = async () => {
+      while (added < jobs) await queues[added++ % queues.length].add(payload, patient);
+    };
+    await Promise.all(Array.from({ length: batch }, addAll));
+    await until(() => completed === jobs, 1);
   },
   /** Returns once the files have taken a write, and so all work of the start is done. */
   async write() {
-    await Promise.all(queues.map(async (queue) => queue.remove(await queue.add("job", patient), patient)));
+    if (keys !== undefined) await keys.set("written", true, patient);
+    else await queues[0].remove(await queues[0].add("job", patient), patient);
   },
-  synced: () =>
-    until(async () => (await queues[0].status(patient)).replicas.filter(({ isSynced }) => isSynced).length === 2, 100),
+  async synced({ replicas }) {
+    const synced = async () => (await queues[0].status(patient)).replicas.filter(({ isSynced }) => isSynced).length;
+    await until(async () => (await synced()) === replicas, 100);
+  },
   watch() {
     stopWatching = watchStalls();
   },

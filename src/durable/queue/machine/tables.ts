@@ -112,7 +112,10 @@ export type Statements = {
 
 /** Compiles all statements. The tables must exist. */
 export function prepareStatements(sql: Sql): Statements {
-  const all = Object.entries(statementTexts).map(([name, text]) => [name, deferred.some((one) => one === name) ? sql.prepareDeferred(text) : sql.prepare(text)]);
+  const all = Object.entries(statementTexts).map(([name, text]) => [
+    name,
+    deferred.some((one) => one === name) ? sql.prepareDeferred(text) : sql.prepare(text),
+  ]);
   return Object.fromEntries(all);
 }
 
