@@ -77,41 +77,54 @@ groups:
           summary: "{{ $labels.instance }} fails to open shards of {{ $labels.shards }}"
           description: "Its log, or the onError of its host, has the cause."
       # The leader of a queue reports its state. Dropping the instance keeps an alert firing when the leader changes.
-      - alert: HearsayQueueUnavailable
+      # The queues and stores of a deployment share their voters and files, so each alert about those fires once for all.
+      - record: job_queue:hearsay_queue_unavailable
         # The last part is for a queue that no target reports any more. Unlike a deleted queue, it has vanished together
-        # with its leader's process. That shows only for two minutes, so the alert then keeps itself active, for a week.
+        # with its leader's process. That shows only for two minutes, so the series then keeps itself alive, for a week.
         expr: >-
           max by (job, queue) (hearsay_queue_missing_copies) > 0
           or min by (job, queue) (hearsay_queue_has_leader) == 0
           or label_replace(
             max by (job, queue) (
               (hearsay_queue_voters offset 2m unless on (job, instance) hearsay_build_info)
-              or ALERTS{alertname="HearsayQueueUnavailable", cause="vanished"}
+              or job_queue:hearsay_queue_unavailable{cause="vanished"}
             ) and on (job, queue) last_over_time(hearsay_queue_voters[7d])
             unless on (job, queue) hearsay_queue_has_leader,
             "cause", "vanished", "", ""
           )
+      - alert: HearsayQueueUnavailable
+        expr: >-
+          count by (job, cause) (job_queue:hearsay_queue_unavailable)
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "The queue {{ $labels.queue }} has too few replicas to accept jobs"
+          summary: "Queues with too few replicas to accept jobs: {{ $value }}"
+          description: 'They are:{{ range query (printf "job_queue:hearsay_queue_unavailable{job=%q}" $labels.job) }} {{ .Labels.queue }}{{ end }}'
       - alert: HearsayQueueVoterMissing
         # A voter that has left for good may be dropped from the list, and is then no longer counted as missing. So the
         # alert also fires for a queue that could survive a failure within the last week, and no longer can.
         expr: >-
-          max by (job, queue) (
+          max by (job) (
             (
               hearsay_queue_missing_voters > 0
               or hearsay_queue_failures_tolerated == 0
                 and on (job, queue) max_over_time(hearsay_queue_failures_tolerated[7d]) > 0
             )
             and hearsay_queue_needs_majority == 1
+            unless on (job, queue) job_queue:hearsay_queue_unavailable
           )
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The queue {{ $labels.queue }} has lost a voter"
-          description: "hearsay queue status shows how many more failures it survives."
+          summary: "A deployment in {{ $labels.job }} has lost a voter"
+          description: "hearsay doctor shows which one, and how many more failures the deployment survives."
+      - alert: HearsayQueueFileFailing
+        expr: >-
+          max by (job, instance) (hearsay_queue_file_failing) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the files of its data directory"
       - alert: HearsayQueueBacklog
         expr: >-
           max by (job, queue) (hearsay_queue_oldest_waiting_seconds) > 600
@@ -128,63 +141,69 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The {{ with $labels.queue }}queue {{ . }}{{ else }}heap that the queues share{{ end }} is {{ $value | humanizePercentage }} full"
+          summary: "The {{ with $labels.queue }}queue {{ . }}{{ else }}space that the queues share{{ end }} is {{ $value | humanizePercentage }} full"
       - alert: HearsayQueueJobsFailed
         expr: max by (job, queue) (hearsay_queue_jobs{state="failed"}) > 0
         labels: { severity: warning }
         annotations:
           summary: "Failed jobs in {{ $labels.queue }}: {{ $value }}"
           description: "They are kept until you retry or remove them."
-      - alert: HearsayQueueFileFailing
-        expr: hearsay_queue_file_failing == 1
-        for: 2m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $labels.instance }} cannot write the file of the queue {{ $labels.queue }}"
-      # The rules for stores work like those for queues.
-      - alert: HearsayStoreUnavailable
+      # The rules for stores work like those for queues, and stay silent while their counterpart is active.
+      - record: job_store:hearsay_store_unavailable
         expr: >-
           max by (job, store) (hearsay_store_missing_copies) > 0
           or min by (job, store) (hearsay_store_has_leader) == 0
           or label_replace(
             max by (job, store) (
               (hearsay_store_voters offset 2m unless on (job, instance) hearsay_build_info)
-              or ALERTS{alertname="HearsayStoreUnavailable", cause="vanished"}
+              or job_store:hearsay_store_unavailable{cause="vanished"}
             ) and on (job, store) last_over_time(hearsay_store_voters[7d])
             unless on (job, store) hearsay_store_has_leader,
             "cause", "vanished", "", ""
           )
+      - alert: HearsayStoreUnavailable
+        expr: >-
+          count by (job, cause) (job_store:hearsay_store_unavailable)
+          unless on (job, cause) ALERTS{alertname="HearsayQueueUnavailable"}
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "The store {{ $labels.store }} has too few replicas to accept writes"
+          summary: "Stores with too few replicas to accept writes: {{ $value }}"
+          description: 'They are:{{ range query (printf "job_store:hearsay_store_unavailable{job=%q}" $labels.job) }} {{ .Labels.store }}{{ end }}'
       - alert: HearsayStoreVoterMissing
         expr: >-
-          max by (job, store) (
+          max by (job) (
             (
               hearsay_store_missing_voters > 0
               or hearsay_store_failures_tolerated == 0
                 and on (job, store) max_over_time(hearsay_store_failures_tolerated[7d]) > 0
             )
             and hearsay_store_needs_majority == 1
+            unless on (job, store) job_store:hearsay_store_unavailable
           )
+          unless on (job) ALERTS{alertname="HearsayQueueVoterMissing"}
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The store {{ $labels.store }} has lost a voter"
-          description: "The dashboard shows how many more failures it survives."
-      - alert: HearsayStoreAlmostFull
-        expr: max by (job, store) (hearsay_store_usage_ratio) > 0.8
-        for: 2m
-        labels: { severity: warning }
-        annotations:
-          summary: "The budget of the store {{ $labels.store }} is {{ $value | humanizePercentage }} full"
+          summary: "A deployment in {{ $labels.job }} has lost a voter"
+          description: "hearsay doctor shows which one, and how many more failures the deployment survives."
       - alert: HearsayStoreFileFailing
-        expr: hearsay_store_file_failing == 1
+        expr: >-
+          max by (job, instance) (hearsay_store_file_failing) == 1
+          unless on (job, instance) ALERTS{alertname="HearsayQueueFileFailing"}
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot write the file of the store {{ $labels.store }}"
+          summary: "{{ $labels.instance }} cannot write the files of its data directory"
+      - alert: HearsayStoreAlmostFull
+        expr: >-
+          max by (job, store) (hearsay_store_usage_ratio unless hearsay_store_bytes / hearsay_store_max_bytes <= 0.8) > 0.8
+          or max by (job) (hearsay_store_usage_ratio and hearsay_store_bytes / hearsay_store_max_bytes <= 0.8) > 0.8
+            unless on (job) ALERTS{alertname="HearsayQueueAlmostFull", queue=""}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ with $labels.store }}budget of the store {{ . }}{{ else }}space that the stores share{{ end }} is {{ $value | humanizePercentage }} full"
       - alert: HearsayDispatchFailed
         # A topic's series begins with its first job, so increase() alone misses a failure before the next scrape.
         expr: >-

@@ -135,7 +135,9 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: { storage: 1Gi }
+          # The queues and stores get half of it, because a snapshot may need a second copy of the database. One queue
+          # may fill three quarters of that half. The smallest of the three volumes sets the limit.
+          requests: { storage: 10Gi }
 ---
 # `kubectl drain` ignores the rollout strategy, and would otherwise evict all pods of a node at once.
 apiVersion: policy/v1

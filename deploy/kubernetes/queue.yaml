@@ -23,7 +23,7 @@ spec:
   # One more than --copies, so that the queue stays available while a pod restarts.
   replicas: 3
   serviceName: hearsay-queue
-  # After an outage, any of the files may be the newest, so all pods start together.
+  # After an outage, any of the volumes may have the newest log, so all pods start together.
   # Updates go one by one, but may not wait for a pod that was down before: see docs/operate/queues.md.
   podManagementPolicy: Parallel
   # A replica that crashes soon after its start stops the rollout. Kubernetes before 1.34 ignores this with `Parallel`.
@@ -41,7 +41,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 1000
         fsGroup: 1000
-        # Otherwise each start makes the queue's files accessible to the group.
+        # Otherwise each start makes the files accessible to the group.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       # A volume may tie its pod to a node for good, so two replicas must not begin on the same one.
@@ -90,8 +90,8 @@ spec:
             - { name: hearsay, containerPort: 7946 }
             - { name: hearsay-udp, containerPort: 7946, protocol: UDP }
             - { name: http, containerPort: 8080 }
-          # Reading a large file may take longer than the liveness probe allows. This waits for up to ten minutes.
-          # Not /healthz: that passes before the replica has begun to read.
+          # Replaying the log, or an upgrade, may take longer than the liveness probe allows. This waits for up to ten minutes.
+          # Not /healthz: that passes before the replica has opened its files.
           startupProbe:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 2
@@ -107,7 +107,7 @@ spec:
             periodSeconds: 5
           resources:
             requests: { cpu: 100m, memory: 256Mi }
-            # A replica keeps all jobs in memory. Its queues share about 40% of the heap, so raise this with your backlog.
+            # The jobs are on the volume, so this need not grow with your backlog.
             limits: { memory: 768Mi }
           securityContext:
             allowPrivilegeEscalation: false
@@ -126,7 +126,9 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: { storage: 1Gi }
+          # The queues and stores get half of it, because a snapshot may need a second copy of the database. One queue
+          # may fill three quarters of that half. The smallest of the three volumes sets the limit.
+          requests: { storage: 10Gi }
 ---
 # `kubectl drain` ignores the rollout strategy, and would otherwise evict all pods of a node at once.
 apiVersion: policy/v1

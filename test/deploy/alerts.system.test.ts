@@ -10,7 +10,7 @@ import { tempFolder } from "../support/cleanup.ts";
 
 const hasPromtool = process.env.CI === "true" || spawnSync("which", ["promtool"]).status === 0;
 const rulesFile = resolve("deploy/prometheus-rules.yaml");
-const rules: readonly { alert: string; expr: string }[] = parse(readFileSync(rulesFile, "utf8")).groups[0].rules;
+const rules: readonly { alert?: string; expr: string }[] = parse(readFileSync(rulesFile, "utf8")).groups[0].rules;
 
 /** Values by series, one for each minute, in the notation of promtool. */
 type Series = Readonly<Record<string, string>>;
@@ -75,6 +75,13 @@ const ledByB = (missingVoters: number): Series => ({
   [queue("missing_voters", "b")]: `_x10 ${always(missingVoters)}`,
   [queue("failures_tolerated", "b")]: `_x10 ${always(1 - missingVoters)}`,
 });
+
+/** The same values for two queues and two stores of one deployment. */
+const ofDeployment = (values: Series): Series =>
+  each(Object.keys(values), (name) => ({
+    ...each(["mail", "sms"], (one) => ({ [of("a", `hearsay_queue_${name}`, `,queue="${one}"`)]: values[name]! })),
+    ...each(["app", "rooms"], (one) => ({ [of("a", `hearsay_store_${name}`, `,store="${one}"`)]: values[name]! })),
+  }));
 
 /** What differs from a healthy network, and the only alert that fires at these minutes. */
 const cases: readonly (readonly [
@@ -237,7 +244,7 @@ const cases: readonly (readonly [
   ["a paused queue has a backlog", { [oldest]: always(700), [queue("paused")]: always(1) }, undefined, [10]],
   ["a queue fills up", { [queue("usage_ratio")]: always(0.9) }, "HearsayQueueAlmostFull", [2]],
   [
-    "two queues fill their heap together",
+    "two queues fill their disks together",
     each(["mail", "sms"], (name) => ({
       [of("a", "hearsay_queue_usage_ratio", `,queue="${name}"`)]: always(0.9),
       [of("a", "hearsay_queue_own_usage_ratio", `,queue="${name}"`)]: always(0.45),
@@ -258,6 +265,25 @@ const cases: readonly (readonly [
   ],
   ["a store fills up", { [store("usage_ratio")]: always(0.9) }, "HearsayStoreAlmostFull", [2]],
   ["a store's disk is full", { [store("file_failing")]: always(1) }, "HearsayStoreFileFailing", [2]],
+  [
+    "a deployment loses one of three voters",
+    ofDeployment({ missing_voters: always(1), needs_majority: always(1) }),
+    "HearsayQueueVoterMissing",
+    [10, 20],
+  ],
+  [
+    "a deployment loses one of two voters",
+    ofDeployment({ missing_voters: always(1), needs_majority: always(1), missing_copies: always(1) }),
+    "HearsayQueueUnavailable",
+    [2, 20],
+  ],
+  ["a deployment's disk fails", ofDeployment({ file_failing: always(1) }), "HearsayQueueFileFailing", [2]],
+  [
+    "queues and stores fill their disks together",
+    ofDeployment({ usage_ratio: always(0.9), own_usage_ratio: always(0.4), bytes: always(4), max_bytes: always(10) }),
+    "HearsayQueueAlmostFull",
+    [2],
+  ],
   ["a dispatched job fails", { [dispatchFailed]: "0+0x9 1+0x20" }, "HearsayDispatchFailed", [10, 13]],
   ["a topic's first job fails", { [dispatchFailed]: "_x10 1+0x20" }, "HearsayDispatchFailed", [10, 13]],
   ["a scrape fails long after a job", { [dispatchFailed]: "1+0x9 stale 1+0x20" }, undefined, [9, 11, 15]],
@@ -269,7 +295,9 @@ function promtool(args: readonly string[], input?: string): [output: string, sta
 }
 
 test("every alert has a case in which it fires", () => {
-  expect(new Set(cases.flatMap(([, , alert]) => alert ?? []))).toEqual(new Set(rules.map(({ alert }) => alert)));
+  expect(new Set(cases.flatMap(([, , alert]) => alert ?? []))).toEqual(
+    new Set(rules.flatMap(({ alert }) => alert ?? [])),
+  );
 });
 
 describe.skipIf(!hasPromtool)("promtool (skipped if it is not installed)", () => {

@@ -67,7 +67,7 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
           The stores can’t be read: {printableText(stores.failure.value)}
         </p>
       )}
-      <Troubles among={stores.troubles.value} />
+      <Troubles among={[...queues.troubles.value, ...stores.troubles.value]} />
       <ShardIncidents endpoint={endpoint} />
       <Incidents />
       <Disagreements />

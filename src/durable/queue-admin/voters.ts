@@ -41,15 +41,21 @@ export function toleranceText({ failuresTolerated }: VotingStatus): string {
   return failuresTolerated === 0 ? "no further failure" : counted(failuresTolerated, "more failure");
 }
 
-/** Says that a queue waits for its voters or for its founding, and what this peer's operator can do. Undefined if it does not wait. */
-export function lostMajorityText(status: QueueStatus, peer: Peer): string | undefined {
+/** Says that a queue waits for its voters or for a first start, and what this peer's operator can do. Undefined if it does not wait. */
+export function lostMajorityOf(status: QueueStatus, peer: Peer): Trouble<"missing-copies"> | undefined {
   const { name, voting, founding } = status;
   const shortage = voterShortageOf(voting);
   const own = ownServicesOf(Reflect.get(peer, extensionKey));
   const wait = founding
     ? describeFoundingWait(name, founding)
     : shortage && describeShortage(name, shortage, runningReplicasIn(status), own);
-  return wait && `${titleOf(name)} ${wait.text}: ${wait.remedy}`;
+  return wait && { cause: "missing-copies", ...wait };
+}
+
+/** Like {@link lostMajorityOf}, as one sentence. */
+export function lostMajorityText(status: QueueStatus, peer: Peer): string | undefined {
+  const wait = lostMajorityOf(status, peer);
+  return wait && `${titleOf(status.name)} ${wait.text}: ${wait.remedy}`;
 }
 
 /**

@@ -16,7 +16,7 @@ import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.ts";
 import { RecentMessages } from "./recent-messages.ts";
 import { RequestFailure } from "./request-failure.ts";
 import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.ts";
-import { SeatReadiness } from "./seat-readiness.ts";
+import { VoteReadiness } from "./vote-readiness.ts";
 import { certificateFaults, type Subject, type WriteRequest } from "./subject.ts";
 
 /** Before a write, the peer waits at most this long for the current entries of the map. */
@@ -36,16 +36,16 @@ export function peerSubject(
   const pages = pagesOf(peer, watch);
   const customMetrics = customMetricsOf(peer);
   const recent = new RecentMessages();
-  const seats = SeatReadiness.of(peer);
+  const vote = VoteReadiness.of(peer);
   const notReady = (): string[] => {
     const firstStart = upgradeWaitOf(peer) ?? registryOf(peer).explainFirstStart?.();
     const reasons = [...notInNetwork(peer, watch), ...notStarted(), ...(firstStart === undefined ? [] : [firstStart])];
-    return reasons.length > 0 ? reasons : seats.notReady();
+    return reasons.length > 0 ? reasons : vote.notReady();
   };
-  // The wait for a seat begins as soon as it can. If a probe or a scrape began it, that one would find the peer unready.
+  // The wait for a vote begins as soon as it can. If a probe or a scrape began it, that one would find the peer unready.
   const begin = (): void => {
     notReady();
-    if (seats.hasBegun) for (const stop of stops) stop();
+    if (vote.hasBegun) for (const stop of stops) stop();
   };
   const stops = (["joined", "join"] as const).map((type) => watch.events.on(type, begin));
   begin();
@@ -65,7 +65,7 @@ export function peerSubject(
     }),
     notReady,
     async settleReadiness() {
-      if (notReady().length > 0) await seats.settle();
+      if (notReady().length > 0) await vote.settle();
     },
     counters() {
       const { messages, bytes } = watch.inspection.kept;

@@ -74,7 +74,7 @@ export function replicaGauges<Status extends Replication>(
     "min",
     ({ leader }) => Number(leader !== undefined),
   );
-  gauge("file_failing", "1 if this replica cannot write its file, else 0.", "max", ({ role, fileError }) =>
+  gauge("file_failing", "1 if this replica cannot write its files, else 0.", "max", ({ role, fileError }) =>
     role === "client" ? undefined : Number(fileError !== undefined),
   );
   return metrics;

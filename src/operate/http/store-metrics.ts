@@ -7,14 +7,10 @@ const leaderGauges: readonly LeaderGauge<StoreStatus>[] = [
   ["keys", "Stored keys.", ({ keys }) => keys],
   ["locks", "Held locks.", ({ locks }) => locks],
   ["bytes", "What the keys take of the budget.", ({ bytes }) => bytes],
-  [
-    "max_bytes",
-    "The budget. If stores share a part of the heap, it is what the others leave.",
-    ({ maxBytes }) => maxBytes,
-  ],
+  ["max_bytes", "The budget: maxBytes, or less if the disks have less room for the store.", ({ maxBytes }) => maxBytes],
   [
     "usage_ratio",
-    "The used share of the budget, including what other stores take of a shared one.",
+    "The used share of the budget, or of the space that it shares with other stores and queues if that is more.",
     ({ usage }) => usage,
   ],
 ];

@@ -9,7 +9,7 @@ import { openShards } from "../../../src/durable/shards/index.ts";
 import { addMetrics, type CustomMetric, createPeer, createTestNetwork, ListenError } from "../../../src/index.ts";
 import { registerMetrics, serveAdmin } from "../../../src/operate/admin/index.ts";
 import { countersSchema } from "../../../src/operate/http/schemas.ts";
-import { SeatReadiness } from "../../../src/operate/http/seat-readiness.ts";
+import { VoteReadiness } from "../../../src/operate/http/vote-readiness.ts";
 import { createSecret } from "../../../src/peer/net/security/secret.ts";
 import { TestAuthority } from "../../peer/net/security/test-authority.ts";
 import { linkedPeers, startTestPeer } from "../../support/api/loopback.ts";
@@ -66,7 +66,7 @@ describe("serveAdmin", () => {
     const registry = new Registry();
     registerMetrics(peer, registry);
     await startTestPeer({ ...options, dataDir: tempFolder(), peers: [peer.address] });
-    await until(() => SeatReadiness.of(peer).hasBegun, "the wait for a seat has begun");
+    await until(() => VoteReadiness.of(peer).hasBegun, "the wait for a vote has begun");
     expect(await registry.metrics()).toContain("\nhearsay_ready 1\n");
   });
 

@@ -6,7 +6,6 @@ import { counted } from "../format.ts";
 import { queueLink } from "../place.ts";
 import { isRetrying, LatestFailures } from "./latest-failures.tsx";
 import { queues } from "./queue-state.ts";
-import { Troubles } from "./queue-troubles.tsx";
 import { missingVoterCount } from "./queue-voters.tsx";
 
 /** Whether all queues are known to be fine. Until they have answered, the page must not say that all is well. */
@@ -22,7 +21,7 @@ function isFine(status: QueueStatusAnswer): boolean {
   return status.counts.failed === 0 && !status.doubtfulJobs && !isRetrying(status);
 }
 
-/** The queues' part of the Incidents page: failed and doubtful jobs, the latest errors, and lasting troubles. */
+/** The queues' part of the Incidents page: failed and doubtful jobs, and the latest errors. */
 export function QueueIncidents({ endpoint }: { readonly endpoint: Endpoint }) {
   return (
     <div class="queue-incidents">
@@ -34,7 +33,6 @@ export function QueueIncidents({ endpoint }: { readonly endpoint: Endpoint }) {
       <JobCount list="failed" countOf={({ counts }) => counts.failed} />
       <LatestFailures queues={queues.all.value} endpoint={endpoint} />
       <JobCount list="doubtful" countOf={({ doubtfulJobs }) => doubtfulJobs} />
-      <Troubles among={queues.troubles.value} />
     </div>
   );
 }

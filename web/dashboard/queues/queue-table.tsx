@@ -5,6 +5,7 @@ import { printableText } from "../escapes.ts";
 import { counted, formatDuration, formatNumber, formatRate } from "../format.ts";
 import { type QueuePlace, queueLink } from "../place.ts";
 import { inQueues } from "../state.ts";
+import { Deployments } from "./deployments.tsx";
 import { LatestFailures } from "./latest-failures.tsx";
 import { queues } from "./queue-state.ts";
 import { Troubles } from "./queue-troubles.tsx";
@@ -15,7 +16,7 @@ const troublesMax = 2;
 
 const search = signal("");
 
-/** All queues, after their troubles and latest failures. By default they are sorted by name, so that links don't move. */
+/** All queues, after their troubles, deployments and latest failures. By default they are sorted by name, so that links don't move. */
 export function QueueTable({ endpoint }: { readonly endpoint: Endpoint }) {
   const wanted = search.value.trim().toLowerCase();
   const matching = queues.all.value.filter(({ name }) => name.toLowerCase().includes(wanted));
@@ -42,6 +43,7 @@ export function QueueTable({ endpoint }: { readonly endpoint: Endpoint }) {
         among={queues.troubles.value.filter(({ name }) => name.toLowerCase().includes(wanted))}
         shownMax={troublesMax}
       />
+      <Deployments among={queues.isCurrent.value ? queues.all.value : []} kind="queue" />
       <LatestFailures queues={matching} endpoint={endpoint} />
       {matching.length === 0 ? (
         <p class="empty">{emptyText()}</p>

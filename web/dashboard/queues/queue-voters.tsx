@@ -11,6 +11,11 @@ export function missingVoterCount({ voting }: ReplicationAnswer): number {
   return voting.voters.filter(({ isPresent, error }) => !isPresent || error !== undefined).length;
 }
 
+/** Whether a replica has set damaged files aside. */
+export function hasDamage({ replicas }: ReplicationAnswer): boolean {
+  return replicas.some(({ damagedFiles = [] }) => damagedFiles.length > 0);
+}
+
 /** The services of a replica or voter, as the end of its line. */
 export function servicesSuffix(services: readonly string[] = []): string {
   if (services.length === 0) return "";

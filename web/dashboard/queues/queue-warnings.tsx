@@ -2,7 +2,7 @@ import type { QueueStatusAnswer, StoreStatusAnswer } from "../../../src/operate/
 import { printableText } from "../escapes.ts";
 import { counted } from "../format.ts";
 import { missingVoterCount } from "./queue-voters.tsx";
-import type { Surveyed } from "./surveyed.ts";
+import { deploymentOf, type Surveyed } from "./surveyed.ts";
 
 /** As in the alert HearsayQueueAlmostFull. */
 const almostFull = 0.8;
@@ -26,14 +26,14 @@ export function QueueWarnings({
 }
 
 function warningsOf(status: QueueStatusAnswer | StoreStatusAnswer): string[] {
-  const { missingCopies, usage, replicas, voting } = status;
+  const { missingCopies, usage, voting } = status;
   const { isPaused, workers, doubtfulJobs }: Partial<QueueStatusAnswer> = status;
-  const missingVoters = missingVoterCount(status);
+  // The voters of a deployment are shown once for all its queues.
+  const missingVoters = deploymentOf(status) === undefined ? missingVoterCount(status) : 0;
   const warnings: string[] = [];
   if (voting?.needsMajority && !voting.hasMajority) warnings.push("Unavailable: no majority");
   else if (missingCopies > 0) warnings.push(`Unavailable: needs ${counted(missingCopies, "more replica")}`);
   if (missingVoters > 0) warnings.push(`${counted(missingVoters, "voter")} missing`);
-  if (replicas.some(({ damagedFiles = [] }) => damagedFiles.length > 0)) warnings.push("Damaged file");
   if (doubtfulJobs) warnings.push(counted(doubtfulJobs, "doubtful job"));
   if (isPaused) warnings.push("Paused");
   if (workers === 0) warnings.push("No workers");

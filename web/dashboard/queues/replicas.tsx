@@ -4,8 +4,12 @@ import { keyOf } from "../../graph/picture.ts";
 import { counted } from "../format.ts";
 import { PeerLink } from "./peer-link.tsx";
 import { QueueVoters, servicesSuffix } from "./queue-voters.tsx";
+import { deploymentOf } from "./surveyed.ts";
 
-/** The replicas and voters of a queue or store. Without a current status, there is no leader to list them. */
+/**
+ * The replicas of a queue or store, and its voters unless it shares them with a deployment. Without a current status,
+ * there is no leader to list them.
+ */
 export function Replicas({
   status,
   children,
@@ -26,14 +30,16 @@ export function Replicas({
               <PeerLink peer={peer} /> {role}, {hasFile ? "file" : "memory"}
               {isDraining ? ", draining" : ""}
               {isSynced || role === "standby" ? null : <span class="bad">, not synced</span>}
-              {awaitsSeat ? ", awaits a seat" : ""}
+              {awaitsSeat ? ", becoming a voter" : ""}
               {servicesSuffix(services)}
             </li>
           ))}
         </ul>
         {children}
       </div>
-      {status.voting === undefined ? null : <QueueVoters voting={status.voting} status={status} />}
+      {status.voting === undefined || deploymentOf(status) !== undefined ? null : (
+        <QueueVoters voting={status.voting} status={status} />
+      )}
     </>
   );
 }

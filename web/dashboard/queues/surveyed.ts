@@ -17,6 +17,8 @@ export type Surveyed<Status = ReplicationAnswer> = Omit<QueueAnswer, "status"> &
 export type NamedTrouble = QueueAnswer["troubles"][number] & {
   readonly name: string;
   readonly kind: "queue" | "store";
+  /** See {@link deploymentOf}. */
+  readonly deployment: string | undefined;
 };
 
 /** The state of one kind of survey. */
@@ -38,7 +40,10 @@ export class Survey<Status extends ReplicationAnswer> {
     }),
   );
   readonly troubles = computed((): NamedTrouble[] =>
-    this.all.value.flatMap(({ name, troubles }) => troubles.map((trouble) => ({ name, kind: this.#kind, ...trouble }))),
+    this.all.value.flatMap(({ name, status, troubles }) => {
+      const deployment = status === null ? undefined : deploymentOf(status);
+      return troubles.map((trouble) => ({ name, kind: this.#kind, deployment, ...trouble }));
+    }),
   );
 
   constructor(kind: "queue" | "store") {
@@ -96,6 +101,11 @@ export function useSurvey<Status extends ReplicationAnswer>(
 /** The peer that has sent a status. */
 export function leaderOf({ replicas }: ReplicationAnswer): PeerRef | undefined {
   return replicas.find(({ role }) => role === "leader")?.peer;
+}
+
+/** Tells deployments apart, by the process that leads them. Undefined for a queue in memory, which has voters of its own. */
+export function deploymentOf(status: ReplicationAnswer): string | undefined {
+  return status.replicas.every(({ hasFile }) => hasFile) ? (leaderOf(status)?.id ?? undefined) : undefined;
 }
 
 /** A leader knows its replicas by id, but the panels and actions of `hearsay up` go by name. */

@@ -2,16 +2,15 @@ import type { StoreAnswer } from "../../../src/operate/http/schemas.ts";
 import { printableText } from "../escapes.ts";
 import { counted, formatBytes, formatNumber } from "../format.ts";
 import { storeLink } from "../place.ts";
-import { PeerLink } from "../queues/peer-link.tsx";
+import { Deployments } from "../queues/deployments.tsx";
 import { Troubles } from "../queues/queue-troubles.tsx";
 import { QueueWarnings } from "../queues/queue-warnings.tsx";
-import { leaderOf } from "../queues/surveyed.ts";
 import { stores } from "./store-state.ts";
 
 /** More troubles would push the table off the screen. */
 const troublesMax = 2;
 
-/** All stores by name, after their troubles. */
+/** All stores by name, after their troubles and deployments. */
 export function StoreTable() {
   const all = stores.all.value;
   const total = stores.answer.value?.total;
@@ -27,6 +26,7 @@ export function StoreTable() {
         )}
       </header>
       <Troubles among={stores.troubles.value} shownMax={troublesMax} />
+      <Deployments among={stores.isCurrent.value ? all : []} kind="store" />
       {all.length === 0 ? (
         <p class="empty">
           {total === undefined ? "Looking for stores …" : "No peer keeps a store. Open one with hearsay/keys."}
@@ -40,12 +40,6 @@ export function StoreTable() {
               <th scope="col">Size</th>
               <th scope="col" class="wide">
                 Budget
-              </th>
-              <th scope="col" class="wide">
-                Replicas
-              </th>
-              <th scope="col" class="wide">
-                Leader
               </th>
             </tr>
           </thead>
@@ -62,7 +56,6 @@ export function StoreTable() {
 
 function Row({ store }: { readonly store: StoreAnswer }) {
   const { name, status } = store;
-  const leader = status && leaderOf(status);
   return (
     <tr>
       <th scope="row">
@@ -71,8 +64,6 @@ function Row({ store }: { readonly store: StoreAnswer }) {
       <td>{status && formatNumber(status.keys)}</td>
       <td>{status && formatBytes(status.bytes)}</td>
       <td class="wide">{status && formatBytes(status.maxBytes)}</td>
-      <td class="wide">{status && formatNumber(status.replicas.length)}</td>
-      <td class="wide">{leader && <PeerLink peer={leader} />}</td>
     </tr>
   );
 }

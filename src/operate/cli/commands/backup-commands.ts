@@ -43,8 +43,8 @@ The file is readable only by its owner, and replaces an existing one only when
 it is complete. Later releases will keep reading it.
 
 Examples:
-  hearsay backup shop.backup --data-dir /var/lib/shop
-  HEARSAY_PEERS=10.0.0.1:7000 hearsay backup shop.backup`;
+  hearsay backup /backups/shop --data-dir /var/lib/shop
+  HEARSAY_PEERS=10.0.0.1:7000 hearsay backup /backups/shop`;
 
 const restoreHelp = `
 Run it on one machine, as the application's user, and then start the application
@@ -55,5 +55,5 @@ Jobs that were running, or have finished since the backup, run again. Locks are
 released. The directory gets the name of the backup's network.
 
 Examples:
-  hearsay restore shop.backup --data-dir /var/lib/shop
-  gunzip < shop.backup.gz | hearsay restore - --data-dir /var/lib/shop`;
+  hearsay restore /backups/shop --data-dir /var/lib/shop
+  gunzip < /backups/shop.gz | hearsay restore - --data-dir /var/lib/shop`;

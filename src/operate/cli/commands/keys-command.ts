@@ -99,8 +99,8 @@ The file is readable only by its owner. As an argument, it replaces an existing
 one only when it is complete. Later releases will keep reading it.
 
 Examples:
-  hearsay keys export app app.jsonl
-  (umask 077; hearsay keys export app | gzip > app.jsonl.gz)`,
+  hearsay keys export app /backups/app.jsonl
+  (umask 077; hearsay keys export app | gzip > /backups/app.jsonl.gz)`,
 
   import: `
 The whole export is checked before the first key is written. If the import is
@@ -111,10 +111,10 @@ not in the export stay: to get exactly its state, drop the store first. Later
 versions and fencing tokens are above all that the exported store had given.
 
 Examples:
-  hearsay keys import app app.jsonl
-  gunzip < app.jsonl.gz | hearsay keys import app --overwrite`,
+  hearsay keys import app /backups/app.jsonl
+  gunzip < /backups/app.jsonl.gz | hearsay keys import app --overwrite`,
 
   recover: `
-It works like hearsay queue recover, which covers both queues and stores. If the
-missing voters return with other writes, their files are set aside.`,
+It works like hearsay queue recover, and covers the whole deployment with its
+queues. If the missing voters return, their files are set aside.`,
 };

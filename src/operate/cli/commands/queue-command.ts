@@ -149,13 +149,13 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
 
 function retireCommand(): Command {
   return contactOptions(new Command("retire"))
-    .summary("move a data directory's seats to other machines, so that it can be stopped")
+    .summary("move a data directory's vote to another machine, so that it can be stopped")
     .description(
-      "Moves the seats of this machine's data directory to other machines, in all its queues and stores, and returns when its processes can be stopped. The directory stays retiring across restarts, until you undo it.",
+      "Moves the vote of this machine's data directory to another machine, which gets all its queues and stores, and returns when its processes can be stopped. The directory stays retiring across restarts, until you undo it.",
     )
-    .option("--undo", "let the directory take seats again")
+    .option("--undo", "let the directory vote again")
     .addOption(portOption())
-    .addOption(secondsOption("--timeout <time>", "timeout for moving all seats", 300))
+    .addOption(secondsOption("--timeout <time>", "timeout for moving the vote", 300))
     .action(lazyAction(async () => (await import("./queue/run-retire.ts")).runRetire));
 }
 
@@ -182,12 +182,12 @@ function replicaCommand(): Command {
     .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
     .option(
       "--max-jobs <count>",
-      "limit for the stored jobs of each queue, including failed ones (default: a share of the heap, or 100000 with --memory)",
+      "limit for the stored jobs of each queue, including failed ones (default: what fits on the disks, or 100000 with --memory)",
       positive,
     )
     .option(
       "--max-bytes <count>",
-      "limit for the size of each queue or store (default: a share of the heap, or 67108864 with --memory)",
+      "limit for the size of each queue or store (default: what fits on the disks, or 67108864 with --memory)",
       positive,
     )
     .addOption(

@@ -53,14 +53,14 @@ The file is readable only by its owner, also with "> file". As an argument, it
 replaces an existing one only when it is complete. Later releases will keep
 reading it.
 
-If absent replicas may have newer jobs, the command refuses. For a queue that
-recovers automatically, it may only warn. Start those replicas, and give the
-command their secret and peers. If they are lost, --allow-incomplete exports
-what is left.
+Without a majority of the voters, the command refuses, because the absent ones
+may have newer jobs. Start them, and give the command their secret and peers. If
+they are lost, --allow-incomplete exports what is left. To save all queues and
+stores as of one moment, use hearsay backup.
 
 Examples:
-  hearsay queue export mail mail.jsonl
-  (umask 077; hearsay queue export mail | gzip > mail.jsonl.gz)`,
+  hearsay queue export mail /backups/mail.jsonl
+  (umask 077; hearsay queue export mail | gzip > /backups/mail.jsonl.gz)`,
 
   import: `
 Run it again if it is interrupted or the queue fills up. It skips the jobs that
@@ -79,18 +79,20 @@ finished jobs, and skips completed ones that still don't fit (dropped). An
 overdue schedule runs once, and also keeps running in the exported queue.
 
 Examples:
-  hearsay queue import mail mail.jsonl
-  gunzip < mail.jsonl.gz | hearsay queue import newsletter`,
+  hearsay queue import mail /backups/mail.jsonl
+  gunzip < /backups/mail.jsonl.gz | hearsay queue import newsletter`,
 
   recover: `
-Without a name, it covers all queues and stores of the data directory, or of the
-network if there is no directory. It skips those that have their majority. It
-waits 5 s for the missing voters, and then asks for confirmation, but only in a
-terminal.
+A recovery covers the whole deployment, with all its queues and stores, so run
+it once. A name only says which deployment. Without one, it is that of the data
+directory, or else each deployment that lacks its majority.
+
+It waits 5 s for the missing voters, and refuses if a majority answers at their
+last addresses. It then asks for confirmation, so a script must pass --yes. The
+survivor with the most recent log becomes the only voter.
 
 Give it the application's peers and secret. On a stopped directory without them,
-it can't see that the other machines still run. It then warns, and continues
-with one copy.
+it can't see the other machines. It then warns, and continues with one copy.
 
 Examples:
   hearsay queue recover mail
@@ -101,10 +103,9 @@ Run it on that machine, with the application's variables. The application may be
 running or stopped, and repeating the command is safe. It prints what it waits
 for to stderr.
 
-The exit code is 1 if, for 10 s, a queue has had no majority or no machine that
-can take its seat, or if a process of the directory runs a release that can't
-retire. The directory is then as before. After the timeout (8) or Ctrl-C (130),
-it stays retiring: repeat the command, or undo it.
+The exit code is 1 if, for 10 s, the deployment has had no majority or no
+machine that can take the vote. The directory is then as before. After the
+timeout (8) or Ctrl-C (130), it stays retiring: repeat the command, or undo it.
 
 Examples:
   hearsay queue retire --data-dir /var/lib/shop

@@ -66,16 +66,16 @@ export const queueStatusSchema = z
         peer: peerRefSchema,
         role: z.enum(["leader", "follower", "standby"]),
         hasFile: z.boolean(),
-        isSynced: z.boolean().describe("it has caught up with the leader, and can write its file"),
+        isSynced: z.boolean().describe("it has caught up with the leader, and can write its files"),
         isDraining: z.boolean(),
         damagedFiles: z
           .array(z.string())
           .readonly()
           .optional()
-          .describe("the copies of its file that were set aside as damaged"),
+          .describe("the folders in which its damaged files were set aside"),
         services: servicesSchema.describe("the services of its data directory, or else that of its peer"),
         awaitsSeat: z.boolean().optional().describe("it is a data directory that is about to count as a voter"),
-        isRetiring: z.boolean().optional().describe("it is a data directory that leaves its seat to other machines"),
+        isRetiring: z.boolean().optional().describe("it is a data directory that leaves its vote to another machine"),
       }),
     ),
   })

@@ -12,7 +12,7 @@ export const storeStatusSchema = z
     keys: count.describe("including those that have expired in the last moments"),
     locks: count.describe("held locks"),
     bytes: count.describe("what the keys take of maxBytes"),
-    maxBytes: z.number().min(0).describe("the budget. If stores share a part of the heap, it is what the others leave"),
+    maxBytes: z.number().min(0).describe("the budget, which is at most the room that the disks have for the store"),
     usage: z.number().min(0).describe("the used share of the budget, with what other stores take of a shared one"),
     ...replicationSchema.shape,
   })

@@ -13,7 +13,7 @@ import { addressesOf } from "../../../../durable/queue-admin/voters.ts";
 import { hasStored } from "../../../../peer/storage/data-directory/fence.ts";
 import { fileTrouble } from "../../../../peer/storage/file-trouble.ts";
 import { CopiedFiles } from "../queue/copied-files.ts";
-import { countedQueues } from "../queue/counted-queues.ts";
+import { countedQueues } from "../../../../durable/queue-admin/deployments.ts";
 import type { Findings } from "./findings.ts";
 
 /** The service that uses a directory. */

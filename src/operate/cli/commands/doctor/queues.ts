@@ -1,12 +1,17 @@
 /** Checks the queues and stores of the network for `hearsay doctor`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { QueueListing, QueueStatus } from "../../../../durable/queue/index.ts";
-import { contentOf, listQueuesAndStoresWithin, olderReleaseAt, titleOf } from "../../../../durable/queue/internal.ts";
-import { confirmationMs, surveyedTroubles, surveyQueue } from "../../../../durable/queue-admin/survey.ts";
+import { contentOf, listQueuesAndStoresWithin, olderReleaseAt } from "../../../../durable/queue/internal.ts";
+import {
+  confirmationMs,
+  type SurveyedTrouble,
+  surveyedTroubles,
+  surveyQueue,
+} from "../../../../durable/queue-admin/survey.ts";
 import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
-import { countedQueues } from "../queue/counted-queues.ts";
+import { countedQueues, mergedTroubles, type NamedTrouble } from "../../../../durable/queue-admin/deployments.ts";
 import { reportFewVoters } from "./few-voters.ts";
 import type { Findings } from "./findings.ts";
 import { gapAtLeader, reportGap } from "./gaps.ts";
@@ -29,11 +34,7 @@ export async function checkQueues(
       const queue = await surveyQueue(peer, listing, timeoutMs);
       // Skip the gap check for a queue that lacks copies, which is already reported with the same remedy.
       const gap = queue.status?.missingCopies === 0 ? await gapAtLeader(peer, queue.name, timeoutMs) : undefined;
-      const leader = queue.status?.replicas.find(({ role }) => role === "leader")?.address;
-      return [
-        queue.name,
-        { troubles: surveyedTroubles(peer, queue, services), gap, leader, status: queue.status },
-      ] as const;
+      return [queue.name, { troubles: surveyedTroubles(peer, queue, services), gap, status: queue.status }] as const;
     };
     return new Map(await Promise.all(listings.map(examine)));
   };
@@ -45,21 +46,17 @@ export async function checkQueues(
     const isHealthy = [...first.values()].every(({ troubles, gap }) => troubles.length === 0 && gap === undefined);
     const second = isHealthy ? first : await sleep(confirmationMs, undefined, { ref: false }).then(sample);
     const healthy: string[] = [];
-    /** Hundreds of queues may share one leader's full heap, so that is reported only once for each leader. */
-    const reportedHeaps = new Set<string>();
-    for (const [name, { troubles, gap, leader }] of second) {
+    const found: NamedTrouble<SurveyedTrouble["cause"]>[] = [];
+    for (const [name, { troubles, gap, status }] of second) {
       const earlier = first.get(name);
       const lasting = troubles.filter(({ cause }) => earlier?.troubles.some((trouble) => trouble.cause === cause));
       if (gap !== undefined && earlier?.gap !== undefined) reportGap(name, gap, findings);
       else if (lasting.length === 0) healthy.push(name);
-      for (const { cause, text, remedy, isShared } of lasting) {
-        const heap = `${contentOf(name)} ${leader}`;
-        if (isShared && reportedHeaps.has(heap)) continue;
-        if (isShared) reportedHeaps.add(heap);
-        const status =
-          cause === "paused" || cause === "nearly-full" || cause === "missing-voter" ? "warning" : "problem";
-        findings[status]("queues", { cause, text: `${titleOf(name)} ${text}`, remedy });
-      }
+      found.push(...lasting.map((trouble) => ({ ...trouble, name, status })));
+    }
+    for (const fault of mergedTroubles(found)) {
+      const isWarning = fault.cause === "paused" || fault.cause === "nearly-full" || fault.cause === "missing-voter";
+      findings[isWarning ? "warning" : "problem"]("queues", fault);
     }
     reportHealthy(healthy, [...second.keys()], findings);
     const statuses = [...second.values()].flatMap(({ status }) => status ?? []);

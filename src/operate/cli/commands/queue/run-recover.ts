@@ -24,7 +24,7 @@ import { type Output, withProgress } from "../../terminal/output.ts";
 import { StandardInput } from "../../terminal/standard-input.ts";
 import { withObserverStore } from "../keys/observer-store.ts";
 import { isConfirmed } from "./confirm.ts";
-import { countedQueues } from "./counted-queues.ts";
+import { countedQueues, deploymentOf, subjectOf } from "../../../../durable/queue-admin/deployments.ts";
 import { answeringMajority } from "./missing-voters.ts";
 import { withObserverQueue } from "./observer-queue.ts";
 import { withQueueObserver } from "./queue-observer.ts";
@@ -119,10 +119,10 @@ class Recovery {
       waiting = await this.#waitingAmong(waiting.map((status) => status.name));
     }
     if (waiting.length === 0) throw this.#failure ?? new Failure("nothing was recovered", exitFailed);
-    // The queues and stores of one deployment have one leader, and are recovered together.
-    const groups = [...Map.groupBy(waiting, (status) => (isOfDeployment(status) ? status.leader : status)).values()];
+    // The queues and stores of one deployment are recovered together.
+    const groups = [...Map.groupBy(waiting, (status) => deploymentOf(status) ?? status).values()];
     for (const [status] of groups) await this.#refuseIfRunning(status!);
-    for (const status of waiting) this.#output.warning(riskText(status));
+    for (const group of groups) this.#output.warning(riskText(group));
     if (!process.stdin.isTTY && !this.#options.yes && !waiting.every(isFirstStart))
       throw new Failure("nothing was recovered: without a terminal, pass --yes to accept that", exitFailed);
     const question = `Recover ${countedQueues(waiting.map(({ name }) => name))}?`;
@@ -224,26 +224,27 @@ class Recovery {
   }
 }
 
-/** A name of another service that is missing, and a queue in memory, are recovered by themselves. */
-function isOfDeployment({ founding, replicas }: QueueStatus): boolean {
-  return founding?.cause !== "elsewhere" && replicas.every(({ hasFile }) => hasFile);
-}
-
 /** Whether no data is known that a recovery could give up. */
 function isFirstStart({ founding }: QueueStatus): boolean {
   return founding?.cause === "unanswered" || founding?.cause === "too-few";
 }
 
-function riskText({ name, voting, founding }: QueueStatus): string {
-  if (founding !== undefined)
-    return `${titleOf(name)} ${describeFoundingWait(name, founding).text}. A recovery begins it without any ${isStore(name) ? "key" : "job"} that other machines have`;
+function riskText(group: readonly QueueStatus[]): string {
+  const { name, voting, founding } = group[0]!;
+  const names = group.map((status) => status.name);
+  const [hasQueues, hasStores] = [!names.every(isStore), names.some(isStore)];
+  if (founding !== undefined) {
+    const items = [hasQueues && "job", hasStores && "key"].filter(Boolean).join(" or ");
+    return `${subjectOf(names)} ${describeFoundingWait(name, founding).text}. A recovery begins it without any ${items} that other machines have`;
+  }
   const absent = voting?.voters.filter(({ isPresent }) => !isPresent) ?? [];
   const who =
     absent.length === 0
       ? "its missing replicas"
       : `${absent.length} of its ${voting!.voters.length} voters (last seen at ${addressesOf(absent)})`;
-  const risk = isStore(name)
-    ? "Writes that only they had are lost, and locks that only they knew of are granted again"
-    : "Jobs that only they had are lost, and jobs that only they saw finished or removed may run again";
-  return `recovering ${titleOf(name)} gives up ${who}. ${risk}`;
+  const risks = [
+    hasQueues && "Jobs that only they had are lost, and jobs that only they saw finished or removed may run again",
+    hasStores && "Writes that only they had are lost, and locks that only they knew of are granted again",
+  ];
+  return `recovering ${subjectOf(names)} gives up ${who}. ${risks.filter(Boolean).join(". ")}`;
 }

@@ -1,4 +1,4 @@
-/** `hearsay queue retire`: moves the seats of a data directory to other machines, or lets it take seats again. */
+/** `hearsay queue retire`: moves the vote of a data directory to another machine, or lets it vote again. */
 
 import { reinstateDirectory, retireDirectory } from "../../../../durable/queue/index.ts";
 import { Directory } from "../../../../durable/queue/internal.ts";
@@ -20,7 +20,7 @@ export interface RetireOptions extends ObserverOptions {
   readonly undo?: boolean;
 }
 
-/** The command's timeout is meant for copying queues. Joining gets no longer than in the other commands. */
+/** The command's timeout is meant for copying the database. Joining gets no longer than in the other commands. */
 const joinMaxMs = 10_000;
 
 /** Retires or reinstates the directory. Resolves with the exit code. */
@@ -35,7 +35,7 @@ export async function runRetire(options: RetireOptions): Promise<number> {
     throw usageFailure(`${dataDir} is not a data directory: no peer has used it as its dataDir`);
   const unfinished = options.undo
     ? "stopped before the retirement was undone"
-    : "stopped before all seats had moved. The directory may still be retiring: repeat this command, or add --undo";
+    : "stopped before the vote had moved. The directory may still be retiring: repeat this command, or add --undo";
   const joining = { ...options, timeout: Math.min(options.timeout, joinMaxMs) };
   return withQueueObserver(joining, { access: "change", unfinished }, async (peer, output) => {
     try {

@@ -6,22 +6,18 @@ import {
   isStore,
   listQueuesAndStoresWithin,
   storeOfQueue,
+  type Trouble,
   titleOf,
 } from "../../../../durable/queue/internal.ts";
 import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.ts";
-import {
-  lostMajorityText,
-  missingVoterOf,
-  servicesText,
-  toleranceText,
-} from "../../../../durable/queue-admin/voters.ts";
+import { lostMajorityOf, missingVoterOf, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
 import { printable } from "../../../../peer/observe/format.ts";
 import { exitFine, exitTimeout } from "../../exit-codes.ts";
 import type { ObserverOptions } from "../../observer.ts";
 import { type Output, withProgress } from "../../terminal/output.ts";
 import { tableLines } from "../../terminal/table.ts";
-import { countedQueues } from "./counted-queues.ts";
+import { countedQueues, mergedTroubles } from "../../../../durable/queue-admin/deployments.ts";
 import { withQueueObserver } from "./queue-observer.ts";
 
 /** How {@link printList} shows queues, or stores. */
@@ -57,10 +53,13 @@ export function printList(options: ObserverOptions, { kind, columns, fieldsOf }:
       const name = storeOfQueue(queue) ?? queue;
       output.jsonLine(status === null ? { name, error } : fieldsOf(status));
       if (status === null) output.warning(`${name}: ${error}`);
-      const damage = status && damageOf(status);
-      if (damage) output.warning(`${titleOf(queue)} ${damage.text}`);
-      if (status !== null) warnOfVoters(status, peer, output);
     }
+    const troubles = listed.flatMap(({ name, status }) =>
+      (status === null ? [] : [damageOf(status), voterTroubleOf(status, peer)]).flatMap((trouble) =>
+        trouble === undefined ? [] : { ...trouble, name, status },
+      ),
+    );
+    for (const trouble of mergedTroubles<string>(troubles)) output.warning(warningOf(trouble));
     // Shards and elections create stores by themselves, so an operator may not know that there are any.
     const stores = kind === "queue" ? (await listing).map(({ name }) => name).filter(isStore) : [];
     if (stores.length > 0) output.note(`The network also has ${countedQueues(stores)}: see hearsay keys list`);
@@ -83,7 +82,7 @@ function replicaText(replica: ReplicaStatus): string {
   if (!isSynced && role !== "standby") traits.push("not synced");
   if (isDraining) traits.push("draining");
   if (isRetiring) traits.push("retiring");
-  if (awaitsSeat) traits.push("awaits a seat");
+  if (awaitsSeat) traits.push("becoming a voter");
   return printable(`${address}  ${traits.join(", ")}${servicesSuffix(services)}`);
 }
 
@@ -111,7 +110,15 @@ function voterText({ address, isPresent, error, services }: VoterStatus): string
 
 /** Warns of a missing voter, or of a lost majority. */
 export function warnOfVoters(status: QueueStatus, peer: Peer, output: Output): void {
-  const missing = missingVoterOf(status);
-  const text = missing ? `${titleOf(status.name)} ${missing.text}` : lostMajorityText(status, peer);
-  if (text !== undefined) output.warning(text);
+  const trouble = voterTroubleOf(status, peer);
+  if (trouble !== undefined) output.warning(warningOf({ ...trouble, text: `${titleOf(status.name)} ${trouble.text}` }));
+}
+
+function voterTroubleOf(status: QueueStatus, peer: Peer): Trouble<string> | undefined {
+  return missingVoterOf(status) ?? lostMajorityOf(status, peer);
+}
+
+/** Only a trouble that stops the calls is urgent enough for its remedy. `hearsay doctor` has the others. */
+function warningOf({ cause, text, remedy }: Trouble<string>): string {
+  return cause === "missing-copies" ? `${text}: ${remedy}` : text;
 }

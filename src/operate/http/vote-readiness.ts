@@ -1,4 +1,4 @@
-/** The part of a peer's readiness that depends on its data directory: see src/durable/queue/host/seat-wait.ts. */
+/** The part of a peer's readiness that depends on its data directory: see src/durable/engine/readiness.ts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { registryOf } from "../../durable/queue/internal.ts";
 import type { Peer } from "../../peer/api/peer.ts";
@@ -6,20 +6,20 @@ import type { Peer } from "../../peer/api/peer.ts";
 /** How long a probe waits for the result. Kubernetes gives it one second by default. */
 const probeWaitMs = 750;
 
-const byPeer = new WeakMap<Peer, SeatReadiness>();
+const byPeer = new WeakMap<Peer, VoteReadiness>();
 
 /**
  * Keeps a process that has just started unready until its directory votes. It waits only once, because a process that
- * serves requests must not drop out whenever a seat moves.
+ * serves requests must not drop out whenever the voters change.
  */
-export class SeatReadiness {
+export class VoteReadiness {
   readonly #peer: Peer;
   #waiting: Promise<void> | undefined;
   #isOver = false;
 
   /** All endpoints and registries of a peer share one wait. */
-  static of(peer: Peer): SeatReadiness {
-    if (!byPeer.has(peer)) byPeer.set(peer, new SeatReadiness(peer));
+  static of(peer: Peer): VoteReadiness {
+    if (!byPeer.has(peer)) byPeer.set(peer, new VoteReadiness(peer));
     return byPeer.get(peer)!;
   }
 
