@@ -177,13 +177,17 @@ export class ActionClient {
     });
   }
 
-  async updateJob(queue: string, job: string, text: string): Promise<boolean> {
+  /** @param ifSha256 - that of the payload which the user has agreed to replace */
+  async updateJob(queue: string, job: string, text: string, ifSha256: string | undefined): Promise<boolean> {
     return this.#attempt({
       path: "queues/update",
-      body: { queue, job, text },
+      body: { queue, job, text, ifSha256 },
       doubt: "The payload may have been saved",
       describe: () => "Saved the payload for the next attempt.",
-      refusals: { "no-job": "This job has already run, or was removed." },
+      refusals: {
+        "no-job": "This job has already run, or was removed.",
+        changed: "Nothing was saved, because somebody has just changed this payload. Save again to see their version.",
+      },
     });
   }
 

@@ -40,14 +40,17 @@ export async function retryAllFailed(queue: Queue, waitMs: number): Promise<numb
 /**
  * Like `queue.update` with a payload, but only if an attempt is still to start. A running or completed job would show a
  * payload that never ran.
+ *
+ * @param ifSha256 - replaces only a payload with this SHA-256, in hexadecimal
  */
 export async function replacePayload(
   peer: Peer,
   queue: Queue,
   job: string,
   payload: string | Uint8Array,
+  ifSha256: string | undefined,
   call: QueueCallOptions,
-): Promise<"replaced" | "missing" | "running" | "completed"> {
+): Promise<"replaced" | "changed" | "missing" | "running" | "completed"> {
   const records = attributeRecords({
     payload: jobOf("", payload, {}, endpointOf(peer, queue).group.jobMaxBytes).payload,
   });
@@ -55,8 +58,9 @@ export async function replacePayload(
     const from = await stateOf(peer, queue, job, call);
     if (from === undefined || from === "running" || from === "completed") return from ?? "missing";
     // The leader refuses the change if the job has left that state meanwhile.
-    const { refusal } = await senderOf(peer, queue, call)("update", { ...checkedJob(job), from }, records);
+    const { refusal } = await senderOf(peer, queue, call)("update", { ...checkedJob(job), from, ifSha256 }, records);
     if (refusal === undefined) return "replaced";
+    if (refusal === "changed") return refusal;
     if (refusal !== "wrong-state") return "missing";
   }
 }

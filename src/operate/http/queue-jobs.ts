@@ -1,5 +1,6 @@
 /** Jobs as the admin endpoint shows them: with only the start of each large value. */
 import { isUtf8 } from "node:buffer";
+import { hash } from "node:crypto";
 import type { FailedJob, JobInfo } from "../../durable/queue/index.ts";
 import { jobSummaryOf } from "../../durable/queue-admin/job-summary.ts";
 import type { Peer } from "../../peer/api/peer.ts";
@@ -43,7 +44,9 @@ export function peerRefsOf(peer: Peer): (id: string) => PeerRef {
 /** A job's whole payload: as `text`, or as `base64` if it is not UTF-8. */
 export function payloadAnswerOf({ payload }: JobInfo): JobPayloadAnswer {
   const bytes = Buffer.from(payload);
-  return isUtf8(bytes) ? { text: bytes.toString(), base64: null } : { text: null, base64: bytes.toString("base64") };
+  const sha256 = hash("sha256", bytes);
+  if (isUtf8(bytes)) return { text: bytes.toString(), base64: null, sha256 };
+  return { text: null, base64: bytes.toString("base64"), sha256 };
 }
 
 /**

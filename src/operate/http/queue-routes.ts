@@ -23,6 +23,7 @@ const summaries = {
 } as const;
 
 const tooLate = {
+  changed: "the payload has changed since it was read",
   running: "this job is already running, with its old payload",
   completed: "this job has already run",
 } as const;
@@ -144,10 +145,10 @@ export const queueRoutes: readonly Route[] = [
     description: "It answers 409 if the job is running or completed, because it would show a payload that never ran.",
     body: schemas.updateJobRequestSchema,
     answer: schemas.doneSchema,
-    async run({ services, body: { queue: name, job, text, base64 } }) {
+    async run({ services, body: { queue: name, job, text, base64, ifSha256 } }) {
       const payload = text ?? Buffer.from(base64 ?? "", "base64");
       const outcome = await change(services, name, (queue, peer) =>
-        replacePayload(peer, queue, job, payload, { waitMs }),
+        replacePayload(peer, queue, job, payload, ifSha256, { waitMs }),
       );
       if (outcome === "missing") throw noJob(job);
       if (outcome !== "replaced") throw new RequestFailure(409, outcome, tooLate[outcome]);

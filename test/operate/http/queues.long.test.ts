@@ -1,4 +1,5 @@
 /** The routes and metrics for queues. */
+import { hash } from "node:crypto";
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
 import {
@@ -231,7 +232,12 @@ test("a job that retries has its error, stack and worker, and is edited and run 
   const job = async () => jobDetailsSchema.parse(await read("job", { job: "k" }));
   await expect.poll(job).toMatchObject({ state: "delayed", error: "refused", maxAttempts: 20, worker: null });
   expect((await job()).stack).toContain("queues.long.test.ts");
-  expect(await read("payload", { job: "k" })).toEqual({ status: 200, text, base64: null });
+  expect(await read("payload", { job: "k" })).toEqual({
+    status: 200,
+    text,
+    base64: null,
+    sha256: hash("sha256", text),
+  });
   expect(await act("update", { job: "k", base64: "/w==" })).toEqual({ status: 200, done: true });
   expect(await read("payload", { job: "k" })).toMatchObject({ text: null, base64: "/w==" });
   await act("update", { job: "k", text: "fixed" });
@@ -242,6 +248,19 @@ test("a job that retries has its error, stack and worker, and is edited and run 
     { status: 404, error: { code: "no-job" } },
     { status: 400 },
   ]);
+});
+
+test.each([10, 5_000])("of two saves of one payload of %i characters, only one replaces it", async (length) => {
+  const { queue, read, act } = await queueScene();
+  await queue.add("é".repeat(length), { key: "k" });
+  const { sha256: ifSha256 } = await read("payload", { job: "k" });
+  const texts = ["ann", "bob"];
+  const saves = await Promise.all(texts.map((text) => act("update", { job: "k", text, ifSha256 })));
+  expect(saves.toSorted((one, other) => one.status - other.status)).toMatchObject([
+    { status: 200 },
+    { status: 409, error: { code: "changed" } },
+  ]);
+  expect((await read("payload", { job: "k" })).text).toBe(texts[saves.findIndex(({ status }) => status === 200)]);
 });
 
 test("the payload of a running or completed job is not replaced, and a removal says that a job was running", async () => {

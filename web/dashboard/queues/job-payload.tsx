@@ -10,6 +10,8 @@ import { useAnswer } from "./use-answer.ts";
 
 const restMs = 60_000;
 
+type Content = Pick<JobPayloadAnswer, "text" | "base64">;
+
 /** A job's whole payload, which can be edited if it is text. */
 export function JobPayload({
   job,
@@ -36,8 +38,8 @@ export function JobPayload({
     const question = jsonQuestion(draft!.text, draft!.original);
     if (question !== undefined && !confirm(question)) return;
     setBusy(true);
-    const isWanted = await mayReplace(endpoint, { queue, job: job.id }, draft!.original);
-    if (isWanted && (await actionClient.updateJob(queue, job.id, draft!.text))) setDraft(undefined);
+    const agreed = await agreeToReplace(endpoint, { queue, job: job.id }, draft!.original);
+    if (agreed && (await actionClient.updateJob(queue, job.id, draft!.text, agreed.sha256))) setDraft(undefined);
     poller.soon();
     setBusy(false);
   };
@@ -95,32 +97,34 @@ export function JobPayload({
 }
 
 /**
- * Whether the payload is still the one that was edited, or the user agrees to replace the new one. A question can stay
- * open for minutes, so the payload is read again after each.
+ * Asks the user if the payload is no longer the one that was edited. A question can stay open for minutes, so the
+ * payload is read again after each.
+ *
+ * @returns the payload that may be replaced, or nothing if the edit must not be saved
  */
-async function mayReplace(
+async function agreeToReplace(
   endpoint: Endpoint,
   query: Record<"queue" | "job", string>,
   original: string,
-): Promise<boolean> {
-  let agreed: JobPayloadAnswer = { text: original, base64: null };
+): Promise<Partial<JobPayloadAnswer> | undefined> {
+  let agreed: Content = { text: original, base64: null };
   try {
     for (;;) {
       const current = await endpoint.readExact<JobPayloadAnswer>("queues/payload", query);
-      if (current.text === agreed.text && current.base64 === agreed.base64) return true;
-      if (!confirm(conflictQuestion(current))) return false;
+      if (current.text === agreed.text && current.base64 === agreed.base64) return current;
+      if (!confirm(conflictQuestion(current))) return undefined;
       agreed = current;
     }
   } catch (error) {
     const { code, message } = error as RequestError;
     // There is nothing to overwrite, and the refusal of the update says what has happened.
-    if (code === "no-job") return true;
+    if (code === "no-job") return {};
     showNote("bad", `Nothing was saved, because the current payload can’t be read: ${printableText(message)}`);
-    return false;
+    return undefined;
   }
 }
 
-function whyNotEditable(payload: JobPayloadAnswer | undefined): string | undefined {
+function whyNotEditable(payload: Content | undefined): string | undefined {
   if (payload === undefined) return "The whole payload has not been read yet.";
   // A browser turns each line end of a text field into a line feed.
   const isPlain = payload.text !== null && !payload.text.includes("\r");

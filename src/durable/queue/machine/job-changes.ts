@@ -1,4 +1,5 @@
 /** The commands that change and delete stored jobs. */
+import { hash } from "node:crypto";
 import { type AttributeName, cutLogLine, logMaxBytes, logPrefix } from "../model/attributes.ts";
 import type { AttributeRecord, QueueRecord } from "../model/records.ts";
 import type { ArgsOf, CommandContext, CommandResult, ResultOf } from "../protocol/commands.ts";
@@ -155,11 +156,13 @@ function isReadable(job: Job, payload: string): boolean {
 
 /** Answers `update`. */
 export function update(step: Step, args: ArgsOf<"update">, { records }: CommandContext): ResultOf<"update"> {
-  const { from, delayMs, staysDelayed, priority, place } = args;
+  const { from, ifSha256, delayMs, staysDelayed, priority, place } = args;
   const job = step.queue.find(args.job, args.by);
   if (job === undefined) return { refusal: "missing" };
   const hasStarted = job.list >= lists.running;
   if ((from ?? job.state) !== job.state || (delayMs !== undefined && hasStarted)) return { refusal: "wrong-state" };
+  const payload = (): Buffer => Buffer.from(step.queue.tables.parts.value(job, "payload"), "latin1");
+  if (ifSha256 !== undefined && ifSha256 !== hash("sha256", payload())) return { refusal: "changed" };
   if (records.length > 0 && !isReadable(job, (records[0] as AttributeRecord).value))
     return { refusal: "bad-option", reason: "the payload of a BullMQ job must be JSON" };
   const result = records.length === 0 ? {} : annotate(step, job, records);

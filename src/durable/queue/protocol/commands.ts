@@ -268,6 +268,8 @@ interface Signatures {
   update: [
     OfJob & {
       from?: JobListState;
+      /** Refuses with `changed` unless the payload has this SHA-256, in hexadecimal. */
+      ifSha256?: string | undefined;
       delayMs?: number | undefined;
       /** As in a {@link Destination}. */
       staysDelayed?: boolean;
@@ -460,6 +462,7 @@ export type Refusal =
   | (typeof errorRefusals)[number]
   | "missing"
   | "wrong-state"
+  | "changed"
   | "unmerged"
   | "unclaimed"
   | "claimed"

@@ -217,6 +217,7 @@ export const jobPayloadSchema = z
   .object({
     text: z.string().nullable().describe("the whole payload, if it is UTF-8"),
     base64: z.string().nullable().describe("the whole payload otherwise"),
+    sha256: z.string().describe("of the payload's bytes, in hexadecimal"),
   })
   .meta({ id: "JobPayload" });
 
@@ -308,7 +309,17 @@ export const scheduleRequestSchema = z
 
 /** `POST /api/v1/queues/update`. */
 export const updateJobRequestSchema = z
-  .strictObject({ queue, job: jobName, text: z.string().optional(), base64: z.base64().optional() })
+  .strictObject({
+    queue,
+    job: jobName,
+    text: z.string().optional(),
+    base64: z.base64().optional(),
+    ifSha256: z
+      .string()
+      .regex(/^[0-9a-f]{64}$/, "must be 64 hexadecimal digits in lower case")
+      .optional()
+      .describe("replace only a payload with this SHA-256, and otherwise fail with the code `changed`"),
+  })
   .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "needs either text or base64")
   .meta({ id: "UpdateJobRequest" });
 
