@@ -1,5 +1,5 @@
 /** An operator's way from the dashboard's first page to a queue that needs attention. */
-import { copyFileSync, existsSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Workshop } from "../operate/cli/running.ts";
@@ -11,7 +11,7 @@ import { built, hasBrowser, launchBrowser, watchedPage } from "./browser.ts";
 test.skipIf(!hasBrowser()).each([1, 2])(
   "with %i processes, the first page shows failed jobs and trouble, and leads to retrying and deleting",
   async (count) => {
-    const [{ createPeer }, { serveAdmin }, { openQueue }] = await Promise.all(
+    const [{ createPeer }, { serveAdmin }, { openQueue, listQueues }] = await Promise.all(
       ["index.js", "admin/index.js", "queue/index.js"].map(built),
     );
     const dataDir = tempFolder();
@@ -38,7 +38,7 @@ test.skipIf(!hasBrowser()).each([1, 2])(
     await press("Delete queue", "dismiss");
     await press("Delete queue", "accept");
     await page.waitForURL(/#\/queues$/);
-    await expect.poll(() => existsSync(join(dataDir, "mial.queue"))).toBe(false);
+    await expect.poll(() => listQueues(api)).toMatchObject([{ name: "mail" }]);
 
     await page.getByRole("tab", { name: "Incidents" }).click();
     await expect.poll(text).toContain("30 failed jobs in mail");
@@ -50,27 +50,52 @@ test.skipIf(!hasBrowser()).each([1, 2])(
   },
 );
 
-test.skipIf(!hasBrowser())("the first page names a damaged file, and one that can't be opened", async () => {
+test.skipIf(!hasBrowser())("the first page names damaged files once for all queues", async () => {
   const [{ createPeer }, { serveAdmin }, { openQueue }] = await Promise.all(
     ["index.js", "admin/index.js", "queue/index.js"].map(built),
   );
-  const [dataDir, foreignDir] = [tempFolder(), tempFolder()];
-  for (const [name, options] of [
-    ["mail", { dataDir }],
-    ["orders", { dataDir: foreignDir, network: "other" }],
-  ]) {
-    const peer = await createPeer(options);
-    await (await openQueue(peer, name)).add("ann");
-    await peer.close();
-  }
-  writeFileSync(join(dataDir, "mail.queue"), "A".repeat(3_000));
-  copyFileSync(join(foreignDir, "orders.queue"), join(dataDir, "orders.queue"));
+  const dataDir = tempFolder();
+  const peer = await createPeer({ dataDir });
+  for (const name of ["mail", "orders"]) await (await openQueue(peer, name)).add("ann");
+  await peer.close();
+  writeFileSync(join(dataDir, "hearsay.db"), "A".repeat(3_000));
   const { page } = await watchedPage(closedAtEnd(await launchBrowser()));
   await page.goto((await serveAdmin(closedAtEnd(await createPeer({ dataDir })))).url);
-  const text = () => page.locator(".stage").innerText();
-  await expect.poll(text).toMatch(/“mail” has had a damaged file .*mail\.queue\.damaged/);
-  await expect.poll(text).toMatch(/“orders” is not stored: .*other/);
+  await expect
+    .poll(() => page.locator("[data-cause=damaged-file]").allInnerTexts())
+    .toEqual([expect.stringMatching(/^The deployment of 2 queues has had .*hearsay\.aside/)]);
   const list = new Workshop().run(["queue", "list", "--data-dir", dataDir]);
   expect(await list.exit()).toBe(0);
-  expect(list.stderr()).toContain('"mail" has had a damaged file');
+  expect(list.stderr()).toContain("the deployment of 2 queues has had");
+});
+
+test.skipIf(!hasBrowser())("a deployment's voters are shown once, also on a phone", async () => {
+  const [{ createPeer }, { serveAdmin }, { openQueue }, { openKeys }] = await Promise.all(
+    ["index.js", "admin/index.js", "queue/index.js", "keys/index.js"].map(built),
+  );
+  const start = async (peers: string[]) =>
+    closedAtEnd(await createPeer({ dataDir: tempFolder(), listen: { host: "127.0.0.1" }, insecure: true, peers }));
+  const first = await start([]);
+  const peers = [first, await start([first.address]), await start([first.address])];
+  await Promise.all(peers.map((peer) => openKeys(peer, "app")));
+  for (const name of ["mail", "orders", "sms"]) (await openQueue(first, name)).work(() => {});
+  const { page } = await watchedPage(closedAtEnd(await launchBrowser()));
+  await page.goto((await serveAdmin(first)).url);
+  await page.getByRole("tab", { name: "Queues" }).click();
+  const voters = () => page.getByRole("list", { name: "Voters" }).allInnerTexts();
+  await expect.poll(voters).toEqual([expect.stringContaining("3 voters, survives 1 more failure")]);
+
+  await peers[2].close();
+  const troubles = () => page.locator("[data-cause=missing-voter]").allInnerTexts();
+  await expect.poll(troubles).toEqual([expect.stringContaining("The deployment of 3 queues runs without 1 of its 3")]);
+  expect(await voters()).toEqual([expect.stringContaining("missing")]);
+  expect(await page.locator(".queue-table").innerText()).not.toContain("voter");
+  await expectAccessible(page, ".stage");
+  await page.screenshot({ path: "/tmp/ops-wide.png" }); // SHOT
+  await page.setViewportSize({ width: 360, height: 740 });
+  await page.screenshot({ path: "/tmp/ops-phone.png" }); // SHOT
+  expect(await page.locator(".queues").evaluate((view) => view.scrollWidth - view.clientWidth)).toBe(0);
+
+  await page.getByRole("tab", { name: "Incidents" }).click();
+  await expect.poll(troubles).toEqual([expect.stringContaining("The deployment of 3 queues and 1 store runs")]);
 });

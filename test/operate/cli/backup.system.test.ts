@@ -17,7 +17,6 @@ const fixture = fileURLToPath(new URL("backup-1.hearsay", import.meta.url));
 const secret = "a secret that all peers of this test share";
 
 beforeEach(() => {
-  vi.stubEnv("HEARSAY_ENGINE", "raft");
   // A restored directory has the network of its backup.
   vi.stubEnv("HEARSAY_NETWORK", "");
 });
@@ -214,6 +213,5 @@ test("bad input names its cause, and leaves no data", async () => {
   await run(0, `restore ${fixture} --data-dir data`);
   expect((await run(1, `restore ${fixture} --data-dir data`)).stderr()).toContain("it is not empty");
   expect((await run(6, "backup missing/saved --data-dir data")).stderr()).toContain("cannot write");
-  expect((await run(2, "backup saved --data-dir data", { HEARSAY_ENGINE: "" })).stderr()).toContain("HEARSAY_ENGINE");
   expect(existsSync(path("saved"))).toBe(false);
 });

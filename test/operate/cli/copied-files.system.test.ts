@@ -32,14 +32,11 @@ async function startReplica(folder: string, flags: string) {
   return replica;
 }
 
-/** A folder with only the file of a queue that has one job. */
-async function copiedFile(network = randomUUID()) {
-  const [dataDir, folder] = [tempFolder(), tempFolder()];
-  const peer = closedAtEnd(await createPeer({ dataDir, network }));
-  await (await openQueue(peer, "mail")).add("ann");
-  await peer.drain();
-  copyFileSync(join(dataDir, "mail.queue"), join(folder, "mail.queue"));
-  return { folder, network };
+/** A folder with only the file of a queue of release 1.2, which has ten jobs. */
+function copiedFile() {
+  const folder = tempFolder();
+  copyFileSync("test/released/1.2/stopped/last.queue", join(folder, "mail.queue"));
+  return { folder, network: "shop" };
 }
 
 test("read-only commands leave an unused folder empty", async () => {
@@ -83,26 +80,26 @@ test("reading the files of an earlier release changes none of their bytes", asyn
 });
 
 test("simultaneous changes make the folder a data directory of its files' network", async () => {
-  const { folder, network } = await copiedFile();
+  const { folder, network } = copiedFile();
   const adds = ["bob", "cleo", "dan"].map((name) => hearsay(`queue add mail ${name} --timeout 100s`, folder));
   for (const result of await Promise.all(adds)) expect(result, result.stderr).toMatchObject({ code: 0 });
   const queue = await openQueue(closedAtEnd(await createPeer({ dataDir: folder, network })), "mail");
-  expect(await queue.count("waiting")).toBe(4);
+  expect(await queue.count("waiting")).toBe(13);
 });
 
 test("copied files are read only if the named peers do not have the queue", async () => {
-  const { folder, network } = await copiedFile();
+  const { folder, network } = copiedFile();
   const peer = closedAtEnd(await createPeer({ network, listen, maxPauseMs: 60_000 }));
   const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
   const ids = [await queue.add("bob"), await queue.add("cleo")];
   expect(await waitingJobs(folder, ` --peer ${peer.address}`)).toBe(2);
   for (const id of ids) await queue.remove(id);
   await queue.close();
-  expect(await waitingJobs(folder, ` --peer ${peer.address}`)).toBe(1);
+  expect(await waitingJobs(folder, ` --peer ${peer.address}`)).toBe(10);
 });
 
 test("a replica on a plain folder of release 1.2 serves its jobs, but not alone if it had joined through config.txt", async () => {
-  const { folder, network } = await copiedFile();
+  const { folder, network } = copiedFile();
   const seeds = [`127.0.0.1:${closedAtEnd(await createSeed({ network, listen })).port}`];
   writeFileSync(join(workshop.folder, "config.txt"), `${seeds[0]}\n`);
   const refused = await hearsay(`queue replica mail --network ${network}`, folder);
@@ -111,5 +108,5 @@ test("a replica on a plain folder of release 1.2 serves its jobs, but not alone 
 
   await startReplica(folder, `--network ${network} --config config.txt`);
   const queue = await openQueue(closedAtEnd(await createPeer({ network, seeds, listen })), "mail");
-  expect(await queue.count("waiting")).toBe(1);
+  expect(await queue.count("waiting")).toBe(10);
 });

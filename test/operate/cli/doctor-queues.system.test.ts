@@ -1,8 +1,7 @@
 /** What `hearsay doctor` says about durable queues. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { openKeys } from "../../../src/durable/keys/index.ts";
 import { openQueue } from "../../../src/durable/queue/index.ts";
-import { HeapShare } from "../../../src/durable/queue/model/heap-share.ts";
-import { numbers, scheduleOf } from "../../durable/queue/support/world.ts";
 import { startTestPeer } from "../../support/api/loopback.ts";
 import { tempFolder } from "../../support/cleanup.ts";
 import { Workshop } from "./running.ts";
@@ -27,17 +26,25 @@ test("doctor names each queue in trouble with its remedy, and counts the healthy
   ]);
 });
 
-test("doctor reports a heap once if several queues fill it together", async () => {
-  const peer = await startTestPeer({ listen: { host: "127.0.0.1" }, dataDir: tempFolder(), insecure: true });
-  const queues = await Promise.all(numbers(3).map((name) => openQueue(peer, name)));
-  const heap = HeapShare.of(scheduleOf(peer));
-  const { heapBytes } = heap;
-  onTestFinished(() => void Object.assign(heap, { heapBytes }));
-  heap.heapBytes = 5_000_000;
-  for (const queue of queues) await queue.add("x".repeat(0.3 * heap.ownBytes), { delayMs: 3_600_000 });
-  const doctor = new Workshop().run(["doctor", "--json", "--timeout", "30s", "--peer", peer.address, "--insecure"]);
-  expect(await doctor.exit()).toBe(0);
+test("doctor and list report a missing voter once for all queues and stores of its deployment", async () => {
+  const settings = { listen: { host: "127.0.0.1" }, insecure: true };
+  const first = await startTestPeer({ ...settings, dataDir: tempFolder() });
+  const others = await Promise.all(
+    [1, 2].map(() => startTestPeer({ ...settings, dataDir: tempFolder(), peers: [first.address] })),
+  );
+  await Promise.all([first, ...others].map((peer) => openKeys(peer, "app")));
+  const [mail] = await Promise.all(["mail", "sms", "push"].map((name) => openQueue(first, name)));
+  const voters = async () => (await mail!.status()).voting?.voters.filter(({ isPresent }) => isPresent).length;
+  await expect.poll(voters).toBe(3);
+  await others[1]!.close();
+  await expect.poll(voters).toBe(2);
+  const workshop = new Workshop();
+  const contacts = ["--timeout", "30s", "--peer", first.address, "--insecure"];
+  const doctor = workshop.run(["doctor", "--json", ...contacts]);
+  const list = workshop.run(["queue", "list", ...contacts]);
+  expect([await doctor.exit(), await list.exit()]).toEqual([0, 0]);
   expect(doctor.events().filter(({ check }) => check === "queues")).toMatchObject([
-    { status: "warning", cause: "nearly-full", text: expect.stringContaining("shares its capacity") },
+    { cause: "missing-voter", text: expect.stringContaining("the deployment of 3 queues and 1 store runs without 1") },
   ]);
+  expect(list.stderr().match(/the .* runs without/g)).toEqual(["the deployment of 3 queues runs without"]);
 });

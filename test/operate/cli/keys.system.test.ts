@@ -22,6 +22,12 @@ function commands() {
   return { workshop, path, run };
 }
 
+/** Copies some files of a running directory, as a crash would leave them. */
+function copyReplica(from: string, to: string, names: RegExp): void {
+  mkdirSync(to, { mode: 0o700 });
+  for (const name of readdirSync(from).filter((name) => names.test(name))) copyFileSync(join(from, name), join(to, name));
+}
+
 test("keys are set, read, listed and deleted while the application is stopped", async () => {
   const { run, path } = commands();
   mkdirSync(path("data"));
@@ -42,7 +48,7 @@ test("keys are set, read, listed and deleted while the application is stopped", 
   expect((await run(0, "keys list --json")).events()).toMatchObject([{ name: "app", keys: 1, locks: 0 }]);
   expect((await run(2, "keys drop app")).stderr()).toContain('the store "app" with 1 key; pass --yes');
   expect((await run(0, "keys drop app --yes --json")).events()).toEqual([{ name: "app", keys: 1, isGone: true }]);
-  expect(readdirSync(path("data")).filter((file) => file.includes(".keys"))).toEqual([]);
+  expect((await run(0, "keys list --json")).events()).toEqual([]);
 });
 
 test("bad input names its cause, and creates nothing", async () => {
@@ -93,26 +99,25 @@ test("doctor and export report a damaged store, and the .gitignore of release 1.
   const { run, path } = commands();
   mkdirSync(path("data"));
   for (const key of ["first", "second"]) await run(0, `keys set app ${key} "${key}-value"`);
-  const file = path("data/app.keys");
+  const file = path("data/hearsay.db");
   const bytes = readFileSync(file);
   bytes[bytes.indexOf("first-value")]! ^= 1;
   writeFileSync(file, bytes);
   const older = readFileSync(new URL("../../released/1.2/data/.gitignore", import.meta.url), "utf8");
   writeFileSync(path("data/.gitignore"), `${older}/mine`);
-  expect((await run(1, "doctor")).stdout()).toContain('the store "app" has a damaged file');
-  expect((await run(0, "keys export app")).stderr()).toContain('the store "app" has had a damaged file');
+  expect((await run(1, "doctor")).stdout()).toContain("hearsay.db is damaged");
+  expect((await run(0, "keys export app")).stderr()).toMatch(/damaged.*hearsay\.aside/);
   const ignored = readFileSync(path("data/.gitignore"), "utf8").split("\n");
-  expect(ignored).toEqual(expect.arrayContaining(["/secret", "/mine", "/*.keys", "/*.keys.superseded*"]));
+  expect(ignored).toEqual(expect.arrayContaining(["/secret", "/mine", "/*.keys", "/hearsay.aside/"]));
 });
 
 test("a store whose file can't be opened is listed with the cause", async () => {
   const { run, path } = commands();
   mkdirSync(path("data"));
-  await run(0, "keys set app key 1");
-  copyFileSync(path("data/app.keys"), path("data/other.keys"));
+  for (const name of ["limits", "other"]) copyFileSync("test/released/2.0/shop-alone/a/limits.keys", path(`data/${name}.keys`));
   expect((await run(8, "keys list --json")).events()).toMatchObject([
-    { name: "app", keys: 1 },
-    { name: "other", error: expect.stringContaining('it holds the store "app"') },
+    { name: "limits" },
+    { name: "other", error: expect.stringContaining("limits") },
   ]);
 });
 
@@ -121,8 +126,7 @@ test("drop refuses while a lock is held, and outwaits the lock of a process that
   const peer = await startTestPeer({ listen: { host: "127.0.0.1" }, dataDir: path("data") });
   await (await openKeys(peer, "app")).lock("job");
   expect((await run(1, "keys drop app --yes")).stderr()).toContain("stop the holders of its locks");
-  mkdirSync(path("crashed"), { mode: 0o700 });
-  copyFileSync(path("data/app.keys"), path("crashed/app.keys"));
+  copyReplica(path("data"), path("crashed"), /^hearsay\.json$|\.(?:raft|db|db-wal)$/);
   expect((await run(0, "keys list --json", { dataDir: "crashed" })).events()).toMatchObject([{ locks: 1 }]);
   expect((await run(0, "keys drop app --yes --json", { dataDir: "crashed" })).events()).toMatchObject([
     { isGone: true },
@@ -146,18 +150,14 @@ test("one stopped directory of three is exported only on request, and queue reco
   const leader = { dataDir: ["data", "b", "c"][peers.findIndex((peer) => localStores(peer)[0]?.status)] };
   await Promise.all(peers.map((peer) => peer.close()));
 
-  mkdirSync(path("restore"));
-  copyFileSync(path(`${leader.dataDir}/shards%2frooms.keys`), path("restore/shards%2frooms.keys"));
-  const copied = { dataDir: "restore" };
-  expect((await run(1, "keys export shards/rooms", copied)).stderr()).toContain("hearsay keys recover shards/rooms");
-  expect((await run(0, "keys export shards/rooms --allow-incomplete", copied)).events()).toMatchObject([
+  expect((await run(1, "keys export shards/rooms", leader)).stderr()).toContain("hearsay keys recover shards/rooms");
+  expect((await run(0, "keys export shards/rooms --allow-incomplete", leader)).events()).toMatchObject([
     { store: "shards/rooms" },
     { key: "lobby", value: 2 },
     { end: true },
   ]);
-  expect(readdirSync(path("restore"))).toEqual(["shards%2frooms.keys"]);
 
-  expect((await run(0, "queue recover --copies 1 --json", leader)).events()).toMatchObject([
+  expect((await run(0, "queue recover --copies 1 --yes --json", leader)).events()).toMatchObject([
     { name: "shards/rooms", isStore: true, isRecovered: true, copies: 1 },
   ]);
   expect((await run(0, "keys get shards/rooms lobby", leader)).stdout()).toBe("2\n");

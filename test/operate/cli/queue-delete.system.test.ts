@@ -1,10 +1,10 @@
 /** `hearsay queue delete`, while the application is stopped. */
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Workshop } from "./running.ts";
 
-test("a mistyped queue is deleted with its file, but only after confirmation", async () => {
+test("a mistyped queue is deleted, but only after confirmation", async () => {
   const workshop = new Workshop();
   const dataDir = join(workshop.folder, "data");
   mkdirSync(dataDir);
@@ -17,6 +17,6 @@ test("a mistyped queue is deleted with its file, but only after confirmation", a
   expect((await run(2, "delete", "mial")).stderr()).toContain('"mial" with 1 job and 0 schedules; pass --yes');
   const deleted = await run(0, "delete", "mial", "--yes", "--json");
   expect(JSON.parse(deleted.stdout())).toEqual({ name: "mial", jobs: 1, schedules: 0, isGone: true });
-  expect(readdirSync(dataDir).filter((file) => file.includes(".queue"))).toEqual(["mail.queue"]);
+  expect((await run(0, "list", "--json")).events()).toMatchObject([{ name: "mail" }]);
   await run(7, "delete", "mial", "--yes");
 });

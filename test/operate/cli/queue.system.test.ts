@@ -116,7 +116,7 @@ test("a replica with a data directory keeps its jobs across a kill, whatever the
   const stop = await replica(...words);
   expect(await queue.counts()).toMatchObject({ waiting: 1 });
   expect(await stop("SIGTERM")).toMatchObject({ code: 0 });
-  expect(readdirSync(join(workshop.folder, "data/queues"))).toContain("%2e%2e%2f%4dail.queue");
+  expect(readdirSync(join(workshop.folder, "data"))).toEqual(["queues"]);
 });
 
 test("dedicated replicas serve a queue while no application is running, and one survives a kill", async () => {

@@ -1,4 +1,4 @@
-/** `hearsay queue recover` on the Raft log, where it covers a whole deployment. */
+/** `hearsay queue recover`, which covers a whole deployment. */
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { openKeys } from "../../../src/durable/keys/index.ts";
@@ -9,7 +9,6 @@ import { freePorts } from "../../support/ports.ts";
 import { Workshop } from "./running.ts";
 
 beforeEach(() => {
-  vi.stubEnv("HEARSAY_ENGINE", "raft");
   vi.stubEnv("HEARSAY_NETWORK", "shop");
 });
 
@@ -39,7 +38,11 @@ test("recover refuses while the missing voters answer, needs --yes, and then cov
     stderr: expect.stringContaining("accepted a connection"),
   });
   await Promise.all(machines.map(({ peer }) => peer.close()));
-  expect(await recover()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("pass --yes") });
+  const refused = await recover();
+  expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("pass --yes") });
+  expect(refused.stderr.match(/recovering .* gives up/g)).toEqual([
+    "recovering the deployment of 1 queue and 1 store gives up",
+  ]);
   const { exitCode, stdout } = await recover("--yes", "--copies", "1");
   expect([exitCode, stdout.trim().split("\n").sort()]).toEqual([
     0,
