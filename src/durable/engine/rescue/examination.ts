@@ -2,7 +2,7 @@
 import { constants, copyFileSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
+import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { pathToFileURL } from "node:url";
 import type { Label } from "../../deployment/label.ts";
 import { notesOf } from "../../deployment/rescue/replacement.ts";
@@ -14,6 +14,7 @@ import { databaseName, databasesAmong } from "../../storage/files.ts";
 import { type RecoveredLog, recoverLog } from "../../storage/log-recovery.ts";
 import { openSource } from "../../storage/open-files.ts";
 import { appliedIndexIn } from "../../storage/replica-storage.ts";
+import type { Sql } from "../../storage/types.ts";
 import { services } from "../services.ts";
 
 /** What the files of a replica show. */
@@ -115,7 +116,9 @@ function votersOf({ state, entries }: RecoveredLog, records: Settings["voters"])
 function checkDatabase(path: string): Settings["voters"] {
   using cleanUps = new DisposableStack();
   try {
-    const sql = openUnchanged(path, cleanUps);
+    const connection = openUnchanged(path, cleanUps);
+    const prepare = (text: string): StatementSync => connection.prepare(text);
+    const sql: Sql = { prepare, prepareDeferred: prepare, exec: (text) => connection.exec(text) };
     if (sql.prepare("pragma integrity_check(1)").get()!.integrity_check !== "ok")
       throw new DamageError("its pages don't fit together");
     // A database gets its tables with its first commit, and until then the log has everything.
