@@ -3,10 +3,6 @@
 import { HearsayError } from "../../peer/api/errors.ts";
 import { heapBudget, titleOf } from "../queue/internal.ts";
 
-/** While a store is out of reach, each call stays open until its timeout. Beyond these limits, a call fails at once. */
-const callsMax = 100_000;
-const callsMaxBytes = 268_435_456;
-
 /** The open writes of one key that no read separates. */
 interface Writes {
   /** The writes before the last read count as one. */
@@ -31,15 +27,15 @@ export class OpenCalls {
   }
 
   /**
-   * Counts a call until it settles. The only open call always fits, because waiting would free nothing.
+   * Counts a call until it settles. While a store is out of reach, each call stays open until its timeout, and they could
+   * fill the heap. The only open call always fits, because waiting would free nothing.
    *
    * @param bytes - the size of its key and value
    * @param writtenKey - the key that it changes, if any
    * @throws HearsayError `busy`, without starting the call
    */
   run<Value>(bytes: number, start: () => Promise<Value>, writtenKey?: string): Promise<Value> {
-    const isOver = this.#count >= callsMax || this.#bytes + bytes > callsMaxBytes || !heapBudget.fits(bytes);
-    if (isOver && this.#count > 0)
+    if (this.#count > 0 && !heapBudget.fits(bytes))
       throw new HearsayError(
         "busy",
         `${this.#count} calls with ${this.#bytes} bytes are already waiting for ${titleOf(this.#queue)}: await some first`,

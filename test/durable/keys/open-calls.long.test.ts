@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { heapBudget } from "../../../src/durable/queue/client/heap-budget.ts";
+import { atEnd } from "../../support/cleanup.ts";
 import { deployment, oneMachine, threeMachines } from "./support.ts";
 
 test("a read waits for the handle's earlier writes of its key, although they wait behind another write", async () => {
@@ -33,16 +35,21 @@ test("a read that waits for a write keeps its own timeout and signal", async () 
   expect(await until(write)).toBe("timeout");
 });
 
-test("calls beyond the bytes that may be open fail with busy, until others have ended", async () => {
+test("calls beyond half of the heap fail with busy, until others have ended", async () => {
   const { peers, open, until } = await deployment({ dataDir: "a", peers: 1 });
   const keys = await open(peers[0]!);
+  const { heapBytes } = heapBudget;
+  atEnd(() => {
+    heapBudget.heapBytes = heapBytes;
+  });
+  heapBudget.heapBytes = 42_000_000;
   const controller = new AbortController();
   const value = "x".repeat(1_000_000);
-  const calls = Array.from({ length: 270 }, () =>
+  const calls = Array.from({ length: 12 }, () =>
     keys.set("a", value, { signal: controller.signal }).catch(({ code }) => code),
   );
   controller.abort();
   const codes = await until(Promise.all(calls));
-  expect([codes.indexOf("busy"), codes[0]]).toEqual([268, "aborted"]);
+  expect([codes.indexOf("busy"), codes[0]]).toEqual([10, "aborted"]);
   expect(await until(keys.set("a", value))).toBeGreaterThan(0);
 });
