@@ -105,7 +105,7 @@ describe("a data directory", () => {
   test("of format 1 opens with all its data", async () => {
     const dataDir = tempFolder();
     writeFileSync(join(dataDir, "hearsay.json"), '{"format":1,"network":"test"}\n');
-    cpSync(new URL("../durable/queue/file/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
+    cpSync(new URL("../durable/migration/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
     mkdirSync(join(dataDir, "holder"));
     writeFileSync(join(dataDir, "holder", `0123456789abcdef.${"a".repeat(32)}-myd1q2xs`), "");
     const { peer, messages } = await start(dataDir, { network: "test" });

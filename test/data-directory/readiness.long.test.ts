@@ -1,9 +1,9 @@
-/** How long a process that has just started waits for its directory's seat before it is ready. */
+/** How long a process that has just started waits for its directory's vote before it is ready. */
 import { expect, test, vi } from "vitest";
 import { openQueue } from "../../src/durable/queue/index.ts";
 import { registryOf } from "../../src/durable/queue/internal.ts";
 import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.ts";
-import { SeatReadiness } from "../../src/operate/http/seat-readiness.ts";
+import { VoteReadiness } from "../../src/operate/http/vote-readiness.ts";
 import { extensionKey } from "../../src/peer/api/extension.ts";
 import { diskOf } from "../../src/sim/data-directory/virtual-disk.ts";
 
@@ -14,7 +14,7 @@ async function fleet() {
   const [mail] = await network.until(Promise.all([a, b, c].map((peer) => openQueue(peer, "mail"))));
   await network.until(Promise.all(Array.from({ length: 400 }, () => mail!.add("x".repeat(10_000)))));
   await network.advance(2_000);
-  const isReady = (peer: Peer) => SeatReadiness.of(peer).notReady().length === 0;
+  const isReady = (peer: Peer) => VoteReadiness.of(peer).notReady().length === 0;
   /** @returns how long the peer has been unready since it joined */
   async function readyAfterMs(peer: Peer): Promise<number> {
     await network.until(peer.ready());
@@ -38,7 +38,7 @@ test.each(["drains", "crashes"])("the replacement of a voter that %s is ready on
   expect(replicas.filter(({ awaitsSeat }) => awaitsSeat)).toEqual([]);
 });
 
-test("a replacement that finds its network late waits for its seat too", async () => {
+test("a replacement that finds its network late waits for its vote too", async () => {
   const { network, a, b, c, isReady, start, status } = await fleet();
   await network.until(c.drain());
   const d = start("d");
@@ -60,7 +60,7 @@ test("a voter that restarts is ready once it has caught up, and so is a second p
   expect(isReady(second)).toBe(true);
 });
 
-test.each([{}, { service: "billing" }])("a directory that gets no seat is ready at once: %j", async (options) => {
+test.each([{}, { service: "billing" }])("a directory that gets no vote is ready at once: %j", async (options) => {
   const { readyAfterMs, start, status } = await fleet();
   const standby = start("d", options);
   expect(await readyAfterMs(standby)).toBeLessThan(2_000);
@@ -89,9 +89,9 @@ test("the first machine is ready as soon as the second has joined it, if there i
   await network.advance(20_000);
   network.addPeer({ dataDir: "b" });
   await network.until(first.ready());
-  SeatReadiness.of(first).notReady();
+  VoteReadiness.of(first).notReady();
   await network.advance(1);
-  expect(SeatReadiness.of(first).notReady()).toEqual([]);
+  expect(VoteReadiness.of(first).notReady()).toEqual([]);
 });
 
 test.each([2, 3])("%d machines start again in order, each once the last is ready, beside a client", async (size) => {
@@ -107,7 +107,7 @@ test.each([2, 3])("%d machines start again in order, each once the last is ready
   for (const dataDir of names) {
     const peer = network.addPeer({ dataDir });
     await network.until(peer.ready());
-    await network.until(() => SeatReadiness.of(peer).notReady().length === 0, { limitMs: 2_000 });
+    await network.until(() => VoteReadiness.of(peer).notReady().length === 0, { limitMs: 2_000 });
   }
   expect(await network.until(queues.at(-1)!.counts())).toMatchObject({ waiting: 1 });
 });
@@ -137,7 +137,7 @@ test("a directory that can't finish joining a working queue is ready after five 
   stall.resolve();
 });
 
-test("a standby that is ready stays so while it is filled for a seat", async () => {
+test("a standby that is ready stays so while it is filled for a vote", async () => {
   const { network, c, isReady, readyAfterMs, start, status } = await fleet();
   const d = start("d");
   await readyAfterMs(d);
@@ -171,7 +171,7 @@ test("replicas in memory can drain without a loss once the network's first direc
   await network.until(() => first.peers().length > 1);
   for (const peer of replicas) network.freeze(peer);
   await network.until(first.ready());
-  const isReady = () => SeatReadiness.of(first).notReady().length === 0;
+  const isReady = () => VoteReadiness.of(first).notReady().length === 0;
   isReady();
   await network.advance(500);
   for (const peer of replicas) network.thaw(peer);

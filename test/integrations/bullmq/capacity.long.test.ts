@@ -10,10 +10,11 @@ const queueBytes = (3 / 8) * smallMemory;
 const mail = "x".repeat(10_000);
 
 async function fill(until, queue) {
-  for (let count = 0; ; count++) {
+  for (let count = 0; count < 1_000; count++) {
     const code = await until(queue.add("job", mail).catch((error) => error.code));
     if (code === "busy") return count;
   }
+  throw new Error("the queue does not become full");
 }
 
 test("a full queue evicts completed jobs, but keeps its failed ones, and its refusal names removeOnFail", async () => {
