@@ -78,7 +78,7 @@ groups:
           description: "Its log, or the onError of its host, has the cause."
       # The leader of a queue reports its state. Dropping the instance keeps an alert firing when the leader changes.
       # The queues and stores of a deployment share their voters and files, so each alert about those fires once for all.
-      - record: job_queue:hearsay_queue_unavailable
+      - record: hearsay:queue_unavailable
         # The last part is for a queue that no target reports any more. Unlike a deleted queue, it has vanished together
         # with its leader's process. That shows only for two minutes, so the series then keeps itself alive, for a week.
         expr: >-
@@ -87,19 +87,19 @@ groups:
           or label_replace(
             max by (job, queue) (
               (hearsay_queue_voters offset 2m unless on (job, instance) hearsay_build_info)
-              or job_queue:hearsay_queue_unavailable{cause="vanished"}
+              or hearsay:queue_unavailable{cause="vanished"}
             ) and on (job, queue) last_over_time(hearsay_queue_voters[7d])
             unless on (job, queue) hearsay_queue_has_leader,
             "cause", "vanished", "", ""
           )
       - alert: HearsayQueueUnavailable
         expr: >-
-          count by (job, cause) (job_queue:hearsay_queue_unavailable)
+          count by (job, cause) (hearsay:queue_unavailable)
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "Queues with too few replicas to accept jobs: {{ $value }}"
-          description: 'They are:{{ range query (printf "job_queue:hearsay_queue_unavailable{job=%q}" $labels.job) }} {{ .Labels.queue }}{{ end }}'
+          description: 'They are:{{ range query (printf "hearsay:queue_unavailable{job=%q}" $labels.job) }} {{ .Labels.queue }}{{ end }}'
       - alert: HearsayQueueVoterMissing
         # A voter that has left for good may be dropped from the list, and is then no longer counted as missing. So the
         # alert also fires for a queue that could survive a failure within the last week, and no longer can.
@@ -111,7 +111,7 @@ groups:
                 and on (job, queue) max_over_time(hearsay_queue_failures_tolerated[7d]) > 0
             )
             and hearsay_queue_needs_majority == 1
-            unless on (job, queue) job_queue:hearsay_queue_unavailable
+            unless on (job, queue) hearsay:queue_unavailable
           )
         for: 10m
         labels: { severity: warning }
@@ -149,27 +149,27 @@ groups:
           summary: "Failed jobs in {{ $labels.queue }}: {{ $value }}"
           description: "They are kept until you retry or remove them."
       # The rules for stores work like those for queues, and stay silent while their counterpart is active.
-      - record: job_store:hearsay_store_unavailable
+      - record: hearsay:store_unavailable
         expr: >-
           max by (job, store) (hearsay_store_missing_copies) > 0
           or min by (job, store) (hearsay_store_has_leader) == 0
           or label_replace(
             max by (job, store) (
               (hearsay_store_voters offset 2m unless on (job, instance) hearsay_build_info)
-              or job_store:hearsay_store_unavailable{cause="vanished"}
+              or hearsay:store_unavailable{cause="vanished"}
             ) and on (job, store) last_over_time(hearsay_store_voters[7d])
             unless on (job, store) hearsay_store_has_leader,
             "cause", "vanished", "", ""
           )
       - alert: HearsayStoreUnavailable
         expr: >-
-          count by (job, cause) (job_store:hearsay_store_unavailable)
+          count by (job, cause) (hearsay:store_unavailable)
           unless on (job, cause) ALERTS{alertname="HearsayQueueUnavailable"}
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "Stores with too few replicas to accept writes: {{ $value }}"
-          description: 'They are:{{ range query (printf "job_store:hearsay_store_unavailable{job=%q}" $labels.job) }} {{ .Labels.store }}{{ end }}'
+          description: 'They are:{{ range query (printf "hearsay:store_unavailable{job=%q}" $labels.job) }} {{ .Labels.store }}{{ end }}'
       - alert: HearsayStoreVoterMissing
         expr: >-
           max by (job) (
@@ -179,7 +179,7 @@ groups:
                 and on (job, store) max_over_time(hearsay_store_failures_tolerated[7d]) > 0
             )
             and hearsay_store_needs_majority == 1
-            unless on (job, store) job_store:hearsay_store_unavailable
+            unless on (job, store) hearsay:store_unavailable
           )
           unless on (job) ALERTS{alertname="HearsayQueueVoterMissing"}
         for: 10m

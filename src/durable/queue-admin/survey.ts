@@ -47,14 +47,14 @@ export function knownQueues(peer: Peer, waitMs: number): Promise<QueueListing[]>
 }
 
 /**
- * The queues whose files the peer's data directory can't open, such as those of a later release. Without a replica or a
- * worker they are in no listing, although they have jobs.
+ * The queues that processes have opened while the peer's data directory can't be used, as with the files of a later
+ * release. Without a replica or a worker they are in no listing, although they may have jobs.
  */
 export function unopenedQueues(peer: Peer): Map<string, SurveyedTrouble> {
   const directory = Directory.of(peer);
   const troubles = new Map<string, SurveyedTrouble>();
   if (directory === undefined) return troubles;
-  const remedy = "remove the cause, or move the file away. The file is tried again every few seconds";
+  const remedy = "remove the cause. The directory is tried again every few seconds";
   for (const name of Requests.of(peer, Reflect.get(peer, extensionKey)).byQueue.keys()) {
     const error = directory.errorOf(name);
     if (error !== undefined) troubles.set(name, { cause: "missing-copies", text: `is not stored: ${error}`, remedy });

@@ -54,14 +54,14 @@ test("healthy files pass while the service runs, after its crash, and after its 
 });
 
 const database = (folder: string) => join(folder, "hearsay.db");
-const segment = (folder: string) => join(folder, "hearsay.1.raft");
+const segment = (folder: string) => join(folder, readdirSync(folder).find((name) => name.endsWith(".raft"))!);
 
 test.each([
   ["a job", (folder) => flip(database(folder), "a-payload"), "hearsay.db is damaged"],
   ["a key", (folder) => flip(database(folder), "a-value"), "hearsay.db is damaged"],
   ["the database's header", (folder) => flip(database(folder), "SQLite"), "hearsay.db is damaged"],
   ["the whole database", (folder) => rmSync(database(folder)), "hearsay.db is missing"],
-  ["an entry of the log", (folder) => flip(segment(folder), "a-payload"), "hearsay.1.raft is damaged at byte"],
+  ["an entry of the log", (folder) => flip(segment(folder), "a-payload"), "raft is damaged at byte"],
   ["the whole log", (folder) => rmSync(segment(folder)), "hearsay.db has lost its log"],
   ["both files", (folder) => [segment, database].map((of) => rmSync(of(folder))), "are missing"],
 ])("the loss of %s is a problem", async (_what, damage, text) => {
@@ -80,7 +80,8 @@ test("damage in the log of a running service is a problem", async () => {
 test("folders that were set aside are reported until they are removed", async () => {
   const { dataDir, peer } = await shop();
   await peer.close();
-  for (const name of ["damaged-1", "superseded-1"]) mkdirSync(join(dataDir, "hearsay.aside", name), { recursive: true });
+  for (const name of ["damaged-1", "superseded-1"])
+    mkdirSync(join(dataDir, "hearsay.aside", name), { recursive: true });
   expect(findingsIn(dataDir)).toEqual([
     expect.stringMatching(/^problem damaged-file .*damaged-1/),
     expect.stringMatching(/^warning set-aside .*superseded-1/),
@@ -96,7 +97,10 @@ test("one directory of three needs its contacts", async () => {
   const [mail] = await Promise.all([peer, ...others].map((one) => openQueue(one, "mail")));
   await expect.poll(async () => (await mail!.status()).voting?.voters.length).toBe(3);
   await Promise.all([peer, ...others].map((one) => one.close()));
-  expect(findingsIn(dataDir)).toEqual([passed, expect.stringMatching(/^problem missing-copies .*majority of 3 voters/)]);
+  expect(findingsIn(dataDir)).toEqual([
+    passed,
+    expect.stringMatching(/^problem missing-copies .*majority of 3 voters/),
+  ]);
   expect(findingsIn(dataDir, { isAlone: false })).toEqual([passed, expect.stringMatching(/^skipped .*of 3 voters/)]);
 });
 

@@ -25,7 +25,8 @@ function commands() {
 /** Copies some files of a running directory, as a crash would leave them. */
 function copyReplica(from: string, to: string, names: RegExp): void {
   mkdirSync(to, { mode: 0o700 });
-  for (const name of readdirSync(from).filter((name) => names.test(name))) copyFileSync(join(from, name), join(to, name));
+  for (const name of readdirSync(from).filter((name) => names.test(name)))
+    copyFileSync(join(from, name), join(to, name));
 }
 
 test("keys are set, read, listed and deleted while the application is stopped", async () => {
@@ -114,7 +115,8 @@ test("doctor and export report a damaged store, and the .gitignore of release 1.
 test("a store whose file can't be opened is listed with the cause", async () => {
   const { run, path } = commands();
   mkdirSync(path("data"));
-  for (const name of ["limits", "other"]) copyFileSync("test/released/2.0/shop-alone/a/limits.keys", path(`data/${name}.keys`));
+  for (const name of ["limits", "other"])
+    copyFileSync("test/released/2.0/shop-alone/a/limits.keys", path(`data/${name}.keys`));
   expect((await run(8, "keys list --json")).events()).toMatchObject([
     { name: "limits" },
     { name: "other", error: expect.stringContaining("limits") },

@@ -1,6 +1,4 @@
 /** The routes and metrics for key-value stores. */
-import { copyFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type KeysOptions, listStores, openKeys } from "../../../src/durable/keys/index.ts";
 import { openQueue } from "../../../src/durable/queue/index.ts";
@@ -133,27 +131,19 @@ test("only the leader has metrics of a store's state, and none of a queue", asyn
     "missing_copies{S} 0",
     "file_failing{S} 0",
   ];
-  expect(await series(first)).toEqual(expect.arrayContaining(state.map((line) => `hearsay_store_${line}`)));
+  await expect.poll(() => series(first)).toEqual(expect.arrayContaining(state.map((line) => `hearsay_store_${line}`)));
   expect(await series(first)).not.toContainEqual(expect.stringContaining("hearsay_queue_"));
   await expect.poll(() => series(second)).toEqual(["hearsay_store_has_leader{S} 1"]);
 });
 
-test("a store that is nearly full, or whose file can't be opened, is a trouble of stores alone", async () => {
-  const [dataDir, foreignDir] = [tempFolder(), tempFolder()];
-  const foreign = await createPeer({ dataDir: foreignDir, network: "other" });
-  await (await openKeys(foreign, "foreign")).set("a", 1);
-  await foreign.close();
-  copyFileSync(join(foreignDir, "foreign.keys"), join(dataDir, "foreign.keys"));
-  const { peer, read } = await endpointIn(dataDir);
+test("a store that is nearly full is a trouble of stores alone", async () => {
+  const { peer, read } = await endpointIn(tempFolder());
   const full = await openKeys(peer, "full", { maxBytes: 100_000 });
   await expect(async () => {
     for (let at = 0; at < 1_000; at++) await full.set(`${at}`, "x".repeat(2_000));
   }).rejects.toMatchObject({ code: "busy" });
   await expect
     .poll(async () => (await read("stores")).stores)
-    .toMatchObject([
-      { name: "foreign", status: null, troubles: [{ text: expect.stringContaining("is not stored") }] },
-      { name: "full", troubles: [{ cause: "nearly-full" }] },
-    ]);
+    .toMatchObject([{ name: "full", troubles: [{ cause: "nearly-full" }] }]);
   expect(await read("queues")).toMatchObject({ total: 0 });
 });

@@ -120,7 +120,7 @@ export const queuesSchema = z
   .object({
     at: time,
     observer: peerRefSchema.describe("the peer that asked the leaders"),
-    total: count.describe("number of queues with a replica, a worker, or a file here that can't be opened"),
+    total: count.describe("number of queues with a replica, a worker, or a data directory here that can't be used"),
     queues: z.array(queueSchema).describe("the first 500, sorted by name"),
   })
   .meta({ id: "Queues" });

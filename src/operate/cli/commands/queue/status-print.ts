@@ -37,7 +37,7 @@ export function printList(options: ObserverOptions, { kind, columns, fieldsOf }:
     const listing = listQueuesAndStoresWithin(peer, { waitMs });
     const survey = listing.then((all) => Promise.all(all.filter(isShown).map((one) => surveyQueue(peer, one, waitMs))));
     const listed = await withProgress(output, `waiting for the ${kind}s`, survey);
-    // A file that can't be opened has no replica. Only this list names all stores, so a backup script must not miss it.
+    // A directory that can't be used has no replica. Only this list names all stores, so a backup script must not miss it.
     const unopened = [...(kind === "store" ? unopenedQueues(peer) : [])]
       .map(([name, { text }]) => ({ name, status: null, error: `it ${text}` }))
       .filter((one) => isShown(one) && !listed.some(({ name }) => name === one.name));
