@@ -91,11 +91,12 @@ test.skipIf(!hasBrowser())("a deployment's voters are shown once, also on a phon
   expect(await voters()).toEqual([expect.stringContaining("missing")]);
   expect(await page.locator(".queue-table").innerText()).not.toContain("voter");
   await expectAccessible(page, ".stage");
-  await page.screenshot({ path: "/tmp/ops-wide.png" }); // SHOT
-  await page.setViewportSize({ width: 360, height: 740 });
-  await page.screenshot({ path: "/tmp/ops-phone.png" }); // SHOT
-  expect(await page.locator(".queues").evaluate((view) => view.scrollWidth - view.clientWidth)).toBe(0);
 
   await page.getByRole("tab", { name: "Incidents" }).click();
   await expect.poll(troubles).toEqual([expect.stringContaining("The deployment of 3 queues and 1 store runs")]);
+
+  await page.getByRole("tab", { name: "Stores" }).click();
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expect.poll(voters).toEqual([expect.stringContaining("3 voters, survives no further failure")]);
+  expect(await page.locator(".stores").evaluate((view) => view.scrollWidth - view.clientWidth)).toBe(0);
 });

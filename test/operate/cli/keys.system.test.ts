@@ -112,15 +112,25 @@ test("doctor and export report a damaged store, and the .gitignore of release 1.
   expect(ignored).toEqual(expect.arrayContaining(["/secret", "/mine", "/*.keys", "/hearsay.aside/"]));
 });
 
-test("a store whose file can't be opened is listed with the cause", async () => {
+test("a file of release 2.0 that can't be read is named, and hides no other store", async () => {
   const { run, path } = commands();
   mkdirSync(path("data"));
   for (const name of ["limits", "other"])
     copyFileSync("test/released/2.0/shop-alone/a/limits.keys", path(`data/${name}.keys`));
-  expect((await run(8, "keys list --json")).events()).toMatchObject([
-    { name: "limits" },
-    { name: "other", error: expect.stringContaining("limits") },
-  ]);
+  const list = await run(0, "keys list --json --network shop");
+  expect(list.events()).toMatchObject([{ name: "limits" }]);
+  expect(list.stderr()).toMatch(/cannot read .*other\.keys: it holds/);
+});
+
+test("the list fails if the directory's files can't be used, so that a backup script misses no store", async () => {
+  const { run, path } = commands();
+  for (const dataDir of ["data", "other"]) {
+    mkdirSync(path(dataDir));
+    await run(0, `keys set app key 1 --network ${dataDir}`, { dataDir });
+  }
+  copyFileSync(path("data/hearsay.json"), path("other/hearsay.json"));
+  const list = await run(1, "keys list --network data", { dataDir: "other" });
+  expect(list.stderr()).toContain('belong to the network "other"');
 });
 
 test("drop refuses while a lock is held, and outwaits the lock of a process that has ended", async () => {

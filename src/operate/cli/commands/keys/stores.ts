@@ -14,8 +14,8 @@ import { confirmDeletion } from "../queue/confirm.ts";
 import { type ListLayout, printList, printReplicas, warnOfVoters } from "../queue/status-print.ts";
 import { withObserverStore } from "./observer-store.ts";
 
-/** A leader looks for expired locks at this interval, so the wait for them is this much longer than the timeout. */
-const sweepMs = 10_000;
+/** The default lease of a lock in a process with a data directory. The wait for locks is this much longer than the timeout. */
+const leaseMs = 30_000;
 const pollMs = 250;
 
 const columns: ListLayout["columns"] = {
@@ -68,11 +68,11 @@ export function runDrop(name: string, options: ObserverOptions & { readonly yes?
 }
 
 /**
- * While the application is stopped, the command leads the store itself, and a new leader gives each lock a whole lease.
- * So the lock of a killed process would outlast every run of the command, unless one waits for it.
+ * While the application is stopped, the command leads the store itself, and a lease runs only while there is a leader.
+ * So the command must wait for the lock of a process whose end it can't prove.
  */
 async function statusAfterLeases(queue: Queue, waitMs: number): Promise<QueueStatus> {
-  const limit = AbortSignal.timeout(waitMs + sweepMs);
+  const limit = AbortSignal.timeout(waitMs + leaseMs);
   for (;;) {
     const status = await queue.status({ waitMs });
     if (status.locks === 0 || limit.aborted) return status;
