@@ -2,6 +2,7 @@
 
 import type { QueueStatus, ReplicaStatus, VoterStatus, VotingStatus } from "../../../../durable/queue/index.ts";
 import {
+  Directory,
   damageOf,
   isStore,
   listQueuesAndStoresWithin,
@@ -11,6 +12,7 @@ import {
 } from "../../../../durable/queue/internal.ts";
 import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.ts";
 import { lostMajorityOf, missingVoterOf, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.ts";
+import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
 import { printable } from "../../../../peer/observe/format.ts";
 import { exitFine, exitTimeout } from "../../exit-codes.ts";
@@ -37,6 +39,10 @@ export function printList(options: ObserverOptions, { kind, columns, fieldsOf }:
     const listing = listQueuesAndStoresWithin(peer, { waitMs });
     const survey = listing.then((all) => Promise.all(all.filter(isShown).map((one) => surveyQueue(peer, one, waitMs))));
     const listed = await withProgress(output, `waiting for the ${kind}s`, survey);
+    const failure = Directory.of(peer)?.error;
+    if (failure !== undefined && !(await listing).some(({ replicas }) => replicas > 0))
+      throw new HearsayError("storage", failure);
+    if (failure !== undefined) output.warning(failure);
     // A directory that can't be used has no replica. Only this list names all stores, so a backup script must not miss it.
     const unopened = [...(kind === "store" ? unopenedQueues(peer) : [])]
       .map(([name, { text }]) => ({ name, status: null, error: `it ${text}` }))
