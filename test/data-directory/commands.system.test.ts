@@ -47,7 +47,7 @@ test("a mistyped directory or queue is an error, and creates nothing", async () 
     code: 7,
     stderr: expect.stringContaining('no replica of the queue "mial"'),
   });
-  expect(readdirSync(dataDir).filter((file) => file.includes("queue"))).toEqual([]);
+  expect(readdirSync(dataDir).filter((file) => /\.(?:db|raft)/.test(file))).toEqual([]);
 });
 
 test("peers, doctor and publish reach the application through its directory", async () => {
@@ -73,52 +73,43 @@ test("a dedicated replica joins a directory that peers share", async () => {
   expect(JSON.parse((await hearsay(dataDir, ["queue", "status", "mail", "--json"])).stdout).counts.waiting).toBe(1);
 });
 
-function damage(file: string): Buffer {
-  const bytes = readFileSync(file).fill(0, 0, 512);
-  writeFileSync(file, bytes);
-  return bytes;
-}
-
-test("doctor and status report a damaged file, with and without the application, until its copy is deleted", async () => {
+test("doctor and status report a damaged file, with and without the application, until its folder is deleted", async () => {
   const dataDir = tempFolder();
-  const file = join(dataDir, "mail.queue");
+  const file = join(dataDir, "hearsay.db");
   const finding = (text: string) => ({ code: 1, stdout: expect.stringContaining(text) });
   await hearsay(dataDir, ["queue", "add", "mail", "x".repeat(600)]);
-  damage(file);
-  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has a damaged file"));
+  writeFileSync(file, readFileSync(file).fill(0, 0, 512));
+  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("is damaged"));
   expect((await hearsay(dataDir, ["queue", "list"])).stderr).toContain("was set aside");
-  expect((await hearsay(dataDir, ["queue", "status", "mail"])).stdout).toMatch(/^damaged .*mail.queue.damaged/m);
-  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had a damaged file"));
+  expect((await hearsay(dataDir, ["queue", "status", "mail"])).stdout).toMatch(/^damaged .*hearsay.aside.damaged-1/m);
+  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had damaged files"));
   const peer = closedAtEnd(await createPeer({ dataDir, network: await networkOfDirectory(dataDir) }));
   await openQueue(peer, "mail");
-  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had a damaged file"));
+  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had damaged files"));
   await peer.close();
-  rmSync(`${file}.damaged`);
+  rmSync(join(dataDir, "hearsay.aside", "damaged-1"), { recursive: true });
   expect((await hearsay(dataDir, ["doctor"])).code).toBe(0);
 });
 
 test("a command that finds an emptied file warns, because the application will find it rewritten", async () => {
   const dataDir = tempFolder();
   await hearsay(dataDir, ["queue", "add", "mail", "ann"]);
-  writeFileSync(join(dataDir, "mail.queue"), "");
+  writeFileSync(join(dataDir, "hearsay.db"), "");
   expect(await hearsay(dataDir, ["queue", "list"])).toMatchObject({
     code: 0,
-    stderr: expect.stringContaining("mail.queue had no bytes"),
+    stderr: expect.stringContaining("set aside"),
   });
 });
 
-test("reading a copy of a damaged file warns, and changes nothing", async () => {
+test("reading a damaged file of an earlier release warns, and changes nothing", async () => {
   const folder = tempFolder();
   const file = join(folder, "mail.queue");
-  const dataDir = tempFolder();
-  const peer = closedAtEnd(await createPeer({ dataDir, network: randomUUID() }));
-  const queue = await openQueue(peer, "mail");
-  for (const payload of ["x".repeat(600), "readable"]) await queue.add(payload);
-  await peer.close();
-  copyFileSync(join(dataDir, "mail.queue"), file);
-  const bytes = damage(file);
+  copyFileSync("test/released/2.0/mail.queue", file);
+  const bytes = readFileSync(file);
+  bytes[bytes.indexOf("urgent")] = 0;
+  writeFileSync(file, bytes);
   expect(await hearsay(folder, ["queue", "export", "mail"])).toMatchObject({
-    stdout: expect.stringContaining("readable"),
+    stdout: expect.stringContaining("Zoë is away"),
     stderr: expect.stringContaining("is damaged, and was left as it is"),
   });
   expect(await hearsay(folder, ["doctor"])).toMatchObject({
