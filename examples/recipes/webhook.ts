@@ -21,7 +21,7 @@ const webhooks = await openQueue(peer, "webhooks", {
 
 webhooks.work(
   async (job) => {
-    const { status, ok, headers, body } = await fetch(job.headers.url, {
+    const { status, ok, headers, body } = await fetch(job.headers.url!, {
       method: "POST",
       headers: { "content-type": "application/json", "idempotency-key": job.id },
       body: job.text(),
