@@ -10,6 +10,16 @@ function bullBug(violates: Guarantee, foundBy: number, edit: Edit) {
 
 /** The bugs, keyed by their names for `--plant`. `planted-bugs.ts` explains the fields. */
 export const bullmqBugs = {
+  "ignored-renewal": bullBug("leases hold", 1, {
+    file: "src/durable/queue/server/workers.ts",
+    from: "this.#lease(job!, leaseMs);",
+    to: "",
+  }),
+  "unfenced-token": bullBug("one token finishes", 13, {
+    file: "src/durable/queue/machine/claims.ts",
+    from: '(job.token === "" ? job.detail === member : job.token === token)',
+    to: "true",
+  }),
   "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
     from: "if (old.isPending) return old.nextAt;",

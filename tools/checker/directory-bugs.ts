@@ -2,12 +2,25 @@
 import type { Guarantee } from "./common/checks/violation.ts";
 import type { Edit } from "./edits.ts";
 
+const holder = "src/durable/queue/host/holder.ts";
+
 function directoryBug(violates: Guarantee, foundBy: number, ...edits: Edit[]) {
   return { violates, foundBy, workload: "directories", edits } as const;
 }
 
 /** The bugs, keyed by their names for `--plant`. `planted-bugs.ts` explains the fields. */
 export const directoryBugs = {
+  // A starting process treats the lock as stale, so it takes files that another process has open.
+  "two-holders": directoryBug("a file has one owner", 1, {
+    file: holder,
+    from: 'if (maxPauseMs !== undefined) this.#enter("waiting");',
+    to: 'if (this.state === "starting") return true;',
+  }),
+  "restless-files": directoryBug("files stay", 1, {
+    file: holder,
+    from: "holderNow()?.hasWorked === true",
+    to: "holderNow() !== undefined",
+  }),
   // A call waits for its timeout although its socket has closed.
   "unnoticed-reset": directoryBug("prompt takeover", 2, {
     file: "src/peer/api/short-path/internal-calls.ts",

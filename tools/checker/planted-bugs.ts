@@ -8,6 +8,8 @@ import { deploymentBugs } from "./deployment-bugs.ts";
 import { directoryBugs } from "./directory-bugs.ts";
 import type { Edit } from "./edits.ts";
 import { incidentBugs } from "./incident-bugs.ts";
+import { keyBugs } from "./key-bugs.ts";
+import { queueBugs } from "./queue-bugs.ts";
 import { shardBugs } from "./shard-bugs.ts";
 import type { Workload } from "./workloads.ts";
 import { zoneBugs } from "./zone-bugs.ts";
@@ -34,6 +36,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...deploymentBugs,
   ...directoryBugs,
   ...incidentBugs,
+  ...keyBugs,
+  ...queueBugs,
   ...zoneBugs,
   ...shardBugs,
   // A direct message that arrives before its listener is acknowledged and dropped.

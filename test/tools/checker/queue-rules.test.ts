@@ -1,7 +1,6 @@
 /** What the checker's rules for queues accept and reject, shown with short histories. */
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { earlinessMs } from "../../../tools/checker/queues/clocks.ts";
-import { unexplainedCopy } from "../../../tools/checker/queues/copies.ts";
 import { drainReportsLosses, noJobLost } from "../../../tools/checker/queues/durability.ts";
 import { finishedStaysFinished } from "../../../tools/checker/queues/files.ts";
 import { gracefulStopRepeatsNothing, interruptionIsFree } from "../../../tools/checker/queues/graceful-stops.ts";
@@ -23,12 +22,8 @@ class QueueStory extends Story {
     this.#added = this.call(20_000, 1, { kind: "add", ...job }, { at: 20_010, code: "resolved", job: "j" });
   }
 
-  stores(at, peer, receivedBytes = 0) {
-    return this.add(at, peer, { event: "holds", stored: ["j"], deleted: [], receivedBytes });
-  }
-
-  deletes(at, peer) {
-    return this.add(at, peer, { event: "holds", stored: [], deleted: ["j"], receivedBytes: 0 });
+  receives(at, peer, totalBytes) {
+    return this.add(at, peer, { event: "traffic", totalBytes });
   }
 
   kills(at, peer, disk?) {
@@ -62,61 +57,17 @@ class QueueStory extends Story {
     this.call(200_001, 1, { kind: "failed" }, { at: 200_010, code: "resolved", failed });
     return this;
   }
-
-  get unexplainedHolder() {
-    const { history } = this;
-    return unexplainedCopy(history, "j", history.last)?.holder.number;
-  }
 }
 
-function heldByAll(slots, copies) {
-  const story = new QueueStory(slots, copies);
-  for (const slot of slots.keys()) story.stores(20_100, slot + 1);
-  return story;
-}
-
-describe("a lost job", () => {
-  test("is excused if all its holders were killed", () => {
-    const story = heldByAll([memory, memory, memory], 2).kills(30_000, 1).kills(30_000, 2).kills(30_000, 3);
-    expect(story.audits().violates(noJobLost)).toBe(false);
-  });
-
-  test("is not excused by `copies` kills while a third holder survives", () => {
-    const story = heldByAll([memory, memory, memory], 2).kills(30_000, 1).kills(30_000, 2);
-    expect(story.audits().violates(noJobLost)).toBe(true);
-  });
-
-  test("is not excused if the sole survivor deletes it and is killed later", () => {
-    const story = heldByAll([memory, memory, memory], 2).kills(30_000, 1).kills(30_000, 2);
-    expect(story.deletes(30_100, 3).kills(31_000, 3).unexplainedHolder).toBe(3);
-  });
-
-  test("is excused if a standby had dropped it while the leader and all followers held it", () => {
-    const story = heldByAll([memory, memory, memory], 1).deletes(25_000, 3);
-    expect(story.kills(30_000, 1).kills(30_000, 2).unexplainedHolder).toBeUndefined();
-  });
-
-  test("is not excused if the queue has made too few copies", () => {
-    const story = new QueueStory([memory, memory], 2).stores(20_100, 1).kills(30_000, 1);
-    expect(story.audits().violates(noJobLost)).toBe(true);
-  });
-
-  test.each([
-    [true, undefined],
-    [false, 1],
-  ])("is excused after a drain only if the drain has handed it over: %s", (isHandedOver, holder) => {
-    const story = new QueueStory([memory, memory], 1).stores(20_100, 1).drains(30_000, 1, 100);
-    if (isHandedOver) story.stores(30_050, 2);
-    expect(story.kills(40_000, 2).unexplainedHolder).toBe(holder);
-  });
-
-  test.each([
-    ["stale", undefined],
-    ["power-loss", 1],
-    [undefined, 1],
-  ])("may be missing from a file only after damage: %s", (disk, holder) => {
-    expect(heldByAll([directory], 1).kills(30_000, 1, disk).starts(31_000, 0).unexplainedHolder).toBe(holder);
-  });
+test.each([
+  ["all its copies were killed", [memory, memory], [1, 2], undefined, false],
+  ["fewer replicas than `copies` were killed", [memory, memory], [1], undefined, true],
+  ["its only disk has lost power", [directory], [1], "power-loss", true],
+  ["its only disk has been restored", [directory], [1], "stale", false],
+])("a job is lost after %s", (_name, slots, killed, disk, isWrong) => {
+  const story = new QueueStory(slots, slots.length);
+  for (const peer of killed) story.kills(30_000, peer, disk);
+  expect(story.audits().violates(noJobLost)).toBe(isWrong);
 });
 
 test.each([
@@ -130,9 +81,9 @@ test.each([
 });
 
 test("a loss report must not name a job that a running replica keeps", () => {
-  const story = new QueueStory([memory, memory], 1).stores(20_100, 1).drains(30_000, 1, 100, "storage");
+  const story = new QueueStory([memory, memory], 1).drains(30_000, 1, 100, "storage");
   expect(story.violates(reportNamesOnlyLosses)).toBe(false);
-  expect(story.stores(20_100, 2).violates(reportNamesOnlyLosses)).toBe(true);
+  expect(story.runs(40_000, 2, 1, 40_010).violates(reportNamesOnlyLosses)).toBe(true);
 });
 
 test.each([
@@ -140,7 +91,7 @@ test.each([
   [2, true],
 ])("a new replica receives the backlog %i times (violation: %s)", (times, isWrong) => {
   const story = new QueueStory([memory], 1, { bytes: 1_000_000 }).starts(30_000, 0, 1);
-  expect(story.stores(31_000, 2, times * 1_000_000).violates(eachJobIsSentOnce)).toBe(isWrong);
+  expect(story.receives(31_000, 2, times * 1_000_000).violates(eachJobIsSentOnce)).toBe(isWrong);
 });
 
 test.each([
@@ -179,7 +130,7 @@ test.each([
   [2, { do: "clock", byMs: hourMs }, true],
   [2, { do: "freeze" }, false],
 ])("a due job of %i directories waits next to an idle worker during %o (violation: %s)", (count, fault, isWrong) => {
-  const story = heldByAll(Array(count).fill(directory), 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
+  const story = new QueueStory(Array(count).fill(directory), 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
   expect(story.runs(40_000, 1, 1, 40_010).violates(dueJobsStart)).toBe(isWrong);
 });
 

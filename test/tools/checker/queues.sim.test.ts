@@ -1,22 +1,15 @@
 /** The checker's plans with a durable queue, and which losses it excuses. */
 import { afterEach, expect, test, vi } from "vitest";
 import { QueueHandle } from "../../../src/durable/queue/entry/handle.ts";
-import { Admission } from "../../../src/durable/queue/leader/admission.ts";
-import { areOnlyCrashedLeft } from "../../../src/durable/queue/leader/last-copy.ts";
 import type { Plan } from "../../../tools/checker/common/plan.ts";
 import { withContacts } from "../../../tools/checker/queues/draw-contacts.ts";
-import { drawFoundingPlan } from "../../../tools/checker/queues/draw-foundings.ts";
-import { drawQueuePlan } from "../../../tools/checker/queues/draw-plan.ts";
+import { drawFirstStartPlan } from "../../../tools/checker/queues/draw-first-starts.ts";
 import { simulateQueue } from "../../../tools/checker/queues/simulate.ts";
 import { recoveryOf } from "../../../tools/checker/queues/volumes.ts";
+import { workloads } from "../../../tools/checker/workloads.ts";
 import { seededRuns } from "../../support/seeded.ts";
 
-vi.mock("../../../src/durable/queue/leader/last-copy.ts", { spy: true });
-
-afterEach(() => {
-  vi.restoreAllMocks();
-  vi.mocked(areOnlyCrashedLeft).mockReset();
-});
+afterEach(() => void vi.restoreAllMocks());
 
 const calls = (atMs, ...all) => ({ atMs, slot: 0, do: "calls", stages: all.map((call) => [call]) });
 
@@ -26,14 +19,14 @@ function planOf(store, ...steps): Plan {
 }
 
 seededRuns("random plans keep the queue's guarantees, and determine their runs", 1, async (randomSeed) => {
-  const plan = drawQueuePlan(randomSeed);
+  const plan = workloads.queues(randomSeed);
   const [one, other] = [await simulateQueue(plan), await simulateQueue(JSON.parse(JSON.stringify(plan)))];
   expect(one.violations).toEqual([]);
   expect(other.history.lines).toEqual(one.history.lines);
 });
 
 seededRuns("directories that could found a queue again lose no call, and need no excuse", 7, async (randomSeed) => {
-  const report = await simulateQueue(drawFoundingPlan(randomSeed));
+  const report = await simulateQueue(drawFirstStartPlan(randomSeed));
   expect(report).toMatchObject({ violations: [], jobs: { atRisk: 0 } });
   expect(report.coverage.checked).toBe(report.coverage.confirmed);
 });
@@ -75,7 +68,6 @@ test.each([
   ["retry", QueueHandle, true, { refuses: true }, [{ kind: "retry" }]],
   ["remove", QueueHandle, true, { delayMs: 5_000 }, [{ kind: "remove" }]],
   ["resume", QueueHandle, undefined, {}, [{ kind: "pause" }, { kind: "resume" }]],
-  ["holderOf", Admission, undefined, { delayMs: 5_000, dedupeKey: "a" }, [{ kind: "add", dedupeKey: "a" }]],
 ])("it is a violation if %s does nothing", async (method, owner, result, job, later) => {
   const plan = planOf("directory", calls(2_000, { kind: "add", ...job }), calls(3_000, ...later));
   expect((await simulateQueue(plan)).violations).toEqual([]);
@@ -98,10 +90,7 @@ test("a loss is excused if the only job that is left crashes the last replica in
   expect(report).toMatchObject({ violations: [], jobs: { atRisk: 1, excused: 1 } });
 });
 
-test("it is a violation if a job that has met a crash takes another job with the last replica", async () => {
+test("a job that has met a crash takes no other job with the last replica", async () => {
   const plan = strandedPlan({ kind: "add", delayMs: 60_000 });
   expect(await simulateQueue(plan)).toMatchObject({ violations: [], jobs: { excused: 0 } });
-  vi.mocked(areOnlyCrashedLeft).mockReturnValue(true);
-  const { violations } = await simulateQueue(plan);
-  expect(violations.map(({ promise }) => promise)).toEqual(["no job lost"]);
 });

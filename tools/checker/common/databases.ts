@@ -1,6 +1,6 @@
 /** Compares and damages the files of the replicas in simulated data directories. */
 import { createHash } from "node:crypto";
-import type { DatabaseSync } from "node:sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { idOfHistory } from "../../../src/durable/deployment/history.ts";
 import type { Host } from "../../../src/durable/deployment/survey.ts";
 import { Directory } from "../../../src/durable/engine/directory.ts";
@@ -48,19 +48,39 @@ function hashOf(database: DatabaseSync): string {
   return hash.digest("hex");
 }
 
+/** The log and the database of a peer that runs an undamaged voter. It has no database while its replica is stopped. */
+function voterAt(peer: Peer): { readonly log: string; readonly database: DatabaseSync | undefined } | undefined {
+  const directory = directoryOf(peer);
+  const own = directory?.announcements.own;
+  if (own?.history === undefined || !own.hasData || !directory!.survey.isVoter(own.id)) return undefined;
+  const { files } = (directory!.hooks.dataDirectory as VirtualDirectory).simulatedDisk;
+  if (damaged.has(files) && !files.keys().some((name) => name.includes("/damaged"))) return undefined;
+  const number = databasesAmong([...files.keys()]).at(-1);
+  const database = number === undefined || own.error ? undefined : databaseOf(files.get(databaseName(number))!);
+  return { log: idOfHistory(own.history), database };
+}
+
+/** The tables whose column `queue` is the ID of a queue. */
+const queueTables = ["job_queues", "job_blocks", "job_names", "job_entries", "job_events", "job_bulks"];
+
+/** Whether a voter's database names a queue, or has rows that belong to no queue. */
+export function keepsRowsOf(peer: Peer, queue: string): boolean {
+  const { database } = voterAt(peer) ?? {};
+  const searches = [
+    "select 1 from resources where value ->> 'name' = ?",
+    ...queueTables.map((table) => `select 1 from ${table} where queue not in (select id from resources)`),
+  ];
+  return database?.prepare(searches.join(" union all ")).get(queue) !== undefined;
+}
+
 /**
  * The database of a peer that runs a voter, as a line of the history. It has no hash while it has changes that are not
  * committed. This sends nothing.
  */
 export function copyOf(peer: Peer): Entry | undefined {
-  const directory = directoryOf(peer);
-  const own = directory?.announcements.own;
-  if (own?.history === undefined || !own.hasData || !directory!.survey.isVoter(own.id)) return undefined;
-  const log = idOfHistory(own.history);
-  const { files } = (directory!.hooks.dataDirectory as VirtualDirectory).simulatedDisk;
-  if (damaged.has(files) && !files.keys().some((name) => name.includes("/damaged"))) return undefined;
-  const number = databasesAmong([...files.keys()]).at(-1);
-  const database = number === undefined || own.error ? undefined : databaseOf(files.get(databaseName(number))!);
+  const voter = voterAt(peer);
+  if (voter === undefined) return undefined;
+  const { log, database } = voter;
   if (database === undefined || database.isTransaction) return { event: "copy", log };
   const { entry_index: index, term } = database.prepare("select entry_index, term from applied_entry").get()!;
   return { event: "copy", log, position: `entry ${index} of term ${term}`, hash: hashOf(database) };
@@ -94,16 +114,41 @@ export function* copiesAreEqual({ survivors, lines }: History): Iterable<Violati
   }
 }
 
+/** Whether a fault may have destroyed or changed the job or the value of a key. */
+export type Reach = (key: string) => boolean;
+
+/** How far from a damaged byte of the log the rest of its entry can be. The load's entries are shorter. */
+const entryMaxBytes = 2_048;
+
 /** Flips a bit in the first half of the database, or of a segment of the log. Only bytes in use are hit. */
-export function damageReplica(disk: VirtualDisk, dice: Dice): void {
+export function damageReplica(disk: VirtualDisk, dice: Dice): Reach {
   const names = disk.replicaFiles.filter((name) => !name.includes("/"));
-  if (names.length === 0) return;
+  if (names.length === 0) return () => false;
   const name = dice.pick(names);
   const content = disk.readReplicaFile(name);
   let at = dice.between(0, content.length >> 1);
   // Most of a small database is zeros.
   while (at < content.length >> 1 && content[at] === 0) at++;
+  const hit = (name.endsWith(".db") ? rowsAround : entriesAround)(content, at)?.toString("latin1");
   content[at]! ^= 1 << dice.between(0, 7);
   disk.writeReplicaFile(name, content);
   noteDamage(disk);
+  return (key) => hit?.includes(key) ?? true;
+}
+
+/** The page of a byte, if it has only jobs or keys. Any other page may serve all of them. */
+function rowsAround(image: Buffer, at: number): Buffer | undefined {
+  using database = new DatabaseSync(":memory:");
+  database.deserialize(image);
+  const page = database
+    .prepare(`select pgoffset as start, pgoffset + pgsize as end from dbstat
+      where name in ('jobs', 'keys') and pagetype = 'leaf' and ? between pgoffset and pgoffset + pgsize - 1`)
+    .get(at);
+  return page && image.subarray(page.start as number, page.end as number);
+}
+
+/** The entries around a byte of the log, unless the segment's header or the creation of a queue or store is among them. */
+function entriesAround(segment: Buffer, at: number): Buffer | undefined {
+  const entries = segment.subarray(at - entryMaxBytes, at + entryMaxBytes);
+  return at < entryMaxBytes || entries.includes('"configure"') ? undefined : entries;
 }

@@ -19,7 +19,7 @@ export interface ProcessRecord {
   readonly gaps: LineOf<"gap">[];
   readonly drops: LineOf<"dropped">[];
   readonly storageEvents: LineOf<"storage">[];
-  readonly holdings: LineOf<"holds">[];
+  readonly traffic: LineOf<"traffic">[];
   /** For each message of the subscriber, in order, the first line that shows it in the process. */
   readonly arrivals: LineOf<"buffered" | "began">[];
   /** The number of messages that the subscriber has read. */
@@ -100,7 +100,7 @@ export class History {
           gaps: [],
           drops: [],
           storageEvents: [],
-          holdings: [],
+          traffic: [],
           arrivals: [],
           readCount: 0,
         });
@@ -156,8 +156,8 @@ export class History {
       case "storage":
         process.storageEvents.push(line);
         break;
-      case "holds":
-        process.holdings.push(line);
+      case "traffic":
+        process.traffic.push(line);
         break;
       case "copy":
       case "lock":

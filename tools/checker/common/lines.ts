@@ -164,13 +164,8 @@ export type Entry =
   | { readonly event: "ending"; readonly how: Ending | "poison"; readonly disk?: DiskFault }
   /** The peer's `storage` event, with the ids of the jobs that it could not save. */
   | { readonly event: "storage"; readonly code?: string; readonly text: string; readonly unsaved: readonly string[] }
-  /** The jobs that a replica has stored and deleted since its last such line, and all bytes that the queue has sent it. */
-  | {
-      readonly event: "holds";
-      readonly stored: readonly string[];
-      readonly deleted: readonly string[];
-      readonly receivedBytes: number;
-    }
+  /** All bytes that a replica has received from the queue's other processes. */
+  | { readonly event: "traffic"; readonly totalBytes: number }
   /** The caller of `lock` finds its signal unaborted, or hears of its abort with the code of the reason. */
   | { readonly event: "lock"; readonly call: string; readonly step: "held" | "aborted"; readonly code?: string }
   /** The database of a voter: the ID of its log's history, its last applied entry, and a hash of all its rows. */

@@ -12,6 +12,8 @@ export interface StoreRun {
    * excuse from the safety checks. `machines/excuses.ts` lists their causes, and the other is a deleted directory.
    */
   readonly splits: readonly Span[];
+  /** Those of the splits that apply to some keys, if that depends on the keys. */
+  readonly splitsFor?: (keys: readonly string[]) => readonly Span[];
   /** See `Deployment.secondStartMs`. */
   readonly secondStartMs?: number | undefined;
 }

@@ -113,7 +113,7 @@ function drawOperation(dice: Dice, machines: number): Operation {
   const anywhere: Operation[] = [
     { do: "crash-loop", ...common, livesMs: dice.repeat(2, 5, () => dice.pick([0, 20, 200, 2_500])) },
     { do: "clock-jump", ...common, byMs: drawClockStepMs(dice), faults: [{ ...fault, roles: [common.role] }] },
-    { do: "diverge", ...common, by: machines >= 3 && !dice.oneIn(3) ? "recovery" : "founding" },
+    { do: "diverge", ...common, by: machines >= 3 && !dice.oneIn(3) ? "recovery" : "first-start" },
   ];
   if (machines < 3) return dice.pick(anywhere);
   const how = dice.pick(["power-loss", "partition", "freeze", "drain"]);

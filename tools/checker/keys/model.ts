@@ -97,13 +97,14 @@ function expiryOf(run: StoreRun, call: KeyCallRecord, ttlMs: number): Entry["exp
 }
 
 /** A write without a result may take effect once, at any later time. The list of one pair is one page, and so atomic. */
-export function keySubjects(run: StoreRun): Subject[] {
-  const versions = new Versions(run);
-  const reads = callsOf(run.history, "get", "list").filter((call) => resultOf(run, call));
-  const byPair = Map.groupBy(callsOf(run.history, "set", "delete", "increment"), ({ plan }) => pairOf(plan.key!));
+export function keySubjects(whole: StoreRun): Subject[] {
+  const versions = new Versions(whole);
+  const reads = callsOf(whole.history, "get", "list");
+  const byPair = Map.groupBy(callsOf(whole.history, "set", "delete", "increment"), ({ plan }) => pairOf(plan.key!));
   return Array.from(byPair, ([pair, writes]) => {
     const keys = [...new Set(writes.map(({ plan }) => plan.key!))];
-    const own = reads.filter(({ plan }) => keys.some((key) => covers(plan, key)));
+    const run = { ...whole, splits: whole.splitsFor?.(keys) ?? whole.splits };
+    const own = reads.filter((call) => resultOf(run, call) && keys.some((key) => covers(call.plan, key)));
     const readings = (call: KeyCallRecord): Operation<State>[] => {
       const covered = keys.filter((key) => covers(call.plan, key));
       const pages = call.plan.prefix === pair ? [covered] : covered.map((key) => [key]);

@@ -139,7 +139,7 @@ async function splitByRecovery(deployment: Deployment, survivor: Machine): Promi
 }
 
 /** Empty machines that know only each other found a second store, and then restart with the addresses of all. */
-async function splitByFounding(deployment: Deployment): Promise<Sides> {
+async function splitByFirstStart(deployment: Deployment): Promise<Sides> {
   const winners = deployment.machines;
   const losers = deployment.add(2);
   deployment.excuse("order", "new machines found the store a second time");
@@ -159,7 +159,7 @@ export async function diverge(deployment: Deployment, { by, role }: OperationOf<
   const { cluster, load } = deployment;
   const { winners, losers, join } = await (by === "recovery"
     ? splitByRecovery(deployment, deployment.find(role))
-    : splitByFounding(deployment));
+    : splitByFirstStart(deployment));
   await expectService(deployment, [...winners, ...losers]);
   await deployment.wait(4_000);
   const mark = load.uncontended(0);
@@ -186,7 +186,7 @@ export async function diverge(deployment: Deployment, { by, role }: OperationOf<
   const isKept = ({ key, value, version }: KeySighting): boolean =>
     found.some((one) => one.key === key && one.value === value && one.version >= version);
   const isWinners = ({ key }: KeySighting): boolean => wanted.some((one) => one.key === key);
-  const imported = by === "founding" ? lost.filter((one) => !isWinners(one)) : [];
+  const imported = by === "first-start" ? lost.filter((one) => !isWinners(one)) : [];
   const pairsOf = (keys: readonly KeySighting[]): string =>
     keys.map(({ key, value }) => `${key} = ${value}`).join(", ");
   const others = found.filter((one) => !isWinners(one));

@@ -104,7 +104,8 @@ async function onMachines(plan: StorePlan & MachinePlan): Promise<Omit<StoreRepo
     if (!(error instanceof Stalled)) throw error;
   }
   const { violations, secondStartMs } = deployment;
-  return { violations, history: cluster.history, splits: excuses.spansOf("order", "loss"), secondStartMs };
+  const splitsFor = (keys: readonly string[]) => excuses.forKeys(keys).spansOf("order", "loss");
+  return { violations, history: cluster.history, splits: excuses.spansOf("order", "loss"), splitsFor, secondStartMs };
 }
 
 /** Clients must work too. They get the addresses of new machines at a restart. */

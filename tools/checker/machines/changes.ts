@@ -123,7 +123,7 @@ export async function recover(
   deployment.excuse("loss", "of a recovery", ...lost);
   const result = await deployment.ask(machine, (queue) => recoverQueue(queue, options));
   deployment.note(`the recovery on machine ${machine.slot} gives ${JSON.stringify(result)}`);
-  // A neighbor that leads a recovery has the only seat, until it has filled the machines.
+  // A neighbor that leads a recovery has the only vote, until it has filled the machines.
   deployment.leaders.observe();
   deployment.leaders.votingNeighbor = undefined;
 }
@@ -153,7 +153,7 @@ export async function blueGreen(deployment: Deployment, operation: Operation): P
   await retire(deployment, old, operation);
 }
 
-/** Adds three dedicated replicas, which must take the seats. */
+/** Adds three dedicated replicas, which must take the votes. */
 export async function dedicate(deployment: Deployment, { faults }: Operation): Promise<void> {
   for (const machine of deployment.add(3, "dedicated")) deployment.start(machine);
   await playFaults(deployment, faults);

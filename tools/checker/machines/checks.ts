@@ -46,7 +46,8 @@ function undisputedJobs(history: History): CallRecord[] {
 /** The accepted jobs that no recovery may have lost. */
 export function owedJobs({ cluster, excuses }: Deployment): CallRecord[] {
   return undisputedJobs(cluster.history).filter(
-    ({ called, settled }) => settled?.code === "resolved" && !excuses.covers("loss", called.at, settled.at),
+    ({ plan, called, settled }) =>
+      settled?.code === "resolved" && !excuses.forKeys([plan.key!]).covers("loss", called.at, settled.at),
   );
 }
 

@@ -4,8 +4,8 @@ import type { Endpoint } from "../../../src/durable/queue/endpoint/endpoint.ts";
 import { registryOf } from "../../../src/durable/queue/local-queues.ts";
 import type { Queue } from "../../../src/durable/queue/types.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
+import { keepsRowsOf } from "../common/databases.ts";
 import { Dice } from "../common/dice.ts";
-import type { VirtualHost } from "../common/virtual-host.ts";
 import { readyMs } from "./changes.ts";
 import { type Deployment, Stalled } from "./deployment.ts";
 import { strike } from "./faults.ts";
@@ -15,7 +15,7 @@ import type { Machine } from "./machine.ts";
 import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
 
 const tenant = "tenant";
-/** Long enough for a failover, and for a standby to take the seat of a missing voter. */
+/** Long enough for a failover, and for a standby to take the place of a missing voter. */
 const repairMs = 15_000;
 const call = { waitMs: 60_000 };
 
@@ -48,17 +48,14 @@ export function drawDeletions(randomSeed: number): Pick<MachinePlan, "machines" 
 /** Whether a seed belongs to the plans with short-lived queues. */
 export const isChurnSeed = (randomSeed: number): boolean => randomSeed >= 840_000 && randomSeed < 850_000;
 
-/** The plan of such a seed. Its disks are fast, so that a vote fits between the deletions of two files. */
+/** The plan of such a seed. */
 export function drawChurn(dice: Dice): Pick<MachinePlan, "machines" | "operations" | "syncMaxMs"> {
   const livesMs = dice.repeat(16, 24, () => dice.pick([0, 0, 0, 0, 30, 700]));
   const operation: Operation = { do: "churn", role: "leader", gapMs: 0, livesMs };
   return { machines: dice.pick([2, 3, 3, 3, 4, 5]), syncMaxMs: 1, operations: [operation] };
 }
 
-/**
- * While all machines run, `deleteQueue` must find the queue gone, and no file may stay. The folders delete their files
- * some milliseconds apart, so each round is a new race between them.
- */
+/** While all machines run, `deleteQueue` must find the queue gone, and no voter may keep a row of it. */
 export async function churn(deployment: Deployment, { livesMs }: OperationOf<"churn">): Promise<void> {
   deployment.hasLoad = false;
   for (const [round, lifeMs] of livesMs.entries()) {
@@ -71,38 +68,25 @@ export async function churn(deployment: Deployment, { livesMs }: OperationOf<"ch
       await queue.add("", call);
       if (lifeMs > 0) await host.sleep(lifeMs);
       await queue.close();
-      return ticking(host, library.deleteQueue(host.virtual.peer, name, { waitMs: repairMs }));
+      return library.deleteQueue(host.virtual.peer, name, { waitMs: repairMs });
     });
     if (result?.isGone !== true) deployment.report("nothing left over", `the deleted queue ${name} is still listed`);
-    await expectNoFile(deployment, name);
+    await expectNoRows(deployment, name);
   }
   deployment.hasLoad = true;
 }
 
-/**
- * Keeps the simulation busy until a promise settles. In an idle network, the timers of all machines run together at the
- * next activity, so the folders would delete their files in the same millisecond, and never race.
- */
-async function ticking<Value>(host: Pick<VirtualHost, "sleep">, promise: Promise<Value>): Promise<Value> {
-  let isSettled = false;
-  void Promise.allSettled([promise]).then(() => {
-    isSettled = true;
-  });
-  while (!isSettled) await host.sleep(1);
-  return promise;
-}
-
-function expectNoFile(deployment: Deployment, queue: string): Promise<void> {
+function expectNoRows(deployment: Deployment, queue: string): Promise<void> {
   return deployment.expect("nothing left over", () => {
-    const keeper = deployment.machines.find(({ volume }) => volume.files.has(queue));
-    return keeper && `machine ${keeper.slot} keeps the file of the deleted queue`;
+    const keeper = deployment.machines.find(({ process }) => keepsRowsOf(process!.host.virtual.peer, queue));
+    return keeper && `machine ${keeper.slot} keeps rows of the deleted queue`;
   });
 }
 
 /** Whatever disk returns, the queue must work, and have exactly what was added since its last deletion. */
 export async function deleteTenant(deployment: Deployment, operation: OperationOf<"delete">): Promise<void> {
   const { strikesAfterMs, reusesAfterMs, role, others, gapMs } = operation;
-  // An upgrade may have shrunk the deployment since the plan was drawn, and a majority must stay.
+  // A majority must stay.
   const absences = operation.absences.slice(0, Math.floor((deployment.machines.length - 1) / 2));
   const { dice } = deployment;
   const away: Machine[] = [];
@@ -123,7 +107,7 @@ export async function deleteTenant(deployment: Deployment, operation: OperationO
   }
   for (const [round, reuseAfterMs] of reusesAfterMs.entries()) {
     const strikes = round === 0 && strikesAfterMs !== undefined;
-    // `deleteQueue` waits for the files to go, so nothing could strike before that.
+    // `deleteQueue` waits until the queue is gone, so nothing could strike before that.
     await erase(deployment, dice.pick(present()), !strikes && (reuseAfterMs ?? 3_000) >= 3_000 && dice.oneIn(2));
     if (strikes) await deployment.wait(strikesAfterMs);
     if (strikes) sendAway(absences.at(-1)!);
@@ -140,7 +124,7 @@ export async function deleteTenant(deployment: Deployment, operation: OperationO
   await deployment.boot(stopped, gapMs);
   await expectService(deployment, deployment.machines);
   await deployment.wait(repairMs);
-  if (names.length === 0) await expectNoFile(deployment, tenant);
+  if (names.length === 0) await expectNoRows(deployment, tenant);
   for (const machine of [away[0]!, dice.pick(present())]) await expectContent(deployment, machine, names);
   deployment.hasLoad = true;
 }
@@ -169,7 +153,7 @@ async function visit<Value>(
   throw new Stalled();
 }
 
-/** Adds a job and a schedule, which standbys store too. @returns what a read must then find */
+/** Adds a job and a schedule. @returns what a read must then find */
 function fill(deployment: Deployment, machine: Machine, name: string): Promise<string[]> {
   return visit(deployment, machine, `adds ${name} to the second queue`, async (queue) => {
     await queue.add("", { key: name, delayMs: monthMs, ...call });

@@ -2,6 +2,7 @@
 
 import type { Queue } from "../../../src/durable/queue/types.ts";
 import { type Guarantee, type Violation, violation } from "../common/checks/violation.ts";
+import type { Reach } from "../common/databases.ts";
 import { Dice } from "../common/dice.ts";
 import type { LineOf } from "../common/history.ts";
 import { rejectionOf } from "../common/host.ts";
@@ -51,8 +52,9 @@ export class Deployment {
   hasLoad = true;
   /** When a new machine was first started without the addresses of the old ones. Alone, it can confirm no call. */
   secondStartMs: number | undefined;
-  /** Whether the disk of the only machine has been damaged. */
-  hasRotted = false;
+  /** The damage to the disk of the only machine, since its last report of a loss. */
+  readonly unreportedDamage: Reach[] = [];
+  #lossReports = 0;
   readonly #syncMaxMs: number;
   #nextCallMs = 0;
   /** The calls that follow each other within milliseconds, so that some are under way during a change. */
@@ -152,14 +154,14 @@ export class Deployment {
     await this.expect("calls settle", () => machines.some((one) => !one.isDown) && "a drain hangs");
   }
 
-  /** Stops machines as BullMQ's usual shutdown does: each offers its seats, and then exits without a drain. */
+  /** Stops machines as BullMQ's usual shutdown does: each offers its votes, and then exits without a drain. */
   async offerAndExit(machines: readonly Machine[]): Promise<void> {
     this.burst();
     await this.wait(this.dice.between(0, 40));
     this.excuse("repeats", "of an exit without a drain");
     for (const { slot, process } of machines.filter(({ isUp }) => isUp)) {
       const { host, library } = process!;
-      this.note(`machine ${slot} offers its seats, and exits`);
+      this.note(`machine ${slot} offers its votes, and exits`);
       void host
         .sleep(0)
         .then(() => library.DirectoryStorage.of(host.virtual.peer)?.offerSeats?.())
@@ -210,7 +212,7 @@ export class Deployment {
       await cluster.advance(Math.min(endMs, this.#nextCallMs) - cluster.now, isDone);
       if (cluster.history.failures.length > 0) throw new Stalled();
       this.leaders.observe();
-      if (this.hasRotted) this.#excuseReportedLoss();
+      if (this.unreportedDamage.length > 0) this.#excuseReportedLoss();
     }
   }
 
@@ -219,10 +221,12 @@ export class Deployment {
     const { processes } = this.cluster.history;
     const isLoss = ({ code, text }: LineOf<"storage">): boolean =>
       code === "file-damaged" && text.includes("may be missing");
-    if (!processes.some(({ storageEvents }) => storageEvents.some(isLoss))) return;
-    this.hasRotted = false;
-    for (const what of ["order", "loss", "repeats"] as const) this.excuses.begin(what, 0, this.cluster.now);
-    this.note("excused until now: all calls, because the only disk has reported a loss");
+    const reports = processes.flatMap(({ storageEvents }) => storageEvents).filter(isLoss).length;
+    if (reports === this.#lossReports) return;
+    this.#lossReports = reports;
+    const damage = this.unreportedDamage.splice(0);
+    this.excuses.addDamage(this.cluster.now, (key) => damage.some((mayHaveHit) => mayHaveHit(key)));
+    this.note("excused until now: the calls that the damage may have hit, because the only disk has reported a loss");
   }
 
   /** Waits until there is no problem. Ends the run if that takes too long. */

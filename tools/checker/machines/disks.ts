@@ -70,8 +70,7 @@ export async function rot(deployment: Deployment, { how, gapMs }: OperationOf<"r
   await deployment.wait(gapMs);
   await deployment.stop(machines, how);
   deployment.note("the disk of the only machine is damaged");
-  machines[0]!.damageDisk(dice);
-  deployment.hasRotted = true;
+  deployment.unreportedDamage.push(machines[0]!.damageDisk(dice));
   await deployment.boot(machines);
 }
 

@@ -55,7 +55,7 @@ export function drawSplits(dice: Dice): Fault[] {
     [split(0, "follower"), split(1, "follower", "previous")],
     // A replaced voter still has the old list, by which it has a majority with any other of the old voters.
     [split(0, "follower"), split(2, "follower", "previous")],
-    // A replaced voter returns and takes its seat back, which makes four. Two leaders in turn remove different ones, and
+    // A replaced voter returns and takes its vote back, which makes four. Two leaders in turn remove different ones, and
     // the first then meets a voter that has neither change.
     [split(0, "follower"), heal, split(2, "leader"), split(dice.between(2, 3), "previous", "follower")],
     [split(0, dice.pick(["leader", "follower"])), ...drawAimedFaults(dice)],

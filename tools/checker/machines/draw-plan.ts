@@ -8,7 +8,7 @@ import { Dice } from "../common/dice.ts";
 import { drawChurn, drawDeletions, isChurnSeed, isDeletionSeed } from "./deletions.ts";
 import { drawDiskAccidents } from "./draw-disks.ts";
 import { drawAimedFaults, drawCommon, drawRoutine, drawSplits } from "./draw-faults.ts";
-import { drawSeatChanges } from "./draw-seats.ts";
+import { drawVoterChanges } from "./draw-voters.ts";
 import type { MachinePlan, Operation } from "./plan.ts";
 import { drawServices, isServiceSeed } from "./services.ts";
 
@@ -34,7 +34,7 @@ function drawDeployment(dice: Dice, randomSeed: number): Pick<MachinePlan, "mach
   if (isServiceSeed(randomSeed)) return drawServices(dice);
   if (randomSeed % 20 === 13) return drawServices(dice);
   if (randomSeed % 10 === 9) return drawDiskAccidents(dice);
-  return [2, 5, 7, 8].includes(randomSeed % 10) ? drawSeatChanges(dice) : drawChanges(dice, randomSeed % 10 === 0);
+  return [2, 5, 7, 8].includes(randomSeed % 10) ? drawVoterChanges(dice) : drawChanges(dice, randomSeed % 10 === 0);
 }
 
 function drawChanges(dice: Dice, isControl: boolean): Pick<MachinePlan, "machines" | "operations"> {

@@ -7,9 +7,12 @@
  *   include the jobs that the new machines have accepted.
  * - The order is excused if voters return after a recovery.
  * - The restore of all disks excuses the calls since their backup.
- * - Damage to the only disk excuses all calls until its report, if that names a loss.
+ * - Damage to the only disk is excused until its report, if that names a loss. A job may be lost, or a key of a store be
+ *   wrong, only if the damaged page or entry has its key, or serves all keys. The order of a queue's calls is excused
+ *   for all its jobs, because a lost entry changes when the others start.
  * - The order is excused if new machines are given only each other's addresses, and so found a second deployment.
  */
+import type { Reach } from "../common/databases.ts";
 import type { Period } from "../queues/model/periods.ts";
 
 /** What is excused. */
@@ -23,7 +26,7 @@ export type Excused =
 
 /** The excuses of one run. Each ends when the queue is healthy again, at the latest. */
 export class Excuses {
-  readonly #all: { readonly what: Excused; readonly fromMs: number; toMs: number }[] = [];
+  readonly #all: { readonly what: Excused; readonly fromMs: number; toMs: number; readonly reach?: Reach }[] = [];
 
   /** Whether an excuse of this kind has begun, and not ended. */
   isOpen(what: Excused): boolean {
@@ -32,6 +35,18 @@ export class Excuses {
 
   begin(what: Excused, fromMs: number, toMs: number = Number.POSITIVE_INFINITY): void {
     this.#all.push({ what, fromMs, toMs });
+  }
+
+  /** Excuses all earlier calls whose keys the damage may have hit. */
+  addDamage(toMs: number, reach: Reach): void {
+    for (const what of ["order", "loss", "repeats"] as const) this.#all.push({ what, fromMs: 0, toMs, reach });
+  }
+
+  /** The excuses that apply to the calls on these keys. */
+  forKeys(keys: readonly string[]): Excuses {
+    const own = new Excuses();
+    own.#all.push(...this.#all.filter(({ reach }) => reach === undefined || keys.some(reach)));
+    return own;
   }
 
   endAll(atMs: number): void {

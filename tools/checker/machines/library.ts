@@ -1,4 +1,4 @@
-/** The code that a machine runs. `--release` and `--upgrade-from` find the same names in the last release. */
+/** The code that a machine runs. */
 
 import { Directory } from "../../../src/durable/engine/directory.ts";
 import { deleteQueue } from "../../../src/durable/queue/entry/delete-queue.ts";

@@ -6,7 +6,7 @@ import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
-import { damageReplica } from "../common/databases.ts";
+import { damageReplica, type Reach } from "../common/databases.ts";
 import type { Dice } from "../common/dice.ts";
 import type { ProcessRecord } from "../common/history.ts";
 import { addressOf } from "../common/virtual-cluster.ts";
@@ -85,8 +85,8 @@ export class Machine {
   }
 
   /** Flips a bit in the first half of one file. In the last write, that would look like a power loss. */
-  damageDisk(dice: Dice): void {
-    damageReplica(new VirtualDisk(this.volume), dice);
+  damageDisk(dice: Dice): Reach {
+    return damageReplica(new VirtualDisk(this.volume), dice);
   }
 
   /** Like `cp -r`: it takes all that a directory stores, but nothing of its processes. */

@@ -65,7 +65,7 @@ type StoreOperation =
   | { readonly do: "failover"; readonly how: Fault["do"] }
   /** `how` keeps a follower away. With `floods`, it misses so many deletions that it needs all keys. */
   | { readonly do: "interrupt"; readonly how: Fault["do"]; readonly floods: boolean }
-  | { readonly do: "diverge"; readonly by: "recovery" | "founding" };
+  | { readonly do: "diverge"; readonly by: "recovery" | "first-start" };
 
 /** The operations of `disks.ts`. */
 type DiskOperation =
@@ -83,7 +83,7 @@ export type Operation = {
   readonly role: Role;
   /** Faults that strike while machines are added or removed. */
   readonly faults?: readonly Fault[] | undefined;
-  /** Whether the machines that it removes offer their seats and exit, instead of draining. */
+  /** Whether the machines that it removes offer their votes and exit, instead of draining. */
   readonly offers?: boolean | undefined;
 } & (
   | { readonly do: "faults" | "restart" | "blue-green" | "move" | "clone" | "script" | "needless-recovery" }

@@ -1,4 +1,4 @@
-/** The library of the last release, for `--release` and `--upgrade-from`. */
+/** The library of the last release, for `--upgrade-from`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";

@@ -10,7 +10,7 @@ import { type Attempt, ClaimingWorker } from "./claiming-worker.ts";
 import { QueueClient } from "./client.ts";
 import { jobLabelOf } from "./labels.ts";
 import { JobWaiter } from "./waits.ts";
-import { watchHoldings } from "./watch-holdings.ts";
+import { watchTraffic } from "./watch-traffic.ts";
 
 /** The `copies` of a data directory that has seeds or peers, unless the application passes another number. */
 const defaultCopies = 2;
@@ -78,9 +78,8 @@ export class QueueApp implements Application {
         const opening = host.sleep(Math.max(0, slot.opensAtMs - nowMs));
         await Promise.all([opening, library.openQueue(peer, "older", options)]);
       }
-      const observe = slot.store && watchHoldings(peer, host, "jobs");
+      if (slot.store) watchTraffic(peer, host);
       const queue = await library.openQueue(peer, "jobs", options);
-      observe?.();
       let stop: (() => void) | undefined;
       const replaceWorker = (): void => {
         stop?.();

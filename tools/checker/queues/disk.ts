@@ -5,7 +5,7 @@ import type { DiskFault } from "../common/plan.ts";
 
 /** The disk of one volume, as the checker sees it. It is changed only while no process uses it. */
 export interface Disk<Backup> {
-  /** The names of the queue files. */
+  /** The names of the log's segments, and of the database's files. */
   readonly files: readonly string[];
   /** A copy of all bytes, including those that are only in the page cache. */
   read(file: string): Uint8Array;

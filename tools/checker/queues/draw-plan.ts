@@ -7,11 +7,11 @@ import { withContacts } from "./draw-contacts.ts";
 import { drawContentionPlan } from "./draw-contention.ts";
 import { drawQueueFaults } from "./draw-faults.ts";
 import { withFeatures } from "./draw-features.ts";
-import { drawFoundingPlan, isFoundingSeed } from "./draw-foundings.ts";
+import { drawFirstStartPlan, isFirstStartSeed } from "./draw-first-starts.ts";
 import { drawOperation } from "./draw-operations.ts";
 
 /**
- * Some seeds give a plan that tempts directories to found the queue again: see `draw-foundings.ts`. Of the rest,
+ * Some seeds give a plan that tempts directories to found the queue again: see `draw-first-starts.ts`. Of the rest,
  * three in ten give a plan with competing calls, and never displace one that rehearses an operation. Of the other
  * plans, three in seven add keys, schedules and limits. Seven is coprime to the cycle of operations, so each
  * operation runs with and without them.
@@ -21,7 +21,7 @@ import { drawOperation } from "./draw-operations.ts";
  * is not checked.
  */
 export function drawQueuePlan(randomSeed: number): Plan {
-  if (isFoundingSeed(randomSeed)) return drawFoundingPlan(randomSeed);
+  if (isFirstStartSeed(randomSeed)) return drawFirstStartPlan(randomSeed);
   if ([0, 6, 7].includes(randomSeed % 10)) return drawContentionPlan(randomSeed);
   const plan = drawBasicQueuePlan(randomSeed);
   return [2, 4, 6].includes(randomSeed % 7) ? withFeatures(plan) : plan;

@@ -4,7 +4,6 @@ import { detectionMs, hadEnding, hadOutage } from "../common/checks/conditions.t
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import { drainMsOf, handoverTargetsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.ts";
-import { unexplainedCopy } from "./copies.ts";
 import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.ts";
 import { mayBeTrimmed } from "./retention.ts";
 
@@ -73,22 +72,14 @@ function crashedWhileStranded(history: History, process: ProcessRecord, atRisk: 
 }
 
 /**
- * An accepted job succeeds, is removed, or ends in the failed list, unless every process and file that held it is gone.
- * That alone would excuse a queue that makes too few copies, so the faults must also have been enough for `copies`.
+ * An accepted job succeeds, is removed, or ends in the failed list. Only a report of its loss excuses it, or faults that
+ * were enough to destroy `copies` of it.
  */
 export function* noJobLost(history: History): Iterable<Violation> {
   const audit = auditOf(history)!;
   for (const job of lostJobsOf(history)) {
     const { called, settled } = job.adds[0]!;
-    const copy = unexplainedCopy(history, job.id, audit);
-    if (copy !== undefined)
-      yield violation(
-        "no job lost",
-        `${job.name} is gone, although peer ${copy.holder.number} held it`,
-        copy.from,
-        copy.until ?? audit,
-      );
-    else if (!isReported(history, job, audit) && !isAtRisk(history, job, audit))
+    if (!isReported(history, job, audit) && !isAtRisk(history, job, audit))
       yield violation("no job lost", `${job.name} is gone after ${job.runs.length} runs`, called, settled!);
   }
 }

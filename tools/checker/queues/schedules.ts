@@ -29,7 +29,7 @@ function* informedPairs(history: History): Iterable<readonly [HandlerRun, Handle
     const run = latest.get(name);
     latest.set(name, next);
     if (run === undefined) continue;
-    const [from, to] = [creationOf(history, run), isBefore(run.began, next.began) ? next.began : run.began];
+    const [from, to] = [run.began, isBefore(run.began, next.began) ? next.began : run.began];
     const isRenewed =
       run.call !== next.call &&
       (mayBeErased(history, from, to) ||
@@ -37,11 +37,6 @@ function* informedPairs(history: History): Iterable<readonly [HandlerRun, Handle
     if (!isRenewed && (isSingleServer(history, run.call.called, to) || !mayHaveForgotten(history, from, to.at)))
       yield [run, next];
   }
-}
-
-/** The first line that shows the job of a run. */
-function creationOf({ lines }: History, { began }: HandlerRun): LineOf {
-  return lines.find((line) => line === began || (line.event === "holds" && line.stored.includes(began.job!)))!;
 }
 
 /** A run is due at the first of the schedule's times after the start of the previous run. */

@@ -9,7 +9,7 @@ import { QueueApp } from "./app.ts";
 import { QueueCluster } from "./cluster.ts";
 import { type QueueTally, queueChecks } from "./phases.ts";
 
-/** The code under test, including its queues. `--release` finds the same names in the last release. */
+/** The code under test, including its queues. `--upgrade-from` finds the same names in the last release. */
 export interface LibraryWithQueues extends Library {
   readonly openQueue: typeof openQueue;
   readonly localQueues: typeof localQueues;

@@ -7,7 +7,7 @@ import type { Outage, Plan } from "../common/plan.ts";
 import { QueueApp } from "../queues/app.ts";
 import { Firewall } from "./firewall.ts";
 import { HistoryFile, monotonicMs } from "./history-file.ts";
-import { watchSyncs } from "./real-disk.ts";
+import { watchThreads } from "./real-disk.ts";
 
 /** The argument of this program. `library` is what it imports. */
 export type ProcessSettings = { readonly library: string } & (
@@ -34,13 +34,11 @@ const early: Command[] = [];
 const firewall =
   "peer" in settings && settings.hasFirewall ? new Firewall(settings.slot, settings.plan.slots) : undefined;
 let app: Application | undefined;
-let outages: readonly Outage[] = [];
 let aheadMs = "peer" in settings ? settings.clockAheadMs : 0;
 process.on("message", (told: Instruction) => {
   if (told.do === "outages") {
-    outages = told.outages;
     aheadMs = told.clockAheadMs;
-    firewall?.setOutages(outages);
+    firewall?.setOutages(told.outages);
   } else if (app === undefined) early.push(told);
   else app.execute(told);
 });
@@ -74,10 +72,8 @@ if ("seed" in settings) {
   const queueLibrary = plan.queue && (settings.release ? new URL("queue.js", settings.library).href : "hearsay/queue");
   const queues: typeof import("../../../src/durable/queue/index.ts") | undefined =
     queueLibrary && (await import(queueLibrary));
-  let isOpen = false;
-  const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);
   const { dataDir } = settings.peer;
-  if (dataDir) await watchSyncs(dataDir, slot.syncMs ?? 0, isFull);
+  if (dataDir) watchThreads(dataDir, slot.syncMs ?? 0);
   const options = { ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) };
   const peer = await createPeer(options).catch((error) => {
     if (slot.volume === undefined || error.code !== "wrong-network") throw error;
@@ -86,8 +82,6 @@ if ("seed" in settings) {
     slot = bystander;
     return createPeer({ ...options, dataDir: undefined });
   });
-  // The disk fills up only after the start, so that the identity file can be written.
-  isOpen = true;
   app = queues
     ? new QueueApp(
         peer,

@@ -156,6 +156,8 @@ class RealCluster implements Cluster {
 
   setOutages(outages: readonly Outage[]): void {
     this.#outages = outages;
+    for (const slot of this.history.plan.slots.keys())
+      this.#diskOf(slot).setFull(outages.some((one) => one.do === "full-disk" && one.slot === slot));
     for (const { number, spawned } of this.history.processes) {
       const isFrozen = outages.some((one) => one.do === "freeze" && one.slot === spawned.slot);
       this.sendCommand(number, {

@@ -134,7 +134,7 @@ function retire(draft: RetirementDraft, machines: readonly Machine[]): void {
   }
 }
 
-/** What may happen between a retirement and the stop, and must not bring the seats back. */
+/** What may happen between a retirement and the stop, and must not bring the votes back. */
 function disturb(draft: RetirementDraft, machines: readonly Machine[]): void {
   const how = draft.dice.pick(["nothing", "nothing", "a pause", "restarts of processes", "a crash"]);
   if (how === "nothing") return;

@@ -1,6 +1,6 @@
 /**
  * Stories of old machines that all drain together, without a retirement. They are more than the voters, and have several
- * processes each, so a seat can pass to a standby that is ending too. Other stories rarely grow that far.
+ * processes each, so a vote can pass to a standby that is ending too. Other stories rarely grow that far.
  */
 import { Dice } from "../common/dice.ts";
 import { Draft } from "./draft.ts";

@@ -3,7 +3,7 @@
  * good. That follows from the actions alone, so a build that chooses its voters badly gets no recovery.
  *
  * It happens in a deployment of one or two directories, which includes one whose third has been missing for ten minutes.
- * One of two that stops gracefully passes its seat to the other. Any other directory that ends there is needed again.
+ * One of two that stops gracefully passes its vote to the other. Any other directory that ends there is needed again.
  */
 import type { Action, Service, Story } from "./story.ts";
 
@@ -72,15 +72,15 @@ class Directories {
 
   #end(processes: readonly string[], isGraceful: boolean): void {
     const before = this.#running;
-    // Without a drain, only a machine's sole process offers its seats, because it can't know that the others end too.
-    const passesSeat = processes.every((process) => {
+    // Without a drain, only a machine's sole process offers its votes, because it can't know that the others end too.
+    const passesVote = processes.every((process) => {
       const { machine, service } = this.#processes.get(process) ?? {};
       const onMachine = [...this.#processes.values()].filter((one) => one.machine === machine);
       return isGraceful && (service?.shutdown !== "exit" || onMachine.length === 1);
     });
     for (const process of processes) this.#processes.delete(process);
     const after = this.#running;
-    if (this.#missingMs < absenceMs || (passesSeat && after.length > 0)) return;
+    if (this.#missingMs < absenceMs || (passesVote && after.length > 0)) return;
     this.#needed = [...this.#needed, ...before.filter((machine) => !after.includes(machine))];
   }
 }

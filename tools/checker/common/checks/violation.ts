@@ -89,7 +89,7 @@ export const guarantees = [
   // Nothing is answered between the loss of a majority and its return or the recovery, nor by half-filled copies.
   "a minority waits",
   // After each operation, all follow one leader, and three machines vote, or all that there are. Dedicated replicas
-  // have all seats, and another service only breaks the tie of two machines.
+  // have all votes, and another service only breaks the tie of two machines.
   "voters are maintained",
   // Several machines have `copies: 2`.
   "copies are remembered",

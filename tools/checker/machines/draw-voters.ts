@@ -6,13 +6,13 @@ import type { MachinePlan, Operation } from "./plan.ts";
 type Drawn = Pick<MachinePlan, "machines" | "neighbors" | "operations">;
 
 /** Draws one theme. A quarter of the deployments of three or more machines share their network with another service. */
-export function drawSeatChanges(dice: Dice): Drawn {
+export function drawVoterChanges(dice: Dice): Drawn {
   const weighted: [number, (dice: Dice) => Drawn][] = [
     [6, drawEvictions],
     [2, drawLostReplacement],
     [4, drawReplacement],
     [2, drawHalfFill],
-    [1, drawRefounding],
+    [1, drawSecondStart],
     [1, drawStall],
     [2, drawDedicated],
   ];
@@ -79,7 +79,7 @@ function drawHalfFill(dice: Dice): Drawn {
   return { machines: dice.between(2, 3), operations: [{ do: "half-fill", ...drawCommon(dice), added, percent }] };
 }
 
-function drawRefounding(dice: Dice): Drawn {
+function drawSecondStart(dice: Dice): Drawn {
   return { machines: 3, operations: [{ do: "refound", ...drawCommon(dice), returns: dice.oneIn(2) }] };
 }
 

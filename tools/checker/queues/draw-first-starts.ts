@@ -132,12 +132,12 @@ const firstOpen: Situation = (dice, hasSeeds) => {
 const situations: readonly Situation[] = [growth, newcomers, rollback, firstStart, firstOpen, growth, newcomers];
 
 /** Whether the workload `queues` has such a plan for this seed: three of every thirteen. */
-export function isFoundingSeed(randomSeed: number): boolean {
+export function isFirstStartSeed(randomSeed: number): boolean {
   return [5, 7, 11].includes(randomSeed % 13);
 }
 
 /** A plan of one of the situations, which consecutive seeds take in turn. */
-export function drawFoundingPlan(randomSeed: number): Plan {
+export function drawFirstStartPlan(randomSeed: number): Plan {
   const dice = new Dice(randomSeed * 787 + 47);
   const hasSeeds = dice.oneIn(3);
   const outline = situations[randomSeed % situations.length]!(dice, hasSeeds);

@@ -1,0 +1,53 @@
+/** The planted bugs of the workloads `keys` and `locks`. Each drops one rule of stores. */
+import type { Guarantee } from "./common/checks/violation.ts";
+import type { Plan } from "./common/plan.ts";
+import type { StoreWorkload } from "./keys/plan.ts";
+import { isMachinePlan } from "./machines/plan.ts";
+
+function bug(workload: StoreWorkload, violates: Guarantee, foundBy: number, file: string, from: string, to: string) {
+  return { workload, violates, foundBy, edits: [{ file: `src/durable/${file}.ts`, from, to }] };
+}
+
+const leases = "keys/server/leases";
+
+/** The bugs, by their names for `--plant`. `planted-bugs.ts` explains the fields. */
+export const keyBugs = {
+  "newer-store-wins": {
+    ...bug(
+      "keys",
+      "keys are never merged",
+      1,
+      "deployment/history",
+      "one.startedAt - other.startedAt",
+      "other.startedAt - one.startedAt",
+    ),
+    needs: (plan: Plan) =>
+      isMachinePlan(plan) && plan.operations.some((one) => one.do === "diverge" && one.by === "first-start"),
+  },
+  // A new leader takes each lock that it has not renewed itself for expired.
+  "lease-lost-in-failover": bug(
+    "locks",
+    "one holder at a time",
+    1,
+    leases,
+    "resource.id)) this.#begin(lock);",
+    "resource.id)) this.#begin({ ...lock, leftMs: 0 });",
+  ),
+  // A holder that thaws trusts its lock until its timer has run.
+  "thawed-holder": bug(
+    "locks",
+    "one holder at a time",
+    9,
+    "keys/held-lock",
+    "&& this.#leftMs <= 0) this.#lapse();",
+    "&& false) this.#lapse();",
+  ),
+  "lease-too-long": bug(
+    "locks",
+    "a lock becomes free",
+    1,
+    leases,
+    "now + lease.lock.ttlMs;",
+    "now + 3 * lease.lock.ttlMs;",
+  ),
+};
