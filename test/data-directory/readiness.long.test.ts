@@ -186,7 +186,7 @@ test.each(["close", "drain", "crash"])("a %s ends the wait without an error", as
   const d = start("d");
   network.partition([a, b, c], [d]);
   await network.advance(1);
-  const waiting = registryOf(d).awaitSeats!();
+  const waiting = registryOf(d).awaitVote!();
   if (how === "crash") network.crash(d);
   else await network.until(d[how]());
   await expect(network.until(waiting!)).resolves.toBeUndefined();

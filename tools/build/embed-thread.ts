@@ -1,7 +1,6 @@
 /** Puts the code of the replica's thread into a module, in the place of `src/durable/engine/thread-source.ts`. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { builtinModules } from "node:module";
-import { brotliCompressSync } from "node:zlib";
 import { build, type Plugin } from "rolldown";
 
 /** CommonJS, because both formats can load that, and the package then has one copy. */
@@ -21,8 +20,9 @@ export async function writeThreadModule(plugins: readonly Plugin[]): Promise<voi
   // A runtime may evaluate the string as a script or as a module, and only a script has `require`.
   const code = `((require) => {\n${output[0].code}})(process.getBuiltinModule);\n`;
   mkdirSync("lib/chunks", { recursive: true });
-  // The package and each application's bundle have most of this code already, for the replicas in memory.
-  writeFileSync(moduleFile, `exports.threadSource = "${brotliCompressSync(code).toBase64()}";\n`);
+  // One string for each line, so that users can read and patch the module.
+  const lines = code.split("\n").map((line) => JSON.stringify(line));
+  writeFileSync(moduleFile, `exports.threadSource = [\n${lines.join(",\n")}\n].join("\\n");\n`);
 }
 
 /** Plugin that lets the bundles load that module. */

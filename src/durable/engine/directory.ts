@@ -9,7 +9,7 @@ import type { PeerId } from "../../protocol/core/model/identity.ts";
 import type { FoundingWait } from "../deployment/status.ts";
 import { type Affiliation, type Host, type HostTraits, Survey } from "../deployment/survey.ts";
 import { type Condition, repeatDelayMs } from "../queue/group/condition.ts";
-import { describeFoundingWait } from "../queue/group/founding.ts";
+import { describeFirstStartWait } from "../queue/group/first-start-wait.ts";
 import { memberOf, queuePrefix } from "../queue/group/members.ts";
 import {
   mergedOptions,
@@ -113,7 +113,6 @@ export class Directory implements DirectoryView {
       requests,
       directory,
       queues: {
-        hasUnsavedJobs: false,
         start: () => this.#hold(),
         stop: () => this.#release(),
         close: () => this.#close(),
@@ -132,10 +131,10 @@ export class Directory implements DirectoryView {
     publish();
     Object.assign(registryOf(peer), {
       onFirstWorker: publish,
-      awaitSeats: () => (hooks.hasContacts ? awaitVote(this) : undefined),
+      awaitVote: () => (hooks.hasContacts ? awaitVote(this) : undefined),
       explainFirstStart: () => this.#explainFirstStart(),
       explainUpgrade: () => (this.#awaitsUpgrade ? this.#older.reason : undefined),
-      hasHeldFile: () => this.#holder.isTaken && this.hasDatabase && this.error === undefined,
+      holdsDatabase: () => this.#holder.isTaken && this.hasDatabase && this.error === undefined,
     });
     peer.onDrain(publish);
     directory.onProfileChange(publish);
@@ -260,11 +259,11 @@ export class Directory implements DirectoryView {
   }
 
   /** See {@link Departure.offer}. */
-  offerSeats(): Promise<void> {
+  offerVote(): Promise<void> {
     return this.#departure.offer();
   }
 
-  withdrawOffers(): void {
+  withdrawOffer(): void {
     this.#departure.withdrawOffer();
   }
 
@@ -543,7 +542,7 @@ export class Directory implements DirectoryView {
       const entries = this.peer.presence(queuePrefix + name).list();
       const wait = entries.map((entry) => memberOf(entry)?.replica?.founding).find((one) => one !== undefined);
       if (wait === undefined) continue;
-      const { text, remedy } = describeFoundingWait(name, wait);
+      const { text, remedy } = describeFirstStartWait(name, wait);
       return `${titleOf(name)} ${text}: ${remedy}`;
     }
     return undefined;

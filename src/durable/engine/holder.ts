@@ -1,5 +1,5 @@
 /**
- * Several processes can share a data directory, but only one of them, the *holder*, may open its queue files. This file
+ * Several processes can share a data directory, but only one of them, the *holder*, may open its log and its database. This file
  * decides which one. A process is the holder exactly while the directory's lock names it. Gossip can be outdated, so it
  * only tells a process whether to let another try for the lock first, and whether to ask the holder for it.
  *
@@ -24,7 +24,7 @@ import type { ProcessTraits, Published, Requests } from "../queue/group/storage-
 const precedenceMs = 250;
 /**
  * The minimum time for which a stalled holder keeps the lock, even if its `maxPauseMs` is shorter. A takeover is
- * expensive, because it reads all files.
+ * expensive, because it may have to copy the database.
  */
 const pauseMinMs = 5_000;
 
@@ -52,7 +52,6 @@ export interface HolderParts {
   readonly requests: Requests;
   readonly directory: DataDirectory;
   readonly queues: {
-    readonly hasUnsavedJobs: boolean;
     start(): void;
     stop(): Promise<void>;
     close(): Promise<void>;
@@ -64,7 +63,7 @@ export interface HolderParts {
   /** Whether this process would take a free lock. */
   isWilling(): boolean;
   /** Whether gossip shows that a process runs a replica that has data. */
-  hasData?(process: string): boolean;
+  hasData(process: string): boolean;
   /** The other processes of the directory. */
   siblings(): Published<ProcessTraits>[];
 }
@@ -181,19 +180,17 @@ export class Holder {
 
   /**
    * Whether a lock must be left to the earlier holder. A deleted directory has a free lock and no files, so whoever
-   * took it would serve empty queues. The jobs are in the memory of the earlier holder. So the lock is left to that
+   * took it would serve empty queues. The earlier holder still has the deleted files open. So the lock is left to that
    * holder for as long as gossip shows its replicas.
    */
   #awaitsRestore(lock: DirectoryLock): boolean {
-    const { requests, directory } = this.#parts;
+    const { directory } = this.#parts;
     const { generation, holder } = this.#known ?? lock;
     if (holder === directory.self) return false;
-    const hasData = holder !== undefined && this.#parts.hasData?.(holder) === true;
+    const hasData = holder !== undefined && this.#parts.hasData(holder);
     // A deletion may also take the holder's socket and leave its lock, which looks like the end of the holder.
     if (hasData && holder === lock.holder) return this.#hasJustBeenDeleted;
-    if (generation === lock.generation || holder === lock.holder) return false;
-    if (hasData) return true;
-    return [...requests.byQueue.values()].flat().some(({ process, stored }) => stored && process === holder);
+    return hasData && generation !== lock.generation;
   }
 
   /** Whether this process has lost its own listing within the last two checks. A deletion takes time, and may be repeated. */
@@ -299,8 +296,8 @@ export class Holder {
     queues.start();
     this.#enter("holding");
     for (let checks = this.#checks; ; checks = this.#checks) {
-      const hasOptedOut = (): boolean => !isWilling() && !this.#parts.peer.isDraining && !queues.hasUnsavedJobs;
-      const isAsked = (): boolean => directory.askers.length > 0 && !queues.hasUnsavedJobs;
+      const hasOptedOut = (): boolean => !isWilling() && !this.#parts.peer.isDraining;
+      const isAsked = (): boolean => directory.askers.length > 0;
       const isDue = (): boolean => checks !== this.#checks || isAsked() || hasOptedOut();
       if (!(await this.changes.until(isDue))) return;
       if (!this.#keepsLock()) return this.#release(undefined);
@@ -314,15 +311,15 @@ export class Holder {
   }
 
   /**
-   * Whether this process is still the holder. If another process has taken the lock, the files are the truth, and the
-   * copy in memory is outdated. If the directory was deleted, that copy is the only one. So the lock is then taken
+   * Whether this process is still the holder. If another process has taken the lock, the files are the truth, and
+   * this replica is outdated. If the directory was deleted, its open files are the only ones. So the lock is then taken
    * back, even from a process that has started since.
    */
   #keepsLock(): boolean {
     const { directory } = this.#parts;
     try {
       const lock = directory.readLock();
-      // If the sockets and the queue files were deleted but the lock was not, its generation is unchanged. Another
+      // If the sockets and the stored files were deleted but the lock was not, its generation is unchanged. Another
       // process may then have taken the lock because this one seemed to have exited.
       const wasListed = directory.isListed && directory.restores === this.#restores;
       this.#restores = directory.restores;

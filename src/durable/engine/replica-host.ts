@@ -348,7 +348,7 @@ export class ReplicaHost {
     if (!hasFile)
       for (const [name, { copies = severalCopies }] of this.#wishes) if (!names.has(name)) names.set(name, { copies });
     for (const name of this.#joined.keys()) if (!names.has(name)) this.#leave(name);
-    const { services, isDraining = false, isOffering, isRetiring } = traits();
+    const { services, isDraining = false, isRetiring } = traits();
     const isVoter = survey.isVoter(state.id);
     const isLeading = state.leadership !== undefined && standing?.() !== "withdrawn";
     // A leader that is cut off steps down before the failure detector knows why. Its clients would then send `status`
@@ -359,15 +359,12 @@ export class ReplicaHost {
       // Clients call the lowest rank. A later leader outranks an earlier one that has not noticed its successor.
       rank: isLeading ? (hasFile ? 0 : memoryRank) - state.term : explains || standsIn ? 0 : isVoter ? 1 : 2,
       term: isLeading ? state.term : 0,
-      kind: hasFile ? "directory" : "temporary",
       hasFile,
       services: services.length > 0 ? services : undefined,
       isVoter: isVoter || undefined,
       isDraining,
-      isOffering: isOffering || isRetiring,
       isRetiring,
-      damagedFiles: state.damagedFiles,
-      ...(wantedCopies && { wantedCopies: wantedCopies(), asksForCopies: true }),
+      wantedCopies: wantedCopies?.(),
       ...(explains && { shortage, founding, error: state.error }),
     };
     for (const [name, own] of names) this.#join(name, { ...shared, ...own });

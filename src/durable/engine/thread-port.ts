@@ -1,15 +1,10 @@
 /** Runs the replica of a data directory in a worker thread. */
 import { Worker } from "node:worker_threads";
-import { brotliDecompressSync } from "node:zlib";
 import { afterMicrotasks } from "../../peer/net/platform/next-turn.ts";
 import type { Input, Output } from "../deployment/channel.ts";
 import type { PortOpener } from "./replica-port.ts";
 import { asBuffers, Parcel, type Posted, type ThreadData } from "./thread-messages.ts";
 import { threadSource } from "./thread-source.ts";
-
-function programOf(source: string | URL): string | URL {
-  return typeof source === "string" ? brotliDecompressSync(Buffer.from(source, "base64")).toString() : source;
-}
 
 /**
  * @param lockFile - gives a path that exists only while this process has the directory's lock
@@ -20,7 +15,7 @@ export function threadPort(path: string, lockFile: () => string): PortOpener {
     const workerData: ThreadData = { path, lockFile: lockFile(), options };
     // The thread must not run what the application preloads with `--import`, or with NODE_OPTIONS.
     const settings = { workerData, eval: typeof threadSource === "string", execArgv: [], env: {}, name: "hearsay" };
-    const worker = new Worker(programOf(threadSource), settings);
+    const worker = new Worker(threadSource, settings);
     let parcel: Parcel | undefined;
     let isEnded = false;
     let hasOpened = false;

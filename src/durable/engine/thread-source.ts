@@ -3,5 +3,5 @@
  * replaces this module with one that has that code as a string: see `tools/build/embed-thread.ts`.
  */
 
-/** A program, compressed with Brotli and in Base64, or where to find it. */
+/** A program, or where to find it. */
 export const threadSource: string | URL = new URL(import.meta.url.replace(/-source(\.\w+)$/, "$1"));

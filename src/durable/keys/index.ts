@@ -47,7 +47,7 @@ export type {
  * @typeParam Value - the type of the values, which nothing checks at run time. Default: `unknown`
  * @param name - 1 to 180 bytes of UTF-8, without `*` at the end
  * @throws HearsayError as a rejection: `bad-option`, also if the peer has neither a data directory nor peers to join;
- *   `storage` if the store's file can't be used; `bad-topic`, `closed`
+ *   `storage` if the data directory can't be used; `bad-topic`, `closed`
  */
 export async function openKeys<Value = unknown>(
   peer: Peer,

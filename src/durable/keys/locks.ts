@@ -48,8 +48,6 @@ interface Attempt extends Claim {
   hasNews: boolean;
   /** Whether it has sent a request, and so may have the lock or a place in the leader's line. */
   hasAsked: boolean;
-  /** See `takeLock`. */
-  readonly shortTtlMs: number | undefined;
   /** A holder that the attempt has found to have ended. */
   exited: string | undefined;
 }
@@ -147,26 +145,25 @@ export class Locks implements LockUser {
     const claim = group.newSession();
     const pauseMs = group.schedule.runner.call(({ inspection }) => inspection.maxPauseMs);
     const ttlMs = givenMs ?? Math.min(Math.max(defaultTtlMinMs, Math.ceil(pauseMs)), durationMaxMs);
-    const shortTtlMs = givenMs === undefined ? defaultTtlMinMs : undefined;
     const progress = { wake: undefined, hasNews: false, hasAsked: false, exited: undefined };
-    return { name, claim, ttlMs, shortTtlMs, signal, waitMs, endsAt, ...progress };
+    return { name, claim, ttlMs, signal, waitMs, endsAt, ...progress };
   }
 
   async #contend(attempt: Attempt): Promise<Lock> {
     const { schedule } = this.#client.endpoint.group;
-    const { waitMs } = attempt;
+    const { waitMs, ttlMs } = attempt;
     let mayHold = false;
     try {
       for (;;) {
         this.#mustGoOn(attempt);
         const sentAt = schedule.now;
         mayHold = true;
-        const { token, freeInMs = lockPollMs, silentHolder, ttlMs = attempt.ttlMs } = await this.#ask(attempt);
+        const { token, silentHolder } = await this.#ask(attempt);
         this.#mustGoOn(attempt);
         mayHold = token !== undefined || waitMs > 0;
         if (token !== undefined) {
           // If the request took so long that little of the lease is left, the next one renews it.
-          if (schedule.now - sentAt < ttlMs / 2) return this.#hold({ ...attempt, ttlMs }, token, sentAt);
+          if (schedule.now - sentAt < ttlMs / 2) return this.#hold(attempt, token, sentAt);
         } else if (
           silentHolder !== undefined &&
           silentHolder !== attempt.exited &&
@@ -174,7 +171,7 @@ export class Locks implements LockUser {
         )
           attempt.exited = silentHolder;
         else if (this.#leftMs(attempt) <= 0) throw this.#heldError(attempt);
-        else if (!attempt.hasNews) await this.#sleep(attempt, Math.min(freeInMs, lockPollMs));
+        else if (!attempt.hasNews) await this.#sleep(attempt, lockPollMs);
       }
     } catch (error) {
       if (mayHold) void this.#withdraw(attempt);
@@ -188,9 +185,9 @@ export class Locks implements LockUser {
    */
   #ask(attempt: Attempt): Promise<LockAnswer> {
     const { client, group } = this.#client.endpoint;
-    const { name, claim, ttlMs, shortTtlMs, exited, signal, waitMs } = attempt;
+    const { name, claim, ttlMs, exited, signal, waitMs } = attempt;
     this.#directoryId ??= this.#readDirectoryId();
-    const args = { name, claim, ttlMs, shortTtlMs, waits: waitMs > 0, directory: this.#directoryId, exited };
+    const args = { name, claim, ttlMs, waits: waitMs > 0, directory: this.#directoryId, exited };
     const limitMs = waitMs === 0 ? requestMaxMs : Math.min(requestMaxMs, Math.max(requestMinMs, this.#leftMs(attempt)));
     attempt.hasNews = false;
     attempt.hasAsked = true;

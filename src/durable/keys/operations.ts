@@ -67,7 +67,7 @@ export async function visitStore<Result>(
 }
 
 /**
- * Deletes a store with all its keys and files. Close its handles first. If a deletion is interrupted, repeat it.
+ * Deletes a store with all its keys. Close its handles first. If a deletion is interrupted, repeat it.
  * `hearsay keys drop` does the same.
  *
  * @param options - `waitMs` applies to each step, because a large store is deleted in pages
@@ -81,12 +81,12 @@ export async function deleteStore(peer: Peer, name: string, options: KeyCallOpti
 }
 
 /**
- * Continues a store with the replicas that are running, after it has lost a majority of its voters. Writes that only
- * the missing voters had are lost, and a lock that they have granted can be granted again. So first make sure that they
- * are gone for good, and never call it automatically after a timeout.
+ * Continues all stores and queues of a store's deployment with the replicas that are running, after it has lost a majority
+ * of its voters. Writes that only the missing voters had are lost, and a lock that they have granted can be granted
+ * again. So first make sure that they are gone for good, and never call it automatically after a timeout.
  *
  * ```ts
- * for (const { name } of await listStores(peer)) await recoverStore(peer, name, { copies: 1 });
+ * const { missing } = await recoverStore(peer, "sessions", { copies: 1 });
  * ```
  *
  * @throws HearsayError as a rejection: `failed` while a majority is in reach; `no-responder` if no replica is running;

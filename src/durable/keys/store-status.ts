@@ -23,9 +23,9 @@ export interface StoreStatus
   readonly locks: number;
   /** What the keys take of `maxBytes`. */
   readonly bytes: number;
-  /** The budget in force. If stores share a part of the heap, it is what the others leave at present. */
+  /** The budget in force: the option `maxBytes`, or else what the disk has for the store at present. */
   readonly maxBytes: number;
-  /** The used share of the budget, including what other stores take of a shared one. At 1, writes fail with `busy`. */
+  /** The used share of the budget, including what other stores and queues take of the disk. At 1, writes fail with `busy`. */
   readonly usage: number;
 }
 

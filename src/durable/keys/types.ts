@@ -3,15 +3,13 @@
 /** Options of `openKeys`. */
 export interface KeysOptions {
   /**
-   * The store's budget of memory: its keys and the JSON of their values, plus 160 bytes for each key. A write beyond it
-   * fails with `busy`. The leader's value applies.
+   * The store's budget: its keys and the JSON of their values, plus 160 bytes for each key. A write beyond it fails with
+   * `busy`. It applies while a process that passes it runs, and the largest value wins.
    *
-   * Default: all stores of a process share an eighth of its heap, and the smallest heap among the replicas counts.
+   * Default: a part of the space that the other stores and queues leave on the smallest disk among the voters.
    */
   readonly maxBytes?: number | undefined;
-  /**
-   * The name of another network whose file of this store the data directory accepts, after a renaming. Default: none.
-   */
+  /** The name of another network whose whole database the data directory accepts, after a renaming. Default: none. */
   readonly adoptFrom?: string | undefined;
 }
 
@@ -82,8 +80,8 @@ export interface LockOptions {
   /** Ends the wait with `aborted`. It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * How long the lock outlasts its last renewal, and so how long others wait for a killed holder. At least 1,000.
-   * Default 8,000. Raise it if the holder may block its event loop for seconds.
+   * How long the lock outlasts its last renewal, and so how long others wait for a holder that is frozen or cut off. It
+   * ends sooner if the holder has provably exited. At least 1,000. Default: the peer's `maxPauseMs`, and at least 8,000.
    */
   readonly ttlMs?: number | undefined;
 }

@@ -5,7 +5,7 @@ import type { Peer } from "../../peer/api/peer.ts";
 import { counted } from "../../peer/observe/format.ts";
 import type { QueueStatus, VoterStatus, VotingStatus } from "../queue/index.ts";
 import {
-  describeFoundingWait,
+  describeFirstStartWait,
   describeShortage,
   ownServicesOf,
   runningReplicasIn,
@@ -47,7 +47,7 @@ export function lostMajorityOf(status: QueueStatus, peer: Peer): Trouble<"missin
   const shortage = voterShortageOf(voting);
   const own = ownServicesOf(Reflect.get(peer, extensionKey));
   const wait = founding
-    ? describeFoundingWait(name, founding)
+    ? describeFirstStartWait(name, founding)
     : shortage && describeShortage(name, shortage, runningReplicasIn(status), own);
   return wait && { cause: "missing-copies", ...wait };
 }

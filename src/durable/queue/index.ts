@@ -49,7 +49,7 @@ export type {
 } from "./types.ts";
 
 /**
- * Opens a queue whose jobs outlive the process that adds them. It reads the file, but waits for no other process.
+ * Opens a queue whose jobs outlive the process that adds them. It opens the files, but waits for no other process.
  *
  * ```ts
  * const peer = await createPeer({ dataDir: "/var/lib/shop" });
@@ -58,16 +58,15 @@ export type {
  * await mail.addJson({ to: "ann@example.com" });
  * ```
  *
- * A process or data directory that stores the queue is a replica, and one replica is the leader. A data directory is a
- * replica of every queue in its network. A peer can open a queue several times, but has at most one replica and one
+ * A process or data directory that stores the queue is a replica, and one replica is the leader. The data directories of
+ * a service keep all its queues together. A peer can open a queue several times, but has at most one replica and one
  * worker for it. An observer can be a replica, but not a worker.
  *
  * @typeParam Value - the type of the payloads, which nothing checks at run time. Default: `unknown`
  * @typeParam Result - the type of what handlers return. Default: `unknown`
  * @param name - 1 to 200 bytes of UTF-8, without `*` at the end
- * @throws HearsayError as a rejection: `storage` if the file is inaccessible or in use, belongs to another queue or
- *   network, has a newer format, or has an oversized job, all of which leave it unchanged; `bad-topic`, `bad-option`,
- *   `closed`
+ * @throws HearsayError as a rejection: `storage` if the files of the data directory are inaccessible, belong to another
+ *   network, or have a newer format, all of which leave them unchanged; `bad-topic`, `bad-option`, `closed`
  */
 export function openQueue<Value = unknown, Result = unknown>(
   peer: Peer,

@@ -39,7 +39,7 @@ export {
   visitQueue,
   withVisitor,
 } from "./entry/visit-queue.ts";
-export { describeFoundingWait } from "./group/founding.ts";
+export { describeFirstStartWait } from "./group/first-start-wait.ts";
 export type { Group } from "./group/group.ts";
 export { memberOf, queuePrefix, replicasOf } from "./group/members.ts";
 export { isBullmqName, Requests } from "./group/storage-requests.ts";

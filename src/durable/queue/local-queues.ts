@@ -15,14 +15,14 @@ export interface Registry<Entry> {
   /** Whether this process has ever run jobs, or offered to. */
   hasWorked: boolean;
   onFirstWorker?: () => void;
-  /** Set if the peer stores the queues of a data directory: see `Directory.awaitSeats`. */
-  awaitSeats?: () => Promise<void> | undefined;
-  /** Set in the same case: what its queues wait for while its deployment has not been founded. */
+  /** Set if the peer stores the queues of a data directory: see `engine/readiness.ts`. */
+  awaitVote?: () => Promise<void> | undefined;
+  /** Set in the same case: what its queues wait for while its deployment has not begun. */
   explainFirstStart?: () => string | undefined;
   /** Set in the same case: why it waits for the processes of an earlier release to stop. */
   explainUpgrade?: () => string | undefined;
-  /** Set in the same case: whether the directory has a queue's file, and a holder that will read it. */
-  hasHeldFile?: (queue: string) => boolean;
+  /** Set in the same case: whether the directory has a database, and a holder that will open it. */
+  holdsDatabase?: () => boolean;
 }
 
 /** The open queues of a peer. The first call creates the registry. */

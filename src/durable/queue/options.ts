@@ -14,10 +14,7 @@ import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOpti
 const nameMaxBytes = 200;
 const keyMaxBytes = 1_024;
 const attemptsMax = 1_000_000;
-/**
- * The upper bounds for `maxJobs` and `maxBytes`. They keep a file below 4 GiB, the maximum size of a buffer in Node.js
- * 20.
- */
+/** The upper bounds for `maxJobs` and `maxBytes`. Without the options, only the disk limits a data directory. */
 const jobsMax = 5_000_000;
 const bytesMax = 1_073_741_824;
 
@@ -151,7 +148,7 @@ function settingsTextOf(options: AddOptions, more: JobSettings | undefined): str
 }
 
 /** Whether a value can be a key: a string that is not empty, is valid Unicode, and has at most `maxBytes`. */
-export function isKey(key: unknown, maxBytes: number = keyMaxBytes): key is string {
+function isKey(key: unknown, maxBytes: number = keyMaxBytes): key is string {
   return typeof key === "string" && key !== "" && Buffer.byteLength(key) <= maxBytes && !/\p{Surrogate}/u.test(key);
 }
 

@@ -17,8 +17,8 @@ export type {
 } from "../deployment/status.ts";
 
 /**
- * Options of `openQueue`. All but `store` and `defaults` apply only to replicas, which are the processes or data
- * directories that store the queue. If replicas have different limits, those of the leader apply.
+ * Options of `openQueue`. All but `store` and `defaults` concern the replicas, which are the processes or data directories
+ * that store the queue. A limit applies while a process that passes it runs, and the largest value wins.
  */
 export interface QueueOptions {
   /**
@@ -27,33 +27,23 @@ export interface QueueOptions {
    */
   readonly store?: boolean | undefined;
   /**
-   * The number of replicas that must have a job before `add` resolves. It is stored with the queue, so pass the same
-   * value everywhere. Default: 2, or 1 with `dataDir` and no seeds or peers.
+   * The number of replicas that must have a job before `add` resolves. On several data directories, a majority of the voters
+   * must have it too. It is stored with the queue, so pass the same value everywhere. Default: 2, or 1 with `dataDir` and
+   * no seeds or peers.
    */
   readonly copies?: number | undefined;
   /**
-   * The name of another network whose file this replica accepts. Use it after renaming a network, not to merge two
-   * queues. Default: none.
+   * The name of another network whose whole database this data directory accepts. Use it after renaming a network, not
+   * to merge two queues. Default: none.
    */
   readonly adoptFrom?: string | undefined;
-  /**
-   * The limit for stored jobs, including finished ones. Default: a share of the heap with `dataDir`, otherwise 100,000.
-   */
+  /** The limit for stored jobs, including finished ones. Default: what fits on the disk with `dataDir`, otherwise 100,000. */
   readonly maxJobs?: number | undefined;
   /**
-   * The limit for the size of the stored jobs, including their results and logs, and of the schedules. Default: a share
-   * of the heap with `dataDir`, otherwise 64 MiB.
+   * The limit for the size of the stored jobs, including their results and logs, and of the schedules.
    *
-   * The heap counts with at most 75% of the memory limit:
-   *
-   * - In a cgroup, that limit is the lowest of the process's group and its visible ancestors, including `memory.high`.
-   *   A reservation does not count, but on cgroup v1 Node.js sizes its heap by it unless you pass
-   *   `--max-old-space-size`.
-   * - With `node --permission`, allow reading `/proc/self/cgroup` and `/sys/fs/cgroup`. Otherwise a parent group's
-   *   limit is missed, and a reservation on cgroup v1 counts as the limit.
-   * - On Bun without that flag, the heap is assumed to be half of the memory, up to 4 GiB.
-   * - On Deno, pass the flag in `--v8-flags=`. The container's limit counts only with `--allow-sys=systemMemoryInfo`,
-   *   and a parent group's only with `--allow-all`.
+   * Default: 64 MiB in memory. With `dataDir`, it is a part of the space that the other queues and stores leave on the
+   * smallest disk among the voters.
    */
   readonly maxBytes?: number | undefined;
   /** Default options for the jobs that this handle adds or schedules. Default: none. */
@@ -193,8 +183,8 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
 /**
  * The state in which a job is listed. A job in backoff is `delayed`.
  *
- * A job is `doubtful` if the queue can't tell whether it should still run: an outdated file has brought it back, or
- * another job has taken its key. It never starts by itself, so `retry` or `remove` it. See
+ * A job is `doubtful` if the queue can't tell whether it should still run: it comes from a replica that has gone on
+ * by itself, and another job has taken its key, or an earlier release has marked it. It never starts by itself, so `retry` or `remove` it. See
  * docs/guides/queues.md#doubtful-jobs.
  */
 export type JobListState = "waiting" | "delayed" | "running" | "completed" | "failed" | "doubtful";
@@ -455,16 +445,12 @@ export interface QueueStatus {
   readonly evicted: EvictedJobs;
   /** The stored bytes that count toward `maxBytes`. */
   readonly bytes: number;
-  /** The limit in force for the number of jobs. With `sharesHeap`, it estimates how many fit at present. */
+  /** The limit in force for the number of jobs. Without the option, it estimates how many fit at present. */
   readonly maxJobs: number;
-  /** The limit in force for `bytes`. With `sharesHeap`, it estimates how much fits at present. */
+  /** The limit in force for `bytes`. Without the option, it estimates how much fits at present. */
   readonly maxBytes: number;
-  /** Whether its capacity is a share of the heap. */
-  readonly sharesHeap?: boolean | undefined;
-  /** With `sharesHeap`, whether the heap's limit or the container's decides that share at the smallest replica. */
-  readonly limitedBy?: "heap" | "container" | undefined;
   /**
-   * The share of its capacity that no eviction can free, including what other queues take of a shared heap. At 1, `add`
+   * The share of its capacity that no eviction can free, including what other queues take of a shared disk. At 1, `add`
    * rejects.
    */
   readonly usage: number;
@@ -476,7 +462,7 @@ export interface QueueStatus {
   readonly missingCopies: number;
   /** The replicas that the leader knows to be running, with the leader first. */
   readonly replicas: readonly ReplicaStatus[];
-  /** Undefined until the queue has first had enough replicas. */
+  /** Undefined before the first start of its deployment. */
   readonly voting?: VotingStatus | undefined;
   /** Set while the running data directories don't have the queue, and can't tell whether it is new. Calls then wait. */
   readonly founding?: FoundingWait | undefined;
@@ -514,7 +500,7 @@ export interface LocalQueue {
   readonly totals: QueueTotals;
   /** Counted like `totals`. */
   readonly evicted: EvictedJobs;
-  /** Why the file can't be written. Undefined if it can, or if there is none. */
+  /** Why the replica can't use its files. Undefined if it can, or if it has none. */
   readonly fileError: string | undefined;
   /** Undefined unless this process is the leader. */
   readonly status: QueueStatus | undefined;

@@ -6,13 +6,13 @@ import { AsyncLocalStorage } from "node:async_hooks";
  * The numbers of the current context and of those that enclose it. Contexts themselves would be kept alive by every
  * timer and socket that their handlers have created.
  */
-const lineage = new AsyncLocalStorage<readonly number[]>();
+const ancestors = new AsyncLocalStorage<readonly number[]>();
 
 /**
  * The most enclosing contexts that a context remembers. Without a limit, the list would grow forever when handlers keep
  * starting each other.
  */
-const lineageMax = 16;
+const ancestorsMax = 16;
 
 let lastNumber = 0;
 
@@ -23,13 +23,13 @@ export class HandlerContext {
   /** Calls a handler in this context. Its result is awaited there too. A synchronous error is thrown, not rejected. */
   run<Result>(handler: () => Result): Promise<Awaited<Result>> {
     const wait = async (result: Result): Promise<Awaited<Result>> => await result;
-    const enclosing = lineage.getStore()?.slice(0, lineageMax) ?? [];
-    return lineage.run([this.#number, ...enclosing], () => wait(handler()));
+    const enclosing = ancestors.getStore()?.slice(0, ancestorsMax) ?? [];
+    return ancestors.run([this.#number, ...enclosing], () => wait(handler()));
   }
 
   /** Finds the contexts that the current code belongs to. */
   static current<Context extends HandlerContext>(candidates: readonly Context[]): Context[] {
-    const numbers = lineage.getStore() ?? [];
+    const numbers = ancestors.getStore() ?? [];
     return candidates.filter((context) => numbers.includes(context.#number));
   }
 }

@@ -1,6 +1,6 @@
 /**
  * BullMQ's usual shutdown is `await worker.close()`, and an exit with a `Queue` still open. The peer then does not
- * drain, and its data directory would leave without passing on its seats. So the close of the last `Worker` offers them.
+ * drain, and its data directory would leave without passing on its vote. So the close of the last `Worker` offers it.
  */
 
 import { Directory } from "../../durable/queue/internal.ts";
@@ -15,10 +15,10 @@ export function countWorker(connection: Connection): () => Promise<void> {
   connection.onStart((queues) => {
     peer = queues.peer;
     openWorkers.getOrInsertComputed(peer, () => new Set()).add(connection);
-    Directory.of(peer)?.withdrawOffers();
+    Directory.of(peer)?.withdrawOffer();
   });
   return async () => {
     const workers = peer && openWorkers.get(peer);
-    if (workers?.delete(connection) && workers.size === 0 && !peer!.isDraining) await Directory.of(peer!)?.offerSeats();
+    if (workers?.delete(connection) && workers.size === 0 && !peer!.isDraining) await Directory.of(peer!)?.offerVote();
   };
 }

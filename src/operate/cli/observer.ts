@@ -69,8 +69,7 @@ export async function observe<Result>(
   // While the application is stopped, the command reads the stored files itself, so it must warn about a damaged file:
   // its output may lack jobs or values. It also rewrites an empty file, which the application could then no longer report.
   observer.peer.on("storage", (event) => {
-    if (event.code === "file-damaged" || event.code === "file-empty" || event.code === "file-set-aside")
-      output.warning(storageText(event));
+    if (event.code === "file-damaged" || event.code === "file-set-aside") output.warning(storageText(event));
   });
   try {
     return await Promise.race([

@@ -35,7 +35,7 @@ export class VoteReadiness {
   notReady(): string[] {
     if (this.#isOver) return [];
     this.#waiting ??= registryOf(this.#peer)
-      .awaitSeats?.()
+      .awaitVote?.()
       ?.then(() => {
         this.#isOver = true;
       });

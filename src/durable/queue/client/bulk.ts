@@ -5,18 +5,14 @@ import { type Footprint, footprintOf } from "../model/footprint.ts";
 import { sourceOf, takePage } from "../model/pages.ts";
 import { type JobRecord, nameOf } from "../model/records.ts";
 import type { ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.ts";
-import { lanes } from "../protocol/commands.ts";
 import { errorOf } from "./errors.ts";
 import type { JobNumbers } from "./job-numbers.ts";
 import type { Lane } from "./lane.ts";
 
-/** Upper bound for the JSON of a job's number. */
-const seqBytes = 17;
-
 /** What a bulk needs of its producer. */
 export interface BulkParts {
   readonly group: Group;
-  readonly lanes: { readonly add: Lane; readonly change: Lane };
+  readonly lane: Lane;
   readonly numbers: JobNumbers;
   /** Called for each page that the leader has accepted. */
   progressed(): void;
@@ -104,22 +100,10 @@ export class Bulk {
       ({ value } = await this.#command("bulkVerdicts", { bulk: args.bulk, from: duplicates.length }));
     }
     for (const [seq, name] of duplicates) this.#kept.set(seq, name);
-    await this.#release(
-      duplicates.flatMap(([seq, , isParked]) => (isParked ? [] : seq)),
-      wasInDoubt,
-    );
+    // A history that has lost may have the jobs of a resent bulk, so those keep their numbers.
+    if (!wasInDoubt)
+      for (const [seq, , isParked] of duplicates.toReversed()) if (!isParked) this.#parts.numbers.giveBack(seq);
     return true;
-  }
-
-  /**
-   * Frees the numbers of refused jobs. If an earlier leader may have stored the jobs, its copy may return, so they are
-   * withdrawn instead.
-   */
-  async #release(seqs: readonly number[], mayBeStored: boolean): Promise<void> {
-    const { group, numbers } = this.#parts;
-    const step = Math.floor(group.pageBytes / seqBytes);
-    if (!mayBeStored) for (const seq of seqs.toReversed()) numbers.giveBack(seq);
-    else for (let i = 0; i < seqs.length; i += step) await this.#command("withdraw", { seqs: seqs.slice(i, i + step) });
   }
 
   #command<Name extends CommandName>(
@@ -128,10 +112,10 @@ export class Bulk {
     records?: readonly JobRecord[],
     onAnswer?: (isResent: boolean) => void,
   ): Promise<ResultOf<Name>> {
-    const { group, lanes: own, progressed } = this.#parts;
+    const { group, lane, progressed } = this.#parts;
     return new Promise((resolve, reject) => {
       if (this.#isOver) throw new GivenUp();
-      const cancel = own[lanes[name] === "add" ? "add" : "change"].push(name, args, records, {
+      const cancel = lane.push(name, args, records, {
         onEnd: () => reject(new GivenUp()),
         onResult(result, isResent) {
           const error = errorOf(group.queue, result);

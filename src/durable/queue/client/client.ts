@@ -112,7 +112,7 @@ export class Client {
       change: lane("change"),
       work: lane("work"),
     };
-    this.#producer = new Producer(group, this.lanes, sender.jobNumbers);
+    this.#producer = new Producer(group, this.lanes.add, sender.jobNumbers);
     this.#notifySoon = group.schedule.once(() => group.changes.notify());
   }
 

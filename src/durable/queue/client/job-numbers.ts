@@ -1,8 +1,8 @@
 /** Numbers the jobs of one producer. */
 
 /**
- * Counts up from 1. A number that no replica has stored is used again, or it would leave a hole in the completion
- * records.
+ * Counts up from 1. A number that no replica has stored is used again, or it would leave a hole in the blocks of
+ * numbers that a queue remembers.
  */
 export class JobNumbers {
   readonly #unused: number[] = [];
@@ -20,10 +20,6 @@ export class JobNumbers {
   /** Makes the next jobs get ascending numbers, although some are used again. @returns the first of them */
   beginAscending(): number {
     return this.#unused.sort((one, other) => other - one).at(-1) ?? this.#last + 1;
-  }
-
-  wasGiven(seq: number): boolean {
-    return seq <= this.#last && !this.#unused.includes(seq);
   }
 
   giveBack(seq: number): void {

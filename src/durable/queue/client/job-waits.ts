@@ -8,10 +8,9 @@
 
 import { type ErrorDetail, HearsayError } from "../../../peer/api/errors.ts";
 import { abortable, type Wait } from "../../../peer/api/scheduling/waiting.ts";
-import { repeatDelayMs } from "../group/condition.ts";
 import type { Group } from "../group/group.ts";
 import type { EndingRecord } from "../model/job-ending.ts";
-import { idOf, keyOf } from "../model/records.ts";
+import { idOf } from "../model/records.ts";
 import { waitMsOf } from "../options.ts";
 import { type ArgsOf, type OfJob, type ResultOf, watchRenewalMs } from "../protocol/commands.ts";
 import type { QueueCallOptions } from "../types.ts";
@@ -24,8 +23,6 @@ import { currentWaitOrigin, type WaitOrigin } from "./wait-origin.ts";
 const lastLookMs = 1_000;
 /** How long the replicas may leave a command unanswered, for a call without `waitMs`. */
 const silenceMs = waitMsOf({});
-/** How often a call asks again for a job that a merge may still bring. The pauses add up to about half a minute. */
-const unmergedMax = 35;
 const keepRemedy = "add it with keepResultMs, or configure keepCompleted";
 
 interface Call {
@@ -36,12 +33,7 @@ interface Call {
   readonly hasWaitMs: boolean;
   /** Once a key has been resolved, this is the ID, so that the call never moves on to a later job with that key. */
   job: ArgsOf<"watch">;
-  /** How often in a row the answer has been `unmerged`. */
-  unmerged: number;
-  /**
-   * Cancels the call's current step: its pending command, its pause before a retry, or its entry among the watched
-   * jobs.
-   */
+  /** Cancels the call's current step: its pending command, or its entry among the watched jobs. */
   leave: () => void;
 }
 
@@ -72,11 +64,9 @@ export class JobWaits {
   wait(owner: object, job: OfJob, options: QueueCallOptions): Promise<unknown> {
     const hasWaitMs = options.waitMs !== undefined;
     const waitMs = waitMsOf(options);
-    const { producer, seq } = keyOf(job.job);
-    const wasSeen = job.by !== "key" && producer === this.#group.self && this.#numbers.wasGiven(seq);
     return abortable<unknown>(options.signal, (wait) => {
       const origin = currentWaitOrigin(this.#group, this.#numbers);
-      const call: Call = { owner, wait, origin, hasWaitMs, job: { ...job, wasSeen }, unmerged: 0, leave: () => {} };
+      const call: Call = { owner, wait, origin, hasWaitMs, job, leave: () => {} };
       const cancelTimeout = hasWaitMs
         ? afterElapsed(this.#group.schedule, waitMs, () => this.#timeOut(call, waitMs))
         : undefined;
@@ -162,8 +152,6 @@ export class JobWaits {
         const { value, records, refusal } = result;
         if (value !== undefined) this.#watch(call, value.id, value.session);
         else if (refusal === undefined) this.#settle(call, records![0] as EndingRecord);
-        else if (refusal === "unmerged" && call.unmerged < unmergedMax)
-          call.leave = this.#group.schedule.after(repeatDelayMs(call.unmerged++), () => this.#ask(call));
         else call.wait.reject(this.#errorOf(call, result));
       },
     );
@@ -173,8 +161,7 @@ export class JobWaits {
     this.#adopt(session);
     const calls = this.#watched.get(id) ?? new Set();
     this.#watched.set(id, calls.add(call));
-    call.job = { job: id, by: "id", wasSeen: true };
-    call.unmerged = 0;
+    call.job = { job: id, by: "id" };
     call.leave = () => {
       if (calls.delete(call) && calls.size === 0) this.#watched.delete(id);
     };
@@ -259,7 +246,7 @@ export class JobWaits {
     // A job whose result is not kept is `gone` after it has finished, so it gets the same error code before.
     if (result.refusal === "wrong-state")
       return new HearsayError("gone", `the result of ${subject} is not kept: ${keepRemedy}`);
-    if (result.refusal === "missing" || result.refusal === "unmerged")
+    if (result.refusal === "missing")
       return new HearsayError(
         "gone",
         `${subject} is unknown, was removed, or is no longer kept. To wait for a job, ${keepRemedy}`,

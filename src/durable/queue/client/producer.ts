@@ -56,17 +56,17 @@ function pagesOf(jobs: readonly PendingJob[], pageBytes: number): PendingJob[][]
 /** The producer of one process. It has one page of jobs, or one larger bulk, under way at a time. */
 export class Producer {
   readonly #group: Group;
-  readonly #lanes: { readonly add: Lane; readonly change: Lane };
+  readonly #lane: Lane;
   /** In the order of the calls. The jobs that have been sent have a number. */
   readonly #pending = new Set<PendingJob | PendingBulk>();
   readonly #numbers: JobNumbers;
   #pendingBytes = 0;
   #isSending = false;
 
-  constructor(group: Group, lanes: { readonly add: Lane; readonly change: Lane }, numbers: JobNumbers) {
+  constructor(group: Group, lane: Lane, numbers: JobNumbers) {
     this.#numbers = numbers;
     this.#group = group;
-    this.#lanes = lanes;
+    this.#lane = lane;
   }
 
   /**
@@ -87,7 +87,7 @@ export class Producer {
 
   /** @param progressed - is called for each page that the leader has taken. @returns a function that ends the call */
   pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<string[]>, progressed: () => void): () => void {
-    const bulk = new Bulk({ group: this.#group, lanes: this.#lanes, numbers: this.#numbers, progressed }, jobs);
+    const bulk = new Bulk({ group: this.#group, lane: this.#lane, numbers: this.#numbers, progressed }, jobs);
     const stop = this.push({ bulk, bytes, wait });
     return () => {
       stop();
@@ -132,8 +132,6 @@ export class Producer {
     const calls: (PendingJob[] | PendingBulk)[] = [];
     let bytes = 0;
     for (const pending of this.#pending) {
-      // This job was sent and refused, and waits for the reply to `withdraw`.
-      if ("job" in pending && pending.job.seq > 0) continue;
       bytes += pending.bytes;
       if (bytes > this.#group.pageBytes && calls.length > 0) break;
       const last = calls.at(-1);
@@ -152,7 +150,7 @@ export class Producer {
     let batch = whole;
     const splitOff: Promise<void>[] = [];
     await new Promise<void>((resolve) => {
-      this.#lanes.add.push(
+      this.#lane.push(
         "add",
         {},
         batch.map(({ job }) => job),
@@ -181,24 +179,12 @@ export class Producer {
     if (splitOff.length > 0) await Promise.all(splitOff);
   }
 
-  /**
-   * Settles the calls of a batch. An earlier leader may have stored a job that this one has refused, and its copy may
-   * return. So the callers get that refusal only once the job has a completion record.
-   */
+  /** A history that has lost may have a resent job that this one has refused, so that job keeps its number. */
   #settle(batch: readonly PendingJob[], verdicts: AddVerdicts | undefined, isResent: boolean): void {
-    const withdrawn: PendingJob[] = [];
     for (const pending of batch) {
-      const isRefused = verdicts?.refused[pending.job.seq] !== undefined;
-      if (isRefused && isResent) withdrawn.push(pending);
-      else this.#tell(pending, verdicts);
-      if (isRefused && !isResent) this.#numbers.giveBack(pending.job.seq);
+      this.#tell(pending, verdicts);
+      if (verdicts?.refused[pending.job.seq] !== undefined && !isResent) this.#numbers.giveBack(pending.job.seq);
     }
-    if (withdrawn.length === 0) return;
-    this.#lanes.change.push("withdraw", { seqs: withdrawn.map(({ job }) => job.seq) }, undefined, {
-      onResult: () => {
-        for (const pending of withdrawn) this.#tell(pending, verdicts);
-      },
-    });
   }
 
   #tell({ job, wait, resolvesWith }: PendingJob, verdicts: AddVerdicts | undefined): void {

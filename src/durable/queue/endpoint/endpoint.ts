@@ -173,6 +173,9 @@ export class Endpoint implements GroupListener {
         if (request.lock === undefined) this.#wake();
         else for (const user of this.lockUsers) user.wake(request.lock);
         return { ok: true };
+      case "check":
+        this.hosted?.doubt();
+        return { ok: true };
       case "recover":
         return this.hosted?.recover(request) ?? refusal;
       default:
@@ -194,6 +197,7 @@ export class Endpoint implements GroupListener {
     for (const user of this.lockUsers) user.wake();
   }
 
+  /** The replica of this process has a new summary of the queue. */
   statusChanged(): void {
     this.#troubles.changed();
   }
@@ -267,15 +271,10 @@ export class Endpoint implements GroupListener {
     await handover;
   }
 
-  /**
-   * Whether a process is about to serve the queue. A draining worker then keeps its results until its timeout. None is
-   * expected after an error, because a file that can't be read stays unreadable until an operator repairs it.
-   */
+  /** Whether a process is about to serve the queue. A draining worker then keeps its results until its timeout. */
   #expectsReplica(): boolean {
     const { queue, hooks } = this.group;
-    const requests = Requests.of(this.#peer, hooks);
-    if (requests.byQueue.get(queue)?.some(({ error }) => error !== undefined)) return false;
-    return requests.isOpening(queue) || registryOf(this.#peer).hasHeldFile?.(queue) === true;
+    return Requests.of(this.#peer, hooks).isOpening(queue) || registryOf(this.#peer).holdsDatabase?.() === true;
   }
 
   async #drain(): Promise<void> {

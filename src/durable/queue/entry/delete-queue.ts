@@ -14,8 +14,7 @@ import { visitQueue } from "./visit-queue.ts";
 /** What `deleteQueue` or `deleteStore` has done. */
 export interface DeletionResult {
   /**
-   * False if the empty queue or store is still listed. That is so while a process has it open, or while one of its replicas is
-   * down and the queue needs no majority.
+   * False if the empty queue or store is still listed. That is so while a process has it open.
    */
   readonly isGone: boolean;
 }
@@ -35,7 +34,7 @@ export function checkDeletable({ name, workers, counts, locks = 0 }: QueueStatus
 }
 
 /**
- * Deletes a queue with all its jobs, schedules, settings and files. Stop its workers and close its handles first. A
+ * Deletes a queue with all its jobs, schedules and settings. Stop its workers and close its handles first. A
  * deletion that is interrupted can leave the queue paused, so repeat it.
  *
  * ```ts
@@ -45,8 +44,7 @@ export function checkDeletable({ name, workers, counts, locks = 0 }: QueueStatus
  *
  * `hearsay queue delete` and BullMQ's `obliterate` delete a queue too.
  *
- * You can use the name again at once. A disk that was away during the deletion drops the deleted jobs when it rejoins
- * the others. The network remembers the last 1,000 deleted files for that, so don't start a disk that has missed more.
+ * You can use the name again at once.
  *
  * @param options - `waitMs` applies to each step, because a large queue is deleted in pages
  * @throws HearsayError as a rejection: `busy` while the queue has workers or running jobs; `no-responder` if no replica
@@ -69,11 +67,13 @@ export async function deleteVisited(peer: Peer, queue: Queue, call: QueueCallOpt
 async function erase({ client }: Endpoint, queue: Queue, call: QueueCallOptions): Promise<void> {
   const status = await queue.status(call);
   checkDeletable(status);
-  await queue.pause(call);
+  // A store has no workers that could take a job meanwhile.
+  const pauses = !status.isPaused && !isStore(queue.name);
+  if (pauses) await queue.pause(call);
   for (;;) {
     const { value: hasMore, refusal } = await client.command(queue, "erase", { evenRunning: false }, call);
     if (refusal !== undefined) {
-      if (!status.isPaused) await queue.resume(call);
+      if (pauses) await queue.resume(call);
       const cause = isStore(queue.name) ? "granted a lock" : "was resumed or got a worker";
       throw new HearsayError("busy", `${titleOf(queue.name)} ${cause} during its deletion`);
     }
@@ -89,10 +89,7 @@ async function erase({ client }: Endpoint, queue: Queue, call: QueueCallOptions)
 async function replicasEnd(peer: Peer, { group }: Endpoint, call: QueueCallOptions): Promise<boolean> {
   const requests = Requests.of(peer, group.hooks);
   const others = (requests.byQueue.get(group.queue) ?? []).filter(({ id }) => id !== peer.id);
-  const all = [requests.own(group.queue), ...others];
-  const isOpen =
-    all.some(({ use }) => use !== undefined) ||
-    !(group.leader?.replica.term !== undefined || all.some(({ stored }) => stored !== undefined));
+  const isOpen = [requests.own(group.queue), ...others].some(({ use }) => use !== undefined);
   const isGone = (): boolean => group.replicas.length === 0;
   if (isOpen) return isGone();
   const owner = {};

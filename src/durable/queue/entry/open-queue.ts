@@ -61,13 +61,12 @@ export async function openQueue<Value = unknown, Result = unknown>(
   const use = isDeclined ? "declined" : "wanted";
   // An observer runs no application, so it stores a queue on request only as `hearsay queue replica` does.
   const isDedicated = (store === true && hooks.peer(peer.id)?.isObserver) || undefined;
-  const isInMemory = (directory === undefined && settings !== undefined) || undefined;
-  if (role !== "visitor")
-    requests.set(name, owner, { ...asked, use, isBullmq, isDedicated, isInMemory, service: peer.service });
+  const inMemory = directory === undefined ? settings : undefined;
+  if (role !== "visitor") requests.set(name, owner, { ...asked, use, isBullmq, isDedicated, service: peer.service });
   const resumeUnclaimed = hooks.pauseUnclaimed();
   try {
     if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
-    const replica = isInMemory && (await MemoryReplica.hold(peer, endpoint, { options: settings! }));
+    const replica = inMemory && (await MemoryReplica.hold(peer, endpoint, { options: inMemory }));
     return new QueueHandle<Value, Result>(endpoint, replica, defaults, withdraw);
   } catch (error) {
     withdraw();

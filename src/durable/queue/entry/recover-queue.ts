@@ -6,8 +6,9 @@ import type { Queue, RecoveryOptions, RecoveryResult } from "../types.ts";
 export const recoverKey: unique symbol = Symbol.for("hearsay.queues.recover");
 
 /**
- * Continues a queue with the replicas that are running, after it has lost a majority of its voters. Calls that only the
- * missing voters had are lost, so first make sure that those are gone for good, and not merely out of reach.
+ * Continues a queue with the replicas that are running, after it has lost a majority of its voters. In data directories,
+ * that recovers all queues and stores of the deployment. Calls that only the missing voters had are lost, so first make
+ * sure that those are gone for good, and not merely out of reach.
  *
  * ```ts
  * const { missing } = await recoverQueue(mail, { copies: 1 });

@@ -15,7 +15,7 @@ export type { RetirementResult };
 const retirementWaitMs = 300_000;
 
 /**
- * Moves the seats of a peer's data directory to other machines, in all its queues and stores. Any process of the
+ * Moves the vote of a peer's data directory, with its queues and stores, to another machine. Any process of the
  * directory may call it, before its drain. Once it resolves, the directory's processes may end in any way. Until then they keep
  * working, and the directory keeps its files.
  *
@@ -24,10 +24,10 @@ const retirementWaitMs = 300_000;
  * await peer.drain();
  * ```
  *
- * The directory stays retiring across restarts, and takes no seat until {@link reinstateDirectory}.
+ * The directory stays retiring across restarts, and takes no vote until {@link reinstateDirectory}.
  *
  * @param options - `waitMs` limits the whole call. Default: five minutes
- * @throws HearsayError as a rejection: `failed` if a queue has had no machine to take its seat for 10 s, which leaves
+ * @throws HearsayError as a rejection: `failed` if no machine could take its vote for 10 s, which leaves
  *   the directory as it was; `timeout`, `aborted` and `closed`, which leave it retiring; `storage`; `bad-option` if the
  *   peer has no data directory
  */
@@ -39,7 +39,7 @@ export async function retireDirectory(peer: Peer, options: QueueCallOptions = {}
 }
 
 /**
- * Undoes {@link retireDirectory}, so that the directory competes for seats like any other.
+ * Undoes {@link retireDirectory}, so that the directory can become a voter like any other.
  *
  * @returns false if the directory was not retiring
  * @throws HearsayError as a rejection: `storage`, `closed`; `bad-option` if the peer has no data directory

@@ -52,13 +52,13 @@ export async function visitQueue<Result>(
   return withVisitor(peer, name, use);
 }
 
-/** @throws HearsayError as a rejection: `no-responder` if a queue or store has no replica; `storage` if its file is unusable */
+/** @throws HearsayError as a rejection: `no-responder` if a queue or store has no replica; `storage` if the files are unusable */
 export async function checkHasReplica(peer: Peer, name: string, options: QueueCallOptions): Promise<void> {
   if ((await listQueuesAndStoresWithin(peer, options)).find((known) => known.name === name)?.replicas) return;
   const directory = Directory.of(peer);
   const error = directory?.errorOf(name);
   if (error !== undefined) throw new HearsayError("storage", error);
-  // The queue has a file but no replica while the directory's holder changes.
+  // The queue is stored, but has no replica while the directory's holder changes.
   if (!directory?.hasFile(name)) throw new HearsayError("no-responder", `no replica of ${titleOf(name)} is running`);
 }
 

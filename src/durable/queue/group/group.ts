@@ -5,24 +5,14 @@ import type { Presence } from "../../../peer/api/maps/shared-maps.ts";
 import { type Bytes, json } from "../../../peer/api/messages/payload.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
-import type { Address } from "../../../protocol/core/model/address.ts";
 import type { Writable } from "../../../protocol/core/writable.ts";
 import { OlderProcesses } from "../../engine/older-processes.ts";
 import { pageMaxBytes } from "../model/pages.ts";
-import { latestFormat, processOf } from "../model/records.ts";
+import { processOf } from "../model/records.ts";
 import { commandFor, contentOf, isStore, titleOf } from "../model/store-name.ts";
-import {
-  decodeMessage,
-  encodeMessage,
-  isStallRequest,
-  type Op,
-  type Reply,
-  type Request,
-  refusal,
-  type StallRequest,
-} from "../protocol/messages.ts";
+import { decodeMessage, encodeMessage, type Op, type Reply, type Request, refusal } from "../protocol/messages.ts";
 import { Condition, repeatDelayMs } from "./condition.ts";
-import { describeFoundingWait } from "./founding.ts";
+import { describeFirstStartWait } from "./first-start-wait.ts";
 import {
   type Announcement,
   entryValueOf,
@@ -31,16 +21,12 @@ import {
   memberOf,
   queuePrefix,
   type ReplicaMember,
-  type ReplicaTraits,
   replicasOf,
   reservedBytes,
-  rulesVersion,
 } from "./members.ts";
-import { StallDetector } from "./stall-detector.ts";
-import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.ts";
 import { describeShortage, ownServicesOf, runningReplicasOf } from "./voter-shortage.ts";
 
-/** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
+/** The timeout of a call. A call ends earlier if its receiver dies, or is a leader that is replaced. */
 const callTimeoutMs = 30_000;
 /** A call that has waited for half of this time, or at most all of it, casts doubt on the leader. */
 const doubtMs = 1_000;
@@ -72,7 +58,6 @@ export interface GroupListener {
   /** Set while the replica of this process has the queue. */
   readonly hosted: HostedName | undefined;
   membersChanged(hasNewLeader: boolean): void;
-  statusChanged(): void;
 }
 
 /** The members of one queue, and the calls of this process to them. */
@@ -85,40 +70,27 @@ export class Group {
   readonly schedule: Schedule;
   /** Notified when the members change. It ends when the queue is closed. */
   readonly changes: Condition;
-  /** The largest job that this peer can send. */
-  readonly ownJobMaxBytes: number;
   /** The largest job that every member can receive. A larger one would block all that follow it. */
   readonly jobMaxBytes: number;
   /** Whether this peer has learned of the members that joined before it started. */
   readonly isReady: boolean = false;
-  /** When a member that listens for events was last declared dead, by `schedule.now`. */
-  readonly listenerLostAt: number = Number.NEGATIVE_INFINITY;
   readonly members: readonly Member[] = [];
-  /** In order of succession, without the {@link stalled} ones. */
+  /** In order of their ranks. */
   readonly replicas: readonly ReplicaMember[] = [];
-  /** The replicas that the queue continues without. They are still members, and keep their running jobs. */
-  readonly stalled: readonly ReplicaMember[] = [];
   readonly #peer: Peer;
   readonly #topic: string;
   readonly #presence: Presence;
   readonly #listener: GroupListener;
   readonly #stop: () => void;
-  readonly #stallDetector: StallDetector;
   /** The open calls to leaders. */
   readonly #leaderCalls = new Set<{ readonly leader: string; ticks: number; giveUp(): void }>();
   #isWatchingCalls = false;
   #announcement: Announcement | undefined;
   /** Whether the shared maps have refused the last announcement, which has then been reported. */
   #isRefused = false;
-  /**
-   * The lowest rank that this replica announces. It is raised after each stall, or a later announcement would restore
-   * the replica's first rank.
-   */
-  #rankMin = Number.NEGATIVE_INFINITY;
   #greetings = 0;
   #sessions = 0;
   #producers = 0;
-  #copyIds = 0;
 
   constructor(peer: Peer, hooks: ExtensionHooks, names: { queue: string; self: string }, listener: GroupListener) {
     this.queue = names.queue;
@@ -126,41 +98,25 @@ export class Group {
     this.hooks = hooks;
     this.schedule = hooks.schedule;
     this.changes = new Condition(hooks.schedule);
-    this.ownJobMaxBytes = this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
+    this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
     this.#topic = callPrefix + names.queue;
     this.#presence = peer.presence(queuePrefix + names.queue);
     this.#peer = peer;
     this.#listener = listener;
-    this.#stallDetector = new StallDetector(peer, {
-      self: names.self,
-      hooks,
-      send: async (to, request) => (await this.#ask(to, request)) !== undefined,
-      onReport: () => this.#refresh(),
-    });
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
       const { hosted } = listener;
       const isCommands = payload.length > 21 && payload.compare(commandsStart, 0, undefined, 5, 21) === 0;
       if (hosted !== undefined && isCommands) return hosted.forward(payload, origin);
-      const request = decodeMessage<Request | StallRequest>(payload);
+      const request = decodeMessage<Request>(payload);
       if (hosted !== undefined && request !== undefined && isForServer(request)) return hosted.forward(payload, origin);
-      const reply = request === undefined ? refusal : this.#respond(request, origin);
+      const reply = request === undefined ? refusal : listener.respond(request, origin);
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
     const stopRefusing = hooks.answer(queuePrefix + names.queue, () => encodeReply(olderCallRefusal));
     const updates = this.#presence.changes();
-    const announceAgain = (): void => {
-      const replica = this.#announcement?.replica;
-      if (replica !== undefined) this.announce({ replica });
-    };
-    const stopFollowing = hooks.dataDirectory?.onProfileChange(announceAgain);
-    // The process may begin to work later, also on another queue. The others must then not wait for it when it stalls.
-    const stopAwaitingPause = hooks.pause.onDeclared(announceAgain);
     this.#stop = () => {
-      stopFollowing?.();
-      stopAwaitingPause();
       stopAnswering();
       stopRefusing();
-      this.#stallDetector.end();
       void updates.return?.();
     };
     // `ready` rejects only if the peer closes, which ends the queue too.
@@ -168,10 +124,6 @@ export class Group {
       () => this.#watch(updates),
       () => {},
     );
-  }
-
-  get network(): string {
-    return this.#peer.network;
   }
 
   get leader(): ReplicaMember | undefined {
@@ -206,11 +158,6 @@ export class Group {
     );
   }
 
-  /** The leader calls this when its status may have changed. */
-  statusChanged(): void {
-    this.#listener.statusChanged();
-  }
-
   /**
    * Whether a new replica could find this peer: it has contacts, or has met another peer that could tell the new
    * replica about it.
@@ -229,47 +176,16 @@ export class Group {
     return `${this.self}/${++this.#sessions}`;
   }
 
-  /** A unique ID for a copy. Its random part is that of the peer's ID. */
-  newCopyId(): string {
-    return `${this.self}-${(++this.#copyIds).toString(36)}`;
-  }
-
-  /** A unique producer name, for jobs that this process creates as a leader. */
+  /** A unique producer name, for commands that this process sends beside its lanes. */
   newProducer(): string {
     return `${this.self}-${(++this.#producers).toString(36)}`;
-  }
-
-  /** Whether a member's process has crashed or become unreachable, as opposed to running or having left gracefully. */
-  isDead(member: string): boolean {
-    const { id, epoch } = processOf(member);
-    const peer = this.hooks.peer(id);
-    return peer?.epoch !== epoch || peer.status === "dead";
-  }
-
-  /** Whether a member's process has left the network gracefully. */
-  hasLeft(member: string): boolean {
-    const { id, epoch } = processOf(member);
-    const peer = this.hooks.peer(id);
-    return peer?.epoch === epoch && peer.status === "left";
-  }
-
-  /** Whether a member is one of the {@link stalled} replicas. */
-  isStalled(member: string): boolean {
-    return this.stalled.some(({ name }) => name === member);
   }
 
   /** Changes this process's presence entry. */
   announce(change: Omit<Announcement, "name">): void {
     if (this.changes.isEnded) return;
-    this.#announcement = {
-      ...this.#announcement,
-      ...change,
-      ...(change.replica && { replica: this.#completed(change.replica) }),
-      name: this.self,
-      format: latestFormat,
-      rules: rulesVersion,
-      maxPayloadBytes: this.hooks.maxPayloadBytes,
-    };
+    const { maxPayloadBytes } = this.hooks;
+    this.#announcement = { ...this.#announcement, ...change, name: this.self, maxPayloadBytes };
     this.#track(0);
   }
 
@@ -288,8 +204,9 @@ export class Group {
         return this.#askUnlessReplaced(to, hosted.forward(encodeMessage(request), to.id) as Promise<Bytes>);
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
-    const isWatched = to.replica?.mayPause || to.name === this.leader?.name;
-    return isWatched ? this.#askUnlessReplaced(to, this.#send(to, request)) : this.#ask(to, request);
+    return to.name === this.leader?.name
+      ? this.#askUnlessReplaced(to, this.#send(to, request))
+      : this.#ask(to, request);
   }
 
   /** Carries a server's request to the process with this name, which may be this one. */
@@ -299,12 +216,6 @@ export class Group {
     await this.schedule.slices.turnIfOver();
     if (this.changes.isEnded) return undefined;
     return encodeReply(await this.#listener.respond(decodeMessage<Request>(request as Bytes)!, this.#peer.id));
-  }
-
-  /** Sends `wake` to the process with this name. @returns whether it has arrived */
-  async wake(name: string): Promise<boolean> {
-    const to: Member = { name, id: processOf(name).id, address: "" as Address };
-    return (await this.call(to, { op: "wake" }))?.ok === true;
   }
 
   /** Waits before the next try after a call to this leader has failed, or until there is another leader. */
@@ -346,18 +257,18 @@ export class Group {
     if (this.leader === undefined && isStore(this.queue))
       return directory === undefined
         ? "no data directory stores it. Start the service that has one, or give this peer a dataDir"
-        : `no process has opened its file in ${directory}. Check the storage events, and stop any process of release 1.2 there`;
+        : `no process has opened it in ${directory}. Check the storage events`;
     if (this.leader === undefined && directory !== undefined)
-      return `no process has opened its file in ${directory}. Check the storage events, and that store is not false`;
+      return `no process has opened it in ${directory}. Check the storage events, and that store is not false`;
     if (this.leader === undefined && this.hooks.isUnconfigured)
       return `it has no replica, because ${unconfiguredText}. To keep the jobs only in memory, pass store: true and copies: 1`;
     if (this.leader === undefined)
       return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
-    const { copies, shortage, founding, error, hasFile, term } = this.leader.replica;
+    const { copies, shortage, founding, error, hasFile } = this.leader.replica;
     if (error !== undefined && (shortage?.voters ?? 1) === 1)
       return `the data directory at ${this.leader.address} cannot store it: ${error}`;
     if (founding !== undefined) {
-      const { text, remedy } = describeFoundingWait(this.queue, founding);
+      const { text, remedy } = describeFirstStartWait(this.queue, founding);
       return `it ${text}: ${remedy}`;
     }
     if (shortage !== undefined) {
@@ -368,7 +279,7 @@ export class Group {
     const missing = copies - this.replicas.length;
     if (missing <= 0) return reason ?? "its replicas have not answered";
     const remedy =
-      directory === undefined && !isStore(this.queue) && !(hasFile && term !== undefined)
+      directory === undefined && !isStore(this.queue) && !hasFile
         ? "Open it in more processes with store: true, or pass copies: 1 for development"
         : `Each data directory is one replica: start the other machines. Remove the seeds and peers only if there have never been others, because they may have ${contentOf(this.queue)} that this one lacks. If they are gone for good, run: ${commandFor(this.queue, "recover")} --copies 1`;
     return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. ${remedy}`;
@@ -389,23 +300,21 @@ export class Group {
   }
 
   /**
-   * Asks the leader, or a replica that may stall. A call to a leader is given up when that leader is replaced, because
-   * neither a stalled nor a closing process answers it. The outcome is unknown, as if that process had died.
+   * Asks the leader. The call is given up when that leader is replaced, because neither a stalled nor a closing process
+   * answers it. The outcome is unknown, as if that process had died.
    */
   #askUnlessReplaced<Message extends object>(
     to: Member,
     answering: Promise<Bytes | undefined>,
   ): Promise<Message | undefined> {
     return new Promise((resolve) => {
-      const stopWatching = to.replica?.mayPause ? this.#stallDetector.watchCall(to) : undefined;
       const end = (answer?: Bytes): void => {
-        stopWatching?.();
         this.#leaderCalls.delete(call);
         resolve(decodeAnswer(answer));
       };
       const call = { leader: to.name, giveUp: end, ticks: 0 };
       if (to.name === this.leader?.name) this.#leaderCalls.add(call);
-      if (to.replica?.term !== undefined && this.replicas.length > 1) this.#watchCalls();
+      if (this.replicas.length > 1) this.#watchCalls();
       void answering.then(end);
     });
   }
@@ -427,41 +336,6 @@ export class Group {
       else if (other !== undefined) for (const one of this.replicas.slice(1)) void this.#ask(one, { op: "check" });
       this.#watchCalls();
     });
-  }
-
-  #respond(request: Request | StallRequest, from: string): Reply | Promise<Reply> {
-    if (!isStallRequest(request)) return this.#listener.respond(request, from);
-    if (request.op === "check" && this.#listener.hosted !== undefined) this.#listener.hosted.doubt();
-    else if (request.op === "check") this.#stallDetector.check();
-    return { ok: true };
-  }
-
-  #completed(replica: ReplicaTraits): ReplicaTraits {
-    if (replica.term !== undefined) return replica;
-    const mayPause = this.hooks.pause.mayPause || undefined;
-    const { dataDirectory, serviceNames } = this.hooks;
-    const createdAt = replica.kind === "directory" ? dataDirectory?.profile.createdAt : undefined;
-    const services = serviceNames.length > 0 ? serviceNames : undefined;
-    return { ...replica, rank: Math.max(replica.rank, this.#rankMin), mayPause, createdAt, services };
-  }
-
-  /**
-   * Reports the replicas that stall. If this replica was reported, it goes to the end of the order of succession: that
-   * ends the reports, and leaves the lead with a replica that has kept running.
-   *
-   * @returns whether the announcement has changed, which also refreshes the members
-   */
-  #announceStalls(members: readonly Member[]): boolean {
-    const { replica, stalled: reported } = this.#announcement ?? {};
-    if (replica !== undefined && isReportedStalled({ name: this.self, replica }, members)) {
-      this.#rankMin = Math.max(replica.rank, ...replicasOf(members).map((one) => one.replica.rank)) + 1;
-      this.announce({ replica });
-      return true;
-    }
-    const stalled = this.#stallDetector.review(members);
-    if (JSON.stringify(stalled) === JSON.stringify(reported)) return false;
-    this.announce({ stalled });
-    return true;
   }
 
   /**
@@ -511,19 +385,15 @@ export class Group {
   #isReplaced(leader: string): boolean {
     if ((this.leader?.replica.term ?? 0) > 0 && this.leader!.name !== leader)
       return this.replicas.find(({ name }) => name === leader)?.replica.term !== 0;
-    return this.isStalled(leader) || (this.leader !== undefined && !this.members.some(({ name }) => name === leader));
+    return this.leader !== undefined && !this.members.some(({ name }) => name === leader);
   }
 
   #refresh(): void {
     if (!this.isReady || this.changes.isEnded) return;
     const members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
-    if (this.#announceStalls(members)) return;
     const before = leadOf(this.leader);
-    if (this.members.some(({ name, listens }) => listens && this.isDead(name)))
-      this.#writable.listenerLostAt = this.schedule.now;
     this.#writable.members = members;
-    this.#writable.stalled = stalledReplicasOf(members);
-    this.#writable.replicas = replicasOf(members).filter((one) => !this.isStalled(one.name));
+    this.#writable.replicas = replicasOf(members);
     for (const { leader, giveUp } of this.#leaderCalls) if (this.#isReplaced(leader)) giveUp();
     const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
     this.#writable.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;

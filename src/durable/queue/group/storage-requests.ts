@@ -17,19 +17,12 @@ import { repeatDelayMs } from "./condition.ts";
 /** Release 2.0 must not see these requests, because it would create files for them. */
 const listName = "\u0001hearsay/requests";
 const processKey = "process";
-const tombstonesKeyPrefix = "endings/";
 const queueKeyPrefix = "queue/";
-/** A directory of release 1.2 ignores the requests under this prefix. It would drop the keys of a store. */
-const storeKeyPrefix = "store/";
 /** The symbol is global, because a process may load several copies of this module. */
 const requestsKey = Symbol.for("hearsay.queues.requests");
 
 /** The options of a replica that a process can ask another one for. */
 export type ReplicaOptions = Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom"> & {
-  /** See `ReplicaSettings.asksForCopies`. It is not published. */
-  readonly asksForCopies?: boolean | undefined;
-  /** See `ReplicaTraits.openedBy`. It is not published either. */
-  readonly openedBy?: readonly string[] | undefined;
   /** Whether the process runs only to store the queue. */
   readonly isDedicated?: boolean | undefined;
 };
@@ -44,16 +37,8 @@ export interface QueueRequest extends ReplicaOptions {
   /** The service of a process that has the queue open. */
   readonly service?: string | undefined;
   readonly isBullmq?: boolean | undefined;
-  /** Whether the process has opened the queue with a replica in its own memory. */
-  readonly isInMemory?: boolean | undefined;
-  /** Set if the process stores the queue by itself. `erased`: the queue has been obliterated, and is still empty. */
+  /** Set if a factory of BullMQ stores the queue. `erased`: the queue has been obliterated, and is still empty. */
   readonly stored?: "serving" | "erased" | undefined;
-  /** Whether the process, or an earlier one on its folder, has deleted its copy of the obliterated queue. */
-  readonly isDeleted?: boolean | undefined;
-  /** Set by a factory of release 1.2 that has a closed file of the queue, and opens it once the queue has a replica. */
-  readonly dormantIn?: number | undefined;
-  /** Why the process can't store the queue. */
-  readonly error?: string | undefined;
 }
 
 /** What a process with a data directory says about itself. */
@@ -75,22 +60,12 @@ export interface ProcessTraits {
   readonly services?: readonly string[] | undefined;
 }
 
-/** What a folder says about its list of tombstones, unless that is empty. */
-export interface PublishedTombstones {
-  /** The folder's number, which distinguishes the folders of one peer. */
-  readonly number: number;
-  readonly digest: number;
-}
-
 /** A value with its publisher: the ID of the peer, and the name of its process in a data directory. */
 export type Published<Value> = Value & { readonly id: string; readonly process: string };
 
-const keyOfQueue = (queue: string): string => (isStore(queue) ? storeKeyPrefix : queueKeyPrefix) + queue;
-
-function queueOfKey(key: string): string | undefined {
-  const queue = key.slice(key.indexOf("/") + 1);
-  return key === keyOfQueue(queue) ? queue : undefined;
-}
+const keyOfQueue = (queue: string): string => queueKeyPrefix + queue;
+const queueOfKey = (key: string): string | undefined =>
+  key.startsWith(queueKeyPrefix) ? key.slice(queueKeyPrefix.length) : undefined;
 
 /** Whether a queue's name has a prefix, as those of BullMQ's queues do. A native handle may open such a queue too. */
 export function isBullmqName(queue: string): boolean {
@@ -114,10 +89,6 @@ export class Requests {
   /** Whether the requests from before this peer's start are known. */
   readonly isReady: boolean = false;
   readonly processes: readonly Published<ProcessTraits>[] = [];
-  /** The tombstone digests of all peers, including this one, by process and presence key. */
-  readonly #tombstones = new Map<string, Published<PublishedTombstones>>();
-  readonly #ownTombstones = new Map<string, PublishedTombstones>();
-  #folders = 0;
   readonly #byQueue = new Map<string, readonly Published<QueueRequest>[]>();
   /** The requests of all peers, including this one, by queue. */
   readonly byQueue: ReadonlyMap<string, readonly Published<QueueRequest>[]> = this.#byQueue;
@@ -180,25 +151,6 @@ export class Requests {
     this.#refreshSoon();
   }
 
-  get tombstones(): Published<PublishedTombstones>[] {
-    return [...this.#tombstones.values()];
-  }
-
-  /** A number for {@link setTombstones} that no other folder of this peer has. */
-  takeFolderNumber(): number {
-    return ++this.#folders;
-  }
-
-  /** Publishes the digest of a folder's tombstones. Undefined withdraws it. */
-  setTombstones(number: number, digest: number | undefined): void {
-    const key = tombstonesKeyPrefix + number;
-    if (this.#ownTombstones.get(key)?.digest === digest) return;
-    if (digest === undefined) this.#ownTombstones.delete(key);
-    else this.#ownTombstones.set(key, { number, digest });
-    this.#unpublished.add(key);
-    this.#refreshSoon();
-  }
-
   /** This peer's request for a queue, which it may not have published yet. */
   own(queue: string): QueueRequest {
     const parts = [...(this.#own.get(queue)?.values() ?? [])];
@@ -210,15 +162,12 @@ export class Requests {
       use,
       service: first("service"),
       isDedicated: first("isDedicated"),
-      isInMemory: first("isInMemory"),
       isBullmq: first("isBullmq"),
       stored: first("stored"),
-      isDeleted: first("stored") ? undefined : first("isDeleted"),
-      error: first("error"),
     };
   }
 
-  /** Whether a process with a data directory has a queue open, and so will store it once it has read its file. */
+  /** Whether a process with a data directory has a queue open, and so will store it once it has opened its files. */
   isOpening(queue: string): boolean {
     const hasDirectory = (name: string): boolean => this.processes.some(({ process }) => process === name);
     const requests = this.#byQueue.get(queue) ?? [];
@@ -258,11 +207,6 @@ export class Requests {
       ...(value === undefined ? [] : [{ ...value, ...publisher } as Published<Value>]),
     ];
     if (key === processKey) this.#writable.processes = replace(this.processes);
-    if (key.startsWith(tombstonesKeyPrefix)) {
-      const name = `${publisher.process} ${key}`;
-      if (value === undefined) this.#tombstones.delete(name);
-      else this.#tombstones.set(name, { ...(value as PublishedTombstones), ...publisher });
-    }
     const queue = queueOfKey(key);
     if (queue === undefined) return;
     const requests = replace(this.#byQueue.get(queue) ?? []);
@@ -294,7 +238,6 @@ export class Requests {
 
   #ownValue(key: string): object | undefined {
     if (key === processKey) return this.#traits;
-    if (key.startsWith(tombstonesKeyPrefix)) return this.#ownTombstones.get(key);
     const queue = queueOfKey(key)!;
     return this.#own.has(queue) && (this.#hasDirectories || isBullmqName(queue)) ? this.own(queue) : undefined;
   }

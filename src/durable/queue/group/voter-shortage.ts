@@ -22,7 +22,7 @@ export function runningReplicasIn({ replicas, voting }: QueueStatus): RunningRep
 }
 
 /**
- * A part of the remedy for missing voters. After a rollback, the old machines run but take no seat, and an
+ * A part of the remedy for missing voters. After a rollback, the old machines run but take no vote, and an
  * operator who has forgotten their retirement would not see why.
  *
  * @param services - those that have opened the queue. A retired directory of another service is no part of a rollback
@@ -38,8 +38,8 @@ export function undoAdvice(replicas: readonly RunningReplica[], services: readon
     .sort()
     .join(", ");
   return retired.length === 1
-    ? `The data directory at ${places} is retired, and takes no seat: to roll back to it, first run hearsay queue retire --undo there. `
-    : `The data directories at ${places} are retired, and take no seat: to roll back to them, first run hearsay queue retire --undo on each. `;
+    ? `The data directory at ${places} is retired, and takes no vote: to roll back to it, first run hearsay queue retire --undo there. `
+    : `The data directories at ${places} are retired, and take no vote: to roll back to them, first run hearsay queue retire --undo on each. `;
 }
 
 /** The voters that a queue waits for. Undefined unless it lacks a majority. */

@@ -38,8 +38,8 @@ const resolutions: Readonly<Record<Cause, string>> = {
 };
 
 /**
- * For each peer, the one queue that reports a full shared heap. Otherwise hundreds of queues might report the same
- * trouble. Stores have a budget of their own, and so a reporter of their own.
+ * For each peer, the one queue that reports that the shared space is full. Otherwise hundreds of queues might report the same
+ * trouble. The remedy for stores differs, so they have a reporter of their own.
  */
 const sharedReporters = { jobs: new WeakMap<Peer, TroubleWatch>(), keys: new WeakMap<Peer, TroubleWatch>() };
 
@@ -88,7 +88,7 @@ export class TroubleWatch {
     const status = this.#status();
     const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
     this.#publish(found?.length ? found : undefined);
-    const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
+    const disagreement = disagreementOf(this.#group.replicas);
     const troubles = [
       ...(found ?? this.#heard()).map((one) => this.#withOwnRemedy(one)),
       ...(disagreement ? [disagreement] : []),

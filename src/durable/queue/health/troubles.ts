@@ -1,9 +1,8 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
 import type { QueueTroubleCause } from "../../../peer/api/events/queue-trouble-event.ts";
-import { describeFoundingWait } from "../group/founding.ts";
+import { describeFirstStartWait } from "../group/first-start-wait.ts";
 import type { ReplicaMember } from "../group/members.ts";
 import { describeShortage, runningReplicasIn, voterShortageOf } from "../group/voter-shortage.ts";
-import { settingOf } from "../model/memory-limit.ts";
 import { shellWord } from "../model/shell-word.ts";
 import { commandFor, isStore } from "../model/store-name.ts";
 import type { QueueStatus } from "../types.ts";
@@ -20,7 +19,7 @@ export interface Trouble<Cause extends string = QueueTroubleCause> {
   /** The rest of a sentence that begins with "the queue" or "the store". */
   readonly text: string;
   readonly remedy: string;
-  /** Set if all queues that share a heap with this one have the same trouble. */
+  /** Set if all queues that share a disk or memory with this one have the same trouble. */
   readonly isShared?: boolean;
 }
 
@@ -40,7 +39,7 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
   const troubles: Trouble[] = [];
   const shortage = voterShortageOf(status.voting);
   if (status.founding !== undefined)
-    troubles.push({ cause: "missing-copies", ...describeFoundingWait(name, status.founding) });
+    troubles.push({ cause: "missing-copies", ...describeFirstStartWait(name, status.founding) });
   else if (shortage !== undefined)
     troubles.push({ cause: "missing-copies", ...describeShortage(name, shortage, runningReplicasIn(status), own) });
   else if (missingCopies > 0) troubles.push(shortageOf(name, replicas.length, copies) ?? unsynced(status));
@@ -74,7 +73,7 @@ export function damageAt(queue: string, places: readonly string[]): Trouble<"dam
   return {
     cause: "damaged-file",
     text: `has had a damaged file (${places.join(", ")}), so ${risk}`,
-    remedy: `check the disk, and ${step}. Then move or delete the .damaged copy, which ends this report`,
+    remedy: `check the disk, and ${step}. Then move or delete what was set aside, which ends this report`,
   };
 }
 
@@ -104,10 +103,7 @@ export function shortageOf(queue: string, replicas: number, copies: number): Tro
  */
 export function disagreementOf(replicas: readonly ReplicaMember[]): Trouble<"differing-copies"> | undefined {
   const wishOf = ({ replica }: ReplicaMember): number => replica.wantedCopies ?? replica.copies;
-  // A directory without seeds or peers defaults to one copy. Under a binding list, that default can never apply.
-  const isBinding = replicas.some(({ replica }) => replica.isVoter);
-  const isUnusedDefault = (one: ReplicaMember): boolean => isBinding && wishOf(one) === 1 && !one.replica.asksForCopies;
-  const staying = replicas.filter((one) => !one.replica.isDraining && !isUnusedDefault(one));
+  const staying = replicas.filter((one) => !one.replica.isDraining);
   const values = [...new Set(staying.map(wishOf))].sort((one, other) => one - other);
   if (values.length < 2) return undefined;
   const examples = values.map((copies) => `${copies} at ${staying.find((one) => wishOf(one) === copies)!.address}`);
@@ -144,41 +140,45 @@ function unsynced({ name, copies, missingCopies }: QueueStatus): Trouble {
   };
 }
 
+/** The step that gives more space to the queues and stores that have no `maxBytes`. */
+function moreSpace({ replicas }: QueueStatus): string {
+  return replicas.some(({ hasFile }) => hasFile)
+    ? "enlarge the disks of the data directories"
+    : "raise --max-old-space-size and the memory limit on all replicas";
+}
+
 function fullness(status: QueueStatus): Trouble {
-  const { name, counts, maxJobs, maxBytes, sharesHeap, limitedBy, ownUsage } = status;
+  const { name, counts, maxJobs, maxBytes, ownUsage } = status;
   const tenths = Math.floor(10 * status.usage);
   if (ownUsage < nearlyFull) {
     return {
       cause: "nearly-full",
       text: `shares its capacity with other queues, and together they ${tenths >= 10 ? "have filled it, so add rejects with busy" : `take at least ${10 * tenths}% of it`}`,
-      remedy: `work off or remove the jobs of the largest (hearsay queue list), or raise ${settingOf(limitedBy)} on all replicas`,
+      remedy: `work off or remove the jobs of the largest (hearsay queue list), or ${moreSpace(status)}`,
       isShared: true,
     };
   }
-  const limits = sharesHeap
-    ? "(its capacity is a share of the heap, or maxJobs if that is set)"
-    : `(maxJobs is ${maxJobs}, and maxBytes is ${maxBytes})`;
+  const limits = `(maxJobs is ${maxJobs}, and maxBytes is ${maxBytes})`;
   const failed =
     counts.failed === 0 ? "" : `retry or remove its failed jobs (hearsay queue failed ${shellWord(name)}), `;
   return {
     cause: "nearly-full",
     text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
-    remedy: `${failed}add workers, or raise ${sharesHeap ? `maxJobs if that is the limit, and otherwise ${settingOf(limitedBy)},` : "the limits"} on all replicas`,
+    remedy: `${failed}add workers, or raise the limits. If no option sets them, ${moreSpace(status)}`,
   };
 }
 
-function fullnessOfStore({ usage, ownUsage, maxBytes, sharesHeap, limitedBy }: QueueStatus): Trouble {
+function fullnessOfStore(status: QueueStatus): Trouble {
+  const { usage, ownUsage, maxBytes } = status;
   const tenths = Math.floor(10 * usage);
   const state = tenths >= 10 ? "full, so writes reject with busy" : `at least ${10 * tenths}% full`;
-  const raise = `raise ${sharesHeap ? settingOf(limitedBy) : "maxBytes"} on all replicas`;
   if (ownUsage < nearlyFull) {
-    const remedy = `delete keys of the largest (hearsay keys list), or ${raise}`;
+    const remedy = `delete keys of the largest (hearsay keys list), or ${moreSpace(status)}`;
     return { cause: "nearly-full", text: `shares a budget with other stores that is ${state}`, remedy, isShared: true };
   }
-  const budget = sharesHeap ? "its budget is a share of the heap" : `maxBytes is ${maxBytes}`;
   return {
     cause: "nearly-full",
-    text: `is ${state} (${budget})`,
-    remedy: `delete keys, write them with ttlMs, or ${raise}`,
+    text: `is ${state} (maxBytes is ${maxBytes})`,
+    remedy: `delete keys, write them with ttlMs, or raise maxBytes. If no option sets it, ${moreSpace(status)}`,
   };
 }

@@ -39,7 +39,7 @@ const repeatable: ReadonlySet<CommandName> = new Set([
  * Commands that run however late they are resent, because there may be no caller to receive an error. Each is tied to
  * one attempt, or declares a state.
  */
-const alwaysRun: ReadonlySet<CommandName> = new Set(["finish", "reclaim", "withdraw", "setSchedule"]);
+const alwaysRun: ReadonlySet<CommandName> = new Set(["finish", "reclaim", "setSchedule"]);
 
 /** As after any other timeout, the caller does not learn whether its call has taken effect. */
 const tooLate: CommandResult = {

@@ -82,7 +82,7 @@ export function whyFull({ queue, resource }: View): string {
   const { jobs, bytes } = pinnedOf(queue);
   const ownShare = Math.max(jobs / (maxJobs ?? unlimited), bytes / (maxBytes ?? unlimited));
   if (given.length === 0 || diskBytesFor(jobs, bytes) >= ownShare * resource.capacityBytes)
-    parts.push(`the smallest disk among its replicas has ${resource.capacityBytes} bytes for it`);
+    parts.push(`its smallest replica has ${resource.capacityBytes} bytes of space for it`);
   const remedy =
     "Failed jobs take up capacity: retry or remove them, and keep fewer with keepFailed, or removeOnFail in BullMQ";
   return failed === 0 ? parts.join("; ") : `${parts.join("; ")}. ${remedy}`;
@@ -207,7 +207,7 @@ export function applyRetention(step: Step): void {
   if (keepFailed !== undefined) trim(step, "failed", keepFailed, now, ({ at }) => at);
   if (state.clearing === null) return;
   // Without retention, the retained jobs would hold their keys for ever. Claimed ones stay, because BullMQ has its own.
-  const from = { position: state.clearing, until: [unbounded, unbounded, unbounded], leader: "" };
+  const from = { position: state.clearing, until: [unbounded, unbounded, unbounded] };
   const next = visit(jobsIn(queue, retainedLists.completed), from, (job) => {
     if (!job.isClaimed) step.discard(job);
     return true;

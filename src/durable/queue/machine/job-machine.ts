@@ -36,7 +36,6 @@ const commands: Commands = {
   addBulk,
   bulkVerdicts: (step, { bulk, from }, { member }) => bulkVerdicts(step, bulk, from, member),
   // The session already keeps a late request from adding the jobs.
-  withdraw: () => ({}),
   import(step, { isRestore }, { member, records }) {
     const before = step.queue.count(lists.doubtful);
     const value = new Importer(step, isRestore ? undefined : member).page(records);
@@ -84,10 +83,9 @@ function setPaused(step: Step, isPaused: boolean): ResultOf<"pause"> {
 
 function configure(
   step: Step,
-  { settings = {}, labels = {}, unlessLabel, ifLabel }: ArgsOf<"configure">,
+  { settings = {}, labels = {}, unlessLabel }: ArgsOf<"configure">,
 ): ResultOf<"configure"> {
   const { entries } = step.queue;
-  if (ifLabel !== undefined && entries.value("label", ifLabel[0]) !== ifLabel[1]) return { value: { existed: [] } };
   if (unlessLabel !== undefined && entries.record("label", unlessLabel)) return { value: { existed: [unlessLabel] } };
   const before = entries.settings;
   const existed: string[] = [];

@@ -143,7 +143,7 @@ export function visit(
   const until = cursor?.until ?? jobs({ isReversed: true }, 1)[0]?.position;
   if (until === undefined) return undefined;
   for (const [count, { position, read }] of jobs({ from: cursor?.position, to: until }, stepRows + 1).entries())
-    if (count === stepRows || !visitor(read())) return { position, until, leader: "" };
+    if (count === stepRows || !visitor(read())) return { position, until };
   return undefined;
 }
 

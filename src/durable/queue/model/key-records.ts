@@ -24,10 +24,3 @@ export interface RawValueRecord extends Omit<ValueRecord, "type" | "value"> {
 
 /** A lock is stored as a key that begins with this character, which the keys of applications can't. */
 export const lockPrefix = "\0";
-
-/** The value of a lock's key. Its version is the fencing token. */
-export interface LockValue {
-  /** Identifies one call of `lock`. */
-  readonly claim: string;
-  readonly ttlMs: number;
-}

@@ -6,11 +6,6 @@ export class MultiMap<Value> {
    */
   readonly #others = new Map<string, Value[]>();
 
-  /** The keys that have several values. */
-  get sharedKeys(): string[] {
-    return [...this.#others.keys()];
-  }
-
   /** The number of keys. */
   get size(): number {
     return this.#first.size;

@@ -28,15 +28,11 @@ export function sourceOf<Item extends QueueRecord>(records: Iterable<Item>): Rec
 }
 
 /** Takes the records that fit, and at least one. A page never ends between a job and its state. */
-export function takePage<Item extends QueueRecord>(
-  source: RecordSource<Item>,
-  maxBytes: number,
-  bytesOf: (record: Item) => number = recordBytes,
-): Item[] {
+export function takePage<Item extends QueueRecord>(source: RecordSource<Item>, maxBytes: number): Item[] {
   const page: Item[] = [];
   let bytes = 0;
   for (let next = source.first; next !== undefined; next = source.first) {
-    bytes += bytesOf(next);
+    bytes += recordBytes(next);
     const isAttached = next.type === "state" && page.at(-1)?.type === "job";
     if (bytes > maxBytes && page.length > 0 && !isAttached) break;
     page.push(next);

@@ -108,7 +108,7 @@ export function isMarkedOverdue(state: StateRecord | undefined): boolean {
 }
 
 /** Whether this is the state of a doubtful job. */
-export function isDoubtful(state: StateRecord | undefined): boolean {
+function isDoubtful(state: StateRecord | undefined): boolean {
   return state?.phase === "doubtful";
 }
 
@@ -276,9 +276,6 @@ export const recordOverheadBytes = 128;
 
 /** Upper bound for the encoded numbers of a {@link StateExtension}. */
 const extensionBytes = 64;
-
-/** The newest format of records and files. Release 0.5 has format 1, and 0.6 has format 2. */
-export const latestFormat = 3;
 
 /** The encoding of an attribute's value. A payload has one character per byte, as in its job. */
 export function encodingOf(attribute: string): "latin1" | "utf8" {

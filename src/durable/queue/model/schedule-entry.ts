@@ -1,7 +1,6 @@
 /**
  * A schedule as it is stored. Two leaders must not create two jobs for one time. So the entry describes its next run
- * completely, including the job's ID, and any leader creates the same job from it. One completion record then covers
- * the job on both sides of a partition.
+ * completely, including the job's ID, and any leader creates the same job from it.
  */
 import type { JobKey, JobRecord } from "./records.ts";
 

@@ -1,6 +1,6 @@
 /**
- * A key-value store is a queue without jobs, under a reserved name. It thereby has the replication, founding, handover
- * and files of a queue.
+ * A key-value store is a queue without jobs, under a reserved name. It thereby has the clients, the status and
+ * the commands for operators of a queue.
  *
  * Specification: docs/internals/protocol/stores.md.
  */

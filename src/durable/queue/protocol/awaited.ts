@@ -1,4 +1,4 @@
-/** How a draining worker tells its leader which jobs it still takes: see `leader/awaited-jobs.ts`. */
+/** How a draining worker tells its leader which jobs it still takes: see `machine/awaited.ts`. */
 import { isOfBullmq, type JobRecord, keepResultMsOf } from "../model/records.ts";
 
 /** What the handlers of a draining process await. */

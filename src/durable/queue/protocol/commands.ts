@@ -28,10 +28,6 @@ export interface Cursor {
    * jobs comes to an end.
    */
   readonly until: readonly (number | string)[];
-  /**
-   * The leader that made the cursor. Each replica breaks ties with its own numbers, so another leader must adjust it.
-   */
-  readonly leader: string;
 }
 
 /** The items from `start` to `end`, inclusive. A negative index counts from the end. */
@@ -184,16 +180,11 @@ type Named = { readonly name: string };
 interface Signatures {
   /** Carries jobs. It has no value if all of them have been added. */
   add: [object, AddVerdicts];
-  /** Carries a page of a bulk that is not the last. The leader only holds it in memory. */
+  /** Carries a page of a bulk that is not the last. */
   stage: [BulkPage, never];
   /** Carries the last page, and adds all jobs of the bulk or none. `missing`: the leader lacks the earlier pages. */
   addBulk: [BulkPage, BulkVerdicts];
   bulkVerdicts: [{ bulk: number; from: number }, BulkVerdicts];
-  /**
-   * Writes completion records for the sender's jobs that were refused on a resend, because an earlier leader's copy may
-   * still contain those jobs.
-   */
-  withdraw: [{ seqs: readonly number[] }, never];
 
   /**
    * `now`: the queue's clock. `gap` is sent only if `withGap` asks for it. `fits`: whether the queue has space for `more`.
@@ -241,12 +232,11 @@ interface Signatures {
   history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
   /**
    * Replies with the job's outcome if it has one. Otherwise the leader watches the job for the sender, in the session
-   * that the value names. `wasSeen` says that the sender has added or watched this job before.
+   * that the value names.
    *
-   * The refusal `wrong-state` means that the job's result is not kept. `unmerged` means that the leader has no record
-   * of the job, but another copy may have it.
+   * The refusal `wrong-state` means that the job's result is not kept.
    */
-  watch: [OfJob & { wasSeen?: boolean }, { id: string; session: string }];
+  watch: [OfJob, { id: string; session: string }];
   /**
    * Replies with a page of the outcomes of watched jobs, and renews the watch. The sender passes the reply's `count` as
    * `confirmed` in its next command. The refusal `missing` means that the leader watches nothing for the sender.
@@ -306,16 +296,12 @@ interface Signatures {
     },
     { names: string[]; cursor: Cursor | undefined },
   ];
-  /**
-   * Null deletes a value. If the label `unlessLabel` exists, nothing is changed, and only that is listed. If the label
-   * `ifLabel` has another value, nothing is changed or listed.
-   */
+  /** Null deletes a value. If the label `unlessLabel` exists, nothing is changed, and only that is listed. */
   configure: [
     {
       settings?: Record<string, unknown>;
       labels?: Record<string, string | null>;
       unlessLabel?: string;
-      ifLabel?: readonly [name: string, value: string];
     },
     { existed: string[] },
   ];
@@ -394,7 +380,6 @@ interface Signatures {
    * - `directory`: the ID of the caller's data directory.
    * - `silentHolder`: the holder's process, if it has had the same directory, and the leader does not know what has
    *   become of it. The caller can ask the operating system, and name the process in `exited` if it has ended.
-   * - `shortTtlMs`: the lease at a leader that can't tell when a holder has exited. It then replies with that `ttlMs`.
    */
   takeLock: [
     {
@@ -404,9 +389,8 @@ interface Signatures {
       waits: boolean;
       directory?: string | undefined;
       exited?: string | undefined;
-      shortTtlMs?: number | undefined;
     },
-    { token?: number; freeInMs?: number | undefined; silentHolder?: string | undefined; ttlMs?: number },
+    { token?: number; silentHolder?: string | undefined },
   ];
   /** The value says whether the caller still has the lock. */
   renewLock: [{ name: string; token: number }, boolean];
@@ -434,11 +418,6 @@ interface KeyWrite {
   ttlMs?: number | undefined;
 }
 
-/** The commands for the keys of a store. */
-export type KeyCommandName = "getKey" | "listKeys" | "setKey" | "deleteKey" | "incrementKey";
-/** The commands for the locks of a store. */
-export type LockCommandName = "takeLock" | "renewLock" | "releaseLock";
-
 /** The interval at which a process that waits for a lock sends `takeLock`, which keeps its place in the line. */
 export const lockPollMs = 1_000;
 
@@ -456,14 +435,13 @@ export const errorRefusals = ["busy", "too-large", "bad-option", "failed", "time
 
 /**
  * Why a command has had no effect. `unattached`: the leader has no session with this worker yet. `deferred`: its result
- * would not fit into the reply, or only a majority can judge it, so it is left for the next request.
+ * would not fit into the reply, or it must wait for a bulk, so it is left for the next request.
  */
 export type Refusal =
   | (typeof errorRefusals)[number]
   | "missing"
   | "wrong-state"
   | "changed"
-  | "unmerged"
   | "unclaimed"
   | "claimed"
   | "scheduled"
@@ -543,7 +521,6 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   watch: "read",
   endings: "read",
   subscribe: "status",
-  withdraw: "change",
   import: "change",
   retry: "change",
   remove: "change",

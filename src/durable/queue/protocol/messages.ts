@@ -58,16 +58,14 @@ interface ToLeader {
 interface ToWorker {
   attach: [InSession, WorkerState];
   /**
-   * `keepsResults`: the queue retains what handlers return. `hasJobs`: a claim may find a job now. `knowsAwaited`: the
-   * leader has the worker's {@link AwaitedJobs}, and expects it to run them although it has stopped.
-   * `knowsSiblings`: it has also read their `added`. `hasOvertaken`: one of those jobs has
-   * started ahead of its turn.
+   * `keepsResults`: the queue retains what handlers return. `hasJobs`: a claim may find a job now. `knowsSiblings`:
+   * the leader has the worker's {@link AwaitedJobs} with their `added`. `hasOvertaken`: one of those jobs has started
+   * ahead of its turn.
    */
   run: [
     InSession & {
       keepsResults?: boolean | undefined;
       hasJobs?: boolean | undefined;
-      knowsAwaited?: boolean | undefined;
       knowsSiblings?: boolean | undefined;
       hasOvertaken?: boolean | undefined;
     },
@@ -106,9 +104,14 @@ interface ToOwnProcess {
   crashes: [{ crashes: readonly Crash[] }, Nothing];
 }
 
-type Exchanges = ToOwnProcess & ToLeader & ToWorker & ToListener & ToWaiter;
+/** From a process whose call has waited to a replica, which then checks whether its leader still answers. */
+interface ToReplica {
+  check: [Nothing, Nothing];
+}
 
-/** The name of any request between the members of a queue, apart from a {@link StallRequest}. */
+type Exchanges = ToOwnProcess & ToReplica & ToLeader & ToWorker & ToListener & ToWaiter;
+
+/** The name of any request between the members of a queue. */
 export type Op = keyof Exchanges;
 /** The requests that a worker answers. */
 export type WorkerOp = keyof ToWorker;
@@ -127,7 +130,7 @@ export interface Refusal {
   readonly ok: false;
   /** Explains the refusal in the error of a call that times out. */
   readonly reason?: string | undefined;
-  /** For `commands`: the leader has changed its state, but that change has too few copies so far. */
+  /** For `commands`: the leader may have run them. */
   readonly isApplied?: boolean;
 }
 
@@ -163,14 +166,4 @@ export function decodeMessage<Message extends object>(
   } catch {
     return undefined;
   }
-}
-
-/** A request that belongs to no role, and is answered at once. `check` asks a replica to `ping` the others. */
-export interface StallRequest {
-  readonly op: "ping" | "check";
-}
-
-/** Whether a request goes to the stall detector, and not to one of the process's roles. */
-export function isStallRequest(request: Request | StallRequest): request is StallRequest {
-  return request.op === "ping" || request.op === "check";
 }

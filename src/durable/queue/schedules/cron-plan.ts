@@ -62,20 +62,6 @@ export function planForNewRun(schedule: CronSchedule, now: number, queueNow: num
   return planForClock(schedule, now, queueNow) ?? planOf(nextAt, taken, historyOf(schedule).displacedAt);
 }
 
-/** Whether this definition of the schedule is known to have created a run for the time `at`. */
-export function hasRunFor(schedule: CronSchedule, at: number): boolean {
-  const { nextAt, history } = schedule;
-  return [...(history?.taken ?? []), [plannedAtOf(schedule) + 1, nextAt] as const].some((span) => isIn(span, at));
-}
-
-/**
- * Like {@link hasRunFor}, but also true for all times from the next run on, and for earlier times if the history is
- * lost.
- */
-export function mayHaveRunFor(schedule: CronSchedule, at: number): boolean {
-  return at >= schedule.nextAt || hasRunFor(schedule, at) || historyOf(schedule).taken.some((span) => isIn(span, at));
-}
-
 /**
  * When the next run was planned. This time is not stored, but can be derived from the run's delay in the entries of
  * every release.

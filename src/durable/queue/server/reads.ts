@@ -97,7 +97,6 @@ export function jobReads(host: Host): Handlers<Names> {
       const after = from && {
         position: [0, from.at, from.seq],
         until: [0, from.until, Number(from.producer)],
-        leader: "",
       };
       const visitor = collect(records, [], (job) => [host.queue.tables.parts.record(job), stateOf(job)!]);
       const next = visit(jobs, after, visitor) as { position: number[]; until: number[] } | undefined;

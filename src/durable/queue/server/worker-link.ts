@@ -221,7 +221,6 @@ export class WorkerLink extends Link {
     const body = {
       records,
       hasJobs: this.#mustWake || undefined,
-      knowsAwaited: this.awaited !== undefined || undefined,
       knowsSiblings: this.awaited?.added !== undefined || undefined,
       hasOvertaken: this.#overtaking === "due" || undefined,
       keepsResults: this.#keepsResults,

@@ -21,7 +21,6 @@ import {
   processOf,
   type QueueRecord,
   type ResultRecord,
-  recordBytes,
   resultOf,
   type StateRecord,
   settingsOf,
@@ -45,8 +44,6 @@ interface Attempt {
   readonly job: RunningJob;
   readonly record: JobRecord;
   readonly state: StateRecord;
-  /** The session in which the leader has assigned it. */
-  readonly session: string;
   /** When the attempt started, on the queue's clock. */
   readonly startedAt: number;
   /** The same, by `schedule.clockMs`. Infinity if a drain has started it, because it is awaited. */
@@ -71,7 +68,7 @@ interface Session {
 }
 
 /** What the leader's request says about the jobs in it. */
-interface Assignment extends Pick<Attempt, "session" | "startedAt"> {
+interface Assignment extends Pick<Attempt, "startedAt"> {
   /** How far the queue's clock is ahead of this process's. */
   readonly skewMs: number;
   /** Whether a stopped worker may run those of the jobs that it has named, and their siblings. */
@@ -86,7 +83,7 @@ interface Capacity {
 
 /** What a worker needs of its endpoint. */
 export interface WorkerHost {
-  /** Whether a process is about to serve the queue, once it has read its file. */
+  /** Whether a process is about to serve the queue, once it has opened its files. */
   expectsReplica(): boolean;
   /** Called when the worker has taken an awaited job during a drain. */
   onAwaitedJob(job: string, isRunning: () => boolean): void;
@@ -106,8 +103,6 @@ export class Worker {
   readonly #results = new Map<string, ResultRecord>();
   /** The results that have reached no leader yet. */
   readonly #unreported = new Set<ResultRecord>();
-  /** The attempts that have completed with a result that is to be kept. */
-  readonly #kept = new WeakMap<ResultRecord, Pick<Attempt, "record" | "session">>();
   #active: Capacity | undefined;
   /** What runs awaited jobs while the worker has stopped. */
   #forAwaited: Capacity | undefined;
@@ -296,7 +291,7 @@ export class Worker {
     }
     if (records.length > 0) {
       session.isReplying = true;
-      this.#take(records, name, now, op === "run" && session.awaited !== undefined);
+      this.#take(records, now, op === "run" && session.awaited !== undefined);
       // Waiting for a moment lets the results of quick jobs travel in this reply, instead of a message of their own.
       await this.#starter.started();
       if (this.running > 0) await schedule.runner.nextTurn();
@@ -305,15 +300,15 @@ export class Worker {
     // The names can be as large as a page, so the results then follow in a report.
     const namesAwaited = !session.isAttaching && session.awaited !== this.#awaited;
     if (namesAwaited) session.awaited = this.#awaited;
-    const page = namesAwaited ? { results: [], records: [] } : this.#takePage(session);
-    if (session === this.#session) for (const result of page.results) this.#unreported.delete(result);
+    const results = namesAwaited ? [] : takePage(session.unsent, this.#group.pageBytes);
+    if (session === this.#session) for (const result of results) this.#unreported.delete(result);
     session.isAttaching &&= session.unsent.size > 0;
     const needsRequest = session.awaited !== this.#awaited || (namesAwaited && !session.knowsSiblings);
     if (!session.isAttaching && needsRequest) void this.#group.greet();
     void this.#report(session);
     return {
       ok: true,
-      records: page.records,
+      records: results,
       slots: this.#active?.slots ?? 0,
       claims: this.claims.isActive || undefined,
       hasMore: session.isAttaching,
@@ -340,8 +335,8 @@ export class Worker {
     this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false, awaited: undefined };
   }
 
-  #take(records: readonly QueueRecord[], session: string, now: number, mayBeAwaited: boolean): void {
-    const assignment = { session, startedAt: now, skewMs: now - this.#group.schedule.clockMs(), mayBeAwaited };
+  #take(records: readonly QueueRecord[], now: number, mayBeAwaited: boolean): void {
+    const assignment = { startedAt: now, skewMs: now - this.#group.schedule.clockMs(), mayBeAwaited };
     records.forEach((record, index) => {
       if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, assignment);
       else if (record.type === "cancel") {
@@ -357,7 +352,7 @@ export class Worker {
     });
   }
 
-  #accept(record: JobRecord, state: StateRecord, { session, startedAt, skewMs, mayBeAwaited }: Assignment): void {
+  #accept(record: JobRecord, state: StateRecord, { startedAt, skewMs, mayBeAwaited }: Assignment): void {
     const { queue } = this.#group;
     // The wait may have ended since the leader has heard of it.
     const isAwaited = this.#active === undefined && mayBeAwaited && this.#isForDrain(record);
@@ -373,7 +368,6 @@ export class Worker {
       job: new RunningJob(head, queue, record, state.attempts, headers, this.#actions),
       record,
       state,
-      session,
       startedAt,
       takenAt: isAwaited ? Number.POSITIVE_INFINITY : this.#group.schedule.clockMs(),
       cancelTimeout: undefined,
@@ -490,10 +484,7 @@ export class Worker {
     if (this.#attempts.get(id) !== attempt) return;
     attempt.cancelTimeout?.();
     this.#attempts.delete(id);
-    const result = resultOf(attempt.state, outcome);
-    if (outcome.outcome === "completed" && this.#isKept(attempt))
-      this.#kept.set(result, { record: attempt.record, session: attempt.session });
-    this.#record(id, result);
+    this.#record(id, resultOf(attempt.state, outcome));
     if (this.#active === undefined) this.#group.changes.notify();
   }
 
@@ -525,31 +516,12 @@ export class Worker {
     session.isReporting = false;
   }
 
-  /**
-   * Takes the next page of results. A leader that has not assigned a job may lack it, and could then not keep its
-   * result. So a kept result is sent together with its job, unless the two exceed the payload limit of a member that
-   * has joined since.
-   */
-  #takePage(session: Session): { results: ResultRecord[]; records: QueueRecord[] } {
-    const { jobMaxBytes, pageBytes } = this.#group;
-    const jobs = new Map<ResultRecord, JobRecord>();
-    const results = takePage(session.unsent, pageBytes, (result) => {
-      const kept = this.#kept.get(result);
-      if (kept === undefined || kept.session === session.name) return recordBytes(result);
-      if (contentBytes(kept.record) + contentBytes(result) > jobMaxBytes) return recordBytes(result);
-      jobs.set(result, kept.record);
-      return recordBytes(result) + recordBytes(kept.record);
-    });
-    if (jobs.size === 0) return { results, records: results };
-    return { results, records: results.flatMap((result) => (jobs.has(result) ? [jobs.get(result)!, result] : result)) };
-  }
-
   /** @returns whether the leader has taken the page */
   async #reportPage(session: Session): Promise<boolean> {
     const group = this.#group;
-    const { results, records } = this.#takePage(session);
+    const records = takePage(session.unsent, group.pageBytes);
     const reply = await group.call(group.leader, { op: "report", member: group.self, session: session.name, records });
-    for (const result of results) {
+    for (const result of records) {
       if (reply?.ok) this.#unreported.delete(result);
       else session.unsent.push(result);
     }

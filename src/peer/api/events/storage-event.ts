@@ -8,41 +8,29 @@ export type StorageCode =
   | "file-recovered"
   /** A file has unreadable parts. */
   | "file-damaged"
-  /** A queue's file had no bytes. */
-  | "file-empty"
-  /** A queue's file ended with an incomplete write, as it may after a crash. */
-  | "file-torn"
-  /** A queue's file was replaced while it was in use. */
-  | "file-replaced"
   /**
-   * A file of a deleted queue, or a copy of a store that has lost to another, was set aside. The message says how to
-   * read it.
+   * Files were set aside, because their history has lost to another, or they hold a deleted queue. The message says
+   * how to read them.
    */
   | "file-set-aside"
-  /** A queue has two files in one folder, and uses only one. */
-  | "file-duplicate"
   /** The data directory can't be read or written. */
   | "directory-unusable"
   /** The data directory was deleted while in use, and has been created again. */
   | "directory-deleted"
   /** Another process of the data directory can't be reached. */
   | "process-unreachable"
-  /** A data directory can't start the replica of a queue. */
-  | "queue-not-stored"
   /** This process can't announce itself to a queue, because the shared maps are full. */
   | "queue-not-joined"
   /** A queue continues without a majority of its voters, or from a copy that may be outdated. */
   | "queue-recovered"
   /** This process's drain leaves a queue without a majority of its voters, although other processes still use it. */
   | "majority-lost"
-  /** This process's drain ends a data directory that still votes, although a standby could take its seats. */
+  /** This process's drain ends a data directory that still votes, although a standby could take its vote. */
   | "seats-kept"
   /** A data directory that shares its queues with other machines was started without seeds or peers. */
   | "peers-missing"
   /** A data directory waits until all processes of an earlier release have stopped. */
   | "upgrade-waiting"
-  /** A job, schedule or setting exceeds the `maxPayloadBytes` of a replica. */
-  | "record-too-large"
   /** Jobs are only in the memory of a process that may be about to end. */
   | "jobs-at-risk"
   /** Jobs were lost with their only replica. `lost` lists them. */

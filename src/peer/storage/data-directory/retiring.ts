@@ -1,6 +1,6 @@
 /**
  * Records that a data directory is going away. It is a file, because the directory's holder may change or restart, and
- * would otherwise take the seats back.
+ * would otherwise take its vote back.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -4,13 +4,14 @@ import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from 
 import {
   checkHasReplica,
   Directory,
-  describeFoundingWait,
+  describeFirstStartWait,
   isStore,
   listQueuesAndStoresWithin,
   storeOfQueue,
   titleOf,
   withVisitor,
 } from "../../../../durable/queue/internal.ts";
+import { countedQueues, deploymentOf, subjectOf } from "../../../../durable/queue-admin/deployments.ts";
 import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.ts";
 import { addressesOf, lostMajorityText } from "../../../../durable/queue-admin/voters.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
@@ -24,7 +25,6 @@ import { type Output, withProgress } from "../../terminal/output.ts";
 import { StandardInput } from "../../terminal/standard-input.ts";
 import { withObserverStore } from "../keys/observer-store.ts";
 import { isConfirmed } from "./confirm.ts";
-import { countedQueues, deploymentOf, subjectOf } from "../../../../durable/queue-admin/deployments.ts";
 import { answeringMajority } from "./missing-voters.ts";
 import { withObserverQueue } from "./observer-queue.ts";
 import { withQueueObserver } from "./queue-observer.ts";
@@ -235,7 +235,7 @@ function riskText(group: readonly QueueStatus[]): string {
   const [hasQueues, hasStores] = [!names.every(isStore), names.some(isStore)];
   if (founding !== undefined) {
     const items = [hasQueues && "job", hasStores && "key"].filter(Boolean).join(" or ");
-    return `${subjectOf(names)} ${describeFoundingWait(name, founding).text}. A recovery begins it without any ${items} that other machines have`;
+    return `${subjectOf(names)} ${describeFirstStartWait(name, founding).text}. A recovery begins it without any ${items} that other machines have`;
   }
   const absent = voting?.voters.filter(({ isPresent }) => !isPresent) ?? [];
   const who =

@@ -3,7 +3,7 @@ import { commandFor, contentOf } from "../model/store-name.ts";
 import type { FoundingWait } from "../types.ts";
 
 /** @returns a string that continues "the queue …", and what to do */
-export function describeFoundingWait(
+export function describeFirstStartWait(
   queue: string,
   { cause, addresses }: FoundingWait,
 ): { readonly text: string; readonly remedy: string } {
