@@ -37,7 +37,7 @@ export interface View {
   /** The earlier name of the network, whose data this replica may take over. */
   readonly adoptFrom?: string | undefined;
   /** What keeps an empty directory from beginning a deployment. */
-  readonly founding?: FoundingWait | undefined;
+  readonly startWait?: FoundingWait | undefined;
 }
 
 /** What the processes that have a name open ask for. */
@@ -91,7 +91,7 @@ export type Input =
   /** Comes every few seconds. The replica then looks at its disk and its clock, so it needs no timer of its own for that. */
   | { readonly type: "check" }
   /** Begins a new deployment, unless the replica has met one. */
-  | { readonly type: "found" }
+  | { readonly type: "bootstrap" }
   /** `call` is the same in a resend. `name` is the queue or store at which it was asked. */
   | {
       readonly type: "recover";

@@ -198,7 +198,7 @@ export class Replica {
         return void files.running?.driver.raft.doubt();
       case "check":
         return void (files.running && this.#check(files.running));
-      case "found":
+      case "bootstrap":
         if (files.running !== undefined && this.#survey.history === undefined) files.beginHistory();
         return;
       case "recover":
@@ -461,11 +461,11 @@ export class Replica {
 
   #replicationOf(resource: StoredResource): ReplicationStatus {
     const { storage, driver } = this.#files.running!;
-    const { self, founding } = this.#view!;
+    const { self, startWait } = this.#view!;
     return replicationOf(this.#survey, this.#copiesOf(resource), {
       self: { ...this.#state!, ...self },
       hasFile: storage.path !== "",
-      founding: this.#wishes.get(resource.name)?.wait ?? founding,
+      founding: this.#wishes.get(resource.name)?.wait ?? startWait,
       isCaughtUp: ({ id, hasData }) =>
         driver.raft.isLeader && id !== driver.raft.id ? driver.raft.isCaughtUp(id) : hasData,
     });

@@ -74,7 +74,7 @@ export interface UpgradeState {
   /** Whether it has yet to get the names of old queues and stores. */
   readonly isListing: boolean;
   /** Takes the place of the rule for a first start. */
-  readonly founding?: "free" | FoundingWait | undefined;
+  readonly startWait?: "free" | FoundingWait | undefined;
 }
 
 /** What the process of a replica says about itself and its data directory. */
@@ -94,7 +94,7 @@ export interface HostTraits {
   readonly isOffering?: boolean | undefined;
   readonly isRetiring?: boolean | undefined;
   /** The process that this empty directory would let begin the deployment. */
-  readonly founder?: string | undefined;
+  readonly firstVoter?: string | undefined;
   /** Whether it has joined all queues and stores that it has, so that a listing is complete. */
   readonly isListed?: boolean | undefined;
 }
@@ -196,5 +196,4 @@ export class Survey {
   isVoter(id: ReplicaId | undefined): boolean {
     return this.voters.some((voter) => voter.id === id);
   }
-
 }

@@ -104,7 +104,7 @@ export class Upkeep {
     this.#company = company;
     // An entry that can't be committed would only make this replica step down.
     if (survey.hasMajority) this.#reviewSettings(survey, view);
-    // A directory that has just named this one as the founder has yet to join it.
+    // A directory that has just named this one as the first voter has yet to join it.
     this.#isGathering &&= !(isResting && survey.hosts.length === survey.kin.length);
     if (survey.hasMajority && !this.#isGathering) for (const name of this.#names) this.#reviewName(name, isAlone);
     const wanted = wantedVoters(survey);

@@ -24,7 +24,7 @@ import { titleOf } from "../queue/model/store-name.ts";
 import { Announcements } from "./announcements.ts";
 import { Departure } from "./departure.ts";
 import type { DirectoryView } from "./directory-view.ts";
-import { firstStartWait, founderFor } from "./first-start.ts";
+import { firstStartWait, firstVoterFor } from "./first-start.ts";
 import { Holder } from "./holder.ts";
 import { Homes } from "./homes.ts";
 import { OlderProcesses } from "./older-processes.ts";
@@ -68,9 +68,9 @@ export class Directory implements DirectoryView {
   #wasOneOfSeveral = false;
   #threadError: string | undefined;
   #isSettled = false;
-  #founder: string | undefined;
-  #founding: FoundingWait | undefined;
-  #isAskingToFound = false;
+  #firstVoter: string | undefined;
+  #startWait: FoundingWait | undefined;
+  #isAskingToStart = false;
   /** The other deployments, as far as the wishes depend on them. */
   #neighbors = "";
   /** The error that this process has last reported, for each name. */
@@ -398,7 +398,7 @@ export class Directory implements DirectoryView {
           this.isLocal({ id, process }) ? process : [],
         ),
         adoptFrom: mergedOptions([...this.requests.byQueue.values()].flat()).adoptFrom,
-        founding: this.#founding,
+        startWait: this.#startWait,
       }),
       changed: () => this.#changed(),
       namesChanged: (name) => this.hooks.schedule.soon(() => this.#host && this.#wish(this.#host, name)),
@@ -473,7 +473,7 @@ export class Directory implements DirectoryView {
       isDraining: this.#departure.isDraining || undefined,
       isOffering: this.#departure.isOffering || undefined,
       isRetiring: this.retirement.isMarked || undefined,
-      founder: this.#founder,
+      firstVoter: this.#firstVoter,
     };
   }
 
@@ -498,49 +498,50 @@ export class Directory implements DirectoryView {
   #considerFirstStart(): void {
     const kin = this.#emptyKin?.filter(({ error }) => error === undefined);
     const { process } = this.announcements.self;
-    this.#founder = kin && founderFor({ process, founder: this.#founder }, kin);
-    if (kin === undefined) this.#founding = undefined;
-    else if (!this.#isAskingToFound) void this.#askToFound();
+    this.#firstVoter = kin && firstVoterFor({ process, firstVoter: this.#firstVoter }, kin);
+    if (kin === undefined) this.#startWait = undefined;
+    else if (!this.#isAskingToStart) void this.#askToStart();
   }
 
   /** Every empty directory asks, because any of them may be the one that explains the wait. */
-  async #askToFound(): Promise<void> {
+  async #askToStart(): Promise<void> {
     const { hooks, announcements, requests, peer } = this;
     const { process } = announcements.self;
-    this.#isAskingToFound = true;
+    this.#isAskingToStart = true;
     for (let round = 0; this.#emptyKin !== undefined && !this.changes.isEnded; round++) {
       const { others: seen, own } = announcements;
       // An application that passes `copies: 1` has accepted that its machine works alone.
       const needsNoConsent = this.#isWanted((copies) => copies === 1);
       const peers = requests.processes.filter(({ id }) => id !== peer.id).map(({ id }) => id);
-      const upgrade = own?.upgrade?.founding;
+      const upgrade = own?.upgrade?.startWait;
       const firstStart =
         needsNoConsent || upgrade ? undefined : await firstStartWait(hooks, () => announcements.all, peers);
       const wait = typeof upgrade === "object" ? upgrade : firstStart;
       const kin = this.#emptyKin;
       if (kin === undefined || this.changes.isEnded) break;
-      this.#founding = wait;
+      this.#startWait = wait;
       this.#host?.refresh();
-      const isNamed = kin.every(({ founder, error }) => founder === process || error !== undefined);
+      const isNamed = kin.every(({ firstVoter, error }) => firstVoter === process || error !== undefined);
       const mayCreateFiles =
         !hooks.peer(peer.id)!.isObserver || this.#isWanted() || (upgradesKey in peer && this.hasDatabase);
-      if (wait === undefined && isNamed && mayCreateFiles && !this.#awaitsUpgrade) this.#host?.send({ type: "found" });
+      if (wait === undefined && isNamed && mayCreateFiles && !this.#awaitsUpgrade)
+        this.#host?.send({ type: "bootstrap" });
       // An address that begins to answer changes no announcement, so that wait needs a timer.
       const pauseMs = wait?.cause === "unanswered" ? repeatDelayMs(round) : Number.POSITIVE_INFINITY;
       const { byQueue } = requests;
-      const [size, mayFound] = [byQueue.size, needsNoConsent];
+      const [size, mayStart] = [byQueue.size, needsNoConsent];
       await this.changes.until(
-        () => announcements.others !== seen || announcements.own !== own || (byQueue.size !== size && !mayFound),
+        () => announcements.others !== seen || announcements.own !== own || (byQueue.size !== size && !mayStart),
         pauseMs,
       );
     }
-    this.#isAskingToFound = false;
+    this.#isAskingToStart = false;
   }
 
   #explainFirstStart(): string | undefined {
     for (const name of registryOf(this.peer).byName.keys()) {
       const entries = this.peer.presence(queuePrefix + name).list();
-      const wait = entries.map((entry) => memberOf(entry)?.replica?.founding).find((one) => one !== undefined);
+      const wait = entries.map((entry) => memberOf(entry)?.replica?.startWait).find((one) => one !== undefined);
       if (wait === undefined) continue;
       const { text, remedy } = describeFirstStartWait(name, wait);
       return `${titleOf(name)} ${text}: ${remedy}`;

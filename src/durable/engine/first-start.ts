@@ -26,12 +26,12 @@ const answerMs = 1_000;
  *
  * @param kin - the empty directories of the service, with `own`
  */
-export function founderFor(own: Pick<Host, "process" | "founder">, kin: readonly Host[]): string {
+export function firstVoterFor(own: Pick<Host, "process" | "firstVoter">, kin: readonly Host[]): string {
   // A changed answer is announced, and that asks this again. So it follows the names to their end, and never to a process
   // that it does not see. Otherwise two answers could alternate for ever.
   const hostOf = (named: string | undefined): Host | undefined => kin.find(({ process }) => process === named);
   const chain: Host[] = [];
-  for (let host = hostOf(own.founder); host !== undefined; host = hostOf(host.founder)) {
+  for (let host = hostOf(own.firstVoter); host !== undefined; host = hostOf(host.firstVoter)) {
     if (host.process === own.process) return oldestOf(kin);
     if (chain.includes(host)) return oldestOf(chain.slice(chain.indexOf(host)));
     chain.push(host);

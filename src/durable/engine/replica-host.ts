@@ -36,7 +36,7 @@ export interface HostOwner {
   traits(): HostTraits;
   circumstances(): Pick<
     View,
-    "isExiting" | "isOneOfSeveral" | "predecessors" | "adoptFrom" | "founding" | "isWindingDown"
+    "isExiting" | "isOneOfSeveral" | "predecessors" | "adoptFrom" | "startWait" | "isWindingDown"
   >;
   /** Set while the replica gives its data to another deployment. It then takes no calls, and at last attracts none. */
   standing?(): "refusing" | "withdrawn" | undefined;
@@ -333,14 +333,14 @@ export class ReplicaHost {
     announce();
     const { survey } = this;
     const isFirst = survey.hosts[0]?.process === announcements.self.process;
-    const founding = survey.history === undefined ? circumstances().founding : undefined;
+    const startWait = survey.history === undefined ? circumstances().startWait : undefined;
     const shortage = voterShortageOf(votingOf(survey, severalCopies));
     // Nobody has a name that waits to be created. So the replica that knows most joins it, and says what it waits for.
-    const explains = isFirst && (state.error ?? founding ?? shortage) !== undefined;
+    const explains = isFirst && (state.error ?? startWait ?? shortage) !== undefined;
     const names = new Map<string, Partial<ReplicaTraits> & { copies: number }>(this.names);
     for (const [name, { mayCreate, wait, copies = severalCopies }] of isFirst ? this.#wishes : []) {
       if (names.has(name)) continue;
-      if (wait !== undefined) names.set(name, { copies, founding: wait, rank: 3, term: 0 });
+      if (wait !== undefined) names.set(name, { copies, startWait: wait, rank: 3, term: 0 });
       else if (mayCreate && explains) names.set(name, { copies });
     }
     // A replica in memory exists for one name, and counts toward its copies from the start.
@@ -365,7 +365,7 @@ export class ReplicaHost {
       isDraining,
       isRetiring,
       wantedCopies: wantedCopies?.(),
-      ...(explains && { shortage, founding, error: state.error }),
+      ...(explains && { shortage, startWait, error: state.error }),
     };
     for (const [name, own] of names) this.#join(name, { ...shared, ...own });
     // A leader's last entries may create names, so they are complete only once it leads, or if it never will.

@@ -67,7 +67,7 @@ export class Migration implements Driven {
   #view: View | undefined;
   /** What the findings were last made from. */
   #sources = "";
-  #founding: UpgradeState["founding"];
+  #startWait: UpgradeState["startWait"];
   #announced: { readonly text: string; readonly inventory: string | undefined; readonly at: number } | undefined;
   #timer: { readonly at: number; cancel(): void } | undefined;
   #hasStored: boolean;
@@ -144,9 +144,9 @@ export class Migration implements Driven {
         if (input.wish === undefined) this.#wishes.delete(input.name);
         else this.#wishes.set(input.name, input.wish);
         return this.#changedWish(input.name);
-      case "found":
+      case "bootstrap":
         this.#survey();
-        return this.#importer.findings.isComplete && typeof this.#founding !== "object" ? input : undefined;
+        return this.#importer.findings.isComplete && typeof this.#startWait !== "object" ? input : undefined;
       case "recover":
         this.#recoveries.set(input.id, input);
         return input;
@@ -288,9 +288,9 @@ export class Migration implements Driven {
     const isInspecting = this.#options.directory === undefined;
     for (const [name, plan] of (isInspecting && plans) || [])
       if (plan.state === "open" && plan.choice.best !== undefined) this.#importer.forced.add(name);
-    if (state.history !== undefined || !isComplete) this.#founding = undefined;
-    else if (isLost) this.#founding = { cause: "elsewhere", addresses: [] };
-    else this.#founding = isInspecting ? "free" : all.length > 0 ? foundingOf(knowledge) : undefined;
+    if (state.history !== undefined || !isComplete) this.#startWait = undefined;
+    else if (isLost) this.#startWait = { cause: "elsewhere", addresses: [] };
+    else this.#startWait = isInspecting ? "free" : all.length > 0 ? foundingOf(knowledge) : undefined;
   }
 
   #review(view: View): void {
@@ -485,16 +485,18 @@ export class Migration implements Driven {
     const { plans, isComplete } = this.#importer.findings;
     // A listing must wait for the old names, which a voter gets at once if its deployment works.
     const willHaveNames =
-      state.history === undefined ? typeof this.#founding !== "object" : state.voters.some(({ id }) => id === state.id);
+      state.history === undefined
+        ? typeof this.#startWait !== "object"
+        : state.voters.some(({ id }) => id === state.id);
     const lacksNames = plans?.keys().some((name) => this.#ownPlanOf(name) !== undefined && !this.#names.has(name));
     const upgrade: UpgradeState = {
       inventory,
       isPending: this.#isPending,
       isLost: this.#isLost,
       isListing: !isComplete || (willHaveNames && lacksNames === true),
-      founding: this.#founding,
+      startWait: this.#startWait,
     };
-    const isShown = this.#isActive || this.#isLost || this.#founding !== undefined;
+    const isShown = this.#isActive || this.#isLost || this.#startWait !== undefined;
     const next = isShown ? { ...state, upgrade } : state;
     const text = JSON.stringify(next);
     if (text === last?.text && !isNew) return undefined;

@@ -1,6 +1,6 @@
 /** The choice of the directory that begins a deployment. */
 import { expect, test } from "vitest";
-import { founderFor } from "../../../src/durable/engine/first-start.ts";
+import { firstVoterFor } from "../../../src/durable/engine/first-start.ts";
 
 const names = ["a", "b", "c", "unseen", undefined];
 
@@ -11,10 +11,10 @@ test("a directory's choice comes to rest, whoever the others have named", () => 
         for (const first of names) {
           const kin = [
             { process: "a", createdAt },
-            { process: "b", createdAt: 1, founder: ofB },
-            { process: "c", createdAt: 2, founder: ofC },
+            { process: "b", createdAt: 1, firstVoter: ofB },
+            { process: "c", createdAt: 2, firstVoter: ofC },
           ];
-          const next = (founder) => founderFor({ process: "a", founder }, kin);
+          const next = (firstVoter) => firstVoterFor({ process: "a", firstVoter }, kin);
           const settled = next(next(first));
           expect(next(settled), `b names ${ofB}, and c names ${ofC}`).toBe(settled);
         }

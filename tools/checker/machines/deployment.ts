@@ -164,7 +164,7 @@ export class Deployment {
       this.note(`machine ${slot} offers its votes, and exits`);
       void host
         .sleep(0)
-        .then(() => library.DirectoryStorage.of(host.virtual.peer)?.offerSeats?.())
+        .then(() => library.DirectoryStorage.of(host.virtual.peer)?.offerVote?.())
         .then(() => this.cluster.end(process!, "crash"));
     }
     await this.expect("calls settle", () => machines.some((one) => !one.isDown) && "an offer hangs");

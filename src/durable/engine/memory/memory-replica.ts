@@ -14,7 +14,7 @@ import type { Endpoint } from "../../queue/endpoint/endpoint.ts";
 import type { HeldReplica } from "../../queue/endpoint/hosted-name.ts";
 import type { Group } from "../../queue/group/group.ts";
 import { Announcements } from "../announcements.ts";
-import { founderFor } from "../first-start.ts";
+import { firstVoterFor } from "../first-start.ts";
 import { OlderProcesses } from "../older-processes.ts";
 import { ReplicaHost } from "../replica-host.ts";
 import { localPort } from "../replica-port.ts";
@@ -61,7 +61,7 @@ export class MemoryReplica implements HeldReplica {
   #running: Running | undefined;
   #stopping: Promise<void> | undefined;
   #ending: Promise<void> | undefined;
-  #founder: string | undefined;
+  #firstVoter: string | undefined;
   #stopAwaitingOlder: (() => void) | undefined;
   #move: Move | undefined;
   #mayStart = false;
@@ -279,7 +279,7 @@ export class MemoryReplica implements HeldReplica {
       maxPayloadBytes,
       isInMemory: true,
       isDraining: this.departure.isDraining || undefined,
-      founder: this.#founder,
+      firstVoter: this.#firstVoter,
       options: this.#use.options,
       isVolunteer: this.givesWay || undefined,
       hasQueue: this.#running?.host.names.has(this.#group.queue) || undefined,
@@ -316,17 +316,18 @@ export class MemoryReplica implements HeldReplica {
       });
   }
 
-  /** All replicas that see each other name the same founder first. Groups that begin apart are joined when they meet. */
+  /** All replicas that see each other name the same first voter first. Groups that begin apart are joined when they meet. */
   #considerFirstStart(host: ReplicaHost, survey: Survey): void {
     const { own, self } = this.#announcements;
     const { process } = self;
     const kin = kinOf(survey);
     const owners = own === undefined || survey.history !== undefined ? [] : kin.filter((one) => !one.isVolunteer);
-    this.#founder = owners.length === 0 ? undefined : founderFor({ process, founder: this.#founder }, owners);
-    if (owners.length === 0 || this.#hooks.isClosing || kin.some(({ founder }) => founder !== process)) return;
+    this.#firstVoter =
+      owners.length === 0 ? undefined : firstVoterFor({ process, firstVoter: this.#firstVoter }, owners);
+    if (owners.length === 0 || this.#hooks.isClosing || kin.some(({ firstVoter }) => firstVoter !== process)) return;
     // A process of an earlier release may have the queue's jobs, and can't hand them over.
     const older = OlderProcesses.of(this.#peer, this.#hooks);
-    if (!older.isAny) host.send({ type: "found" });
+    if (!older.isAny) host.send({ type: "bootstrap" });
     else
       this.#stopAwaitingOlder ??= older.onChange(() => {
         this.#stopAwaitingOlder!();

@@ -27,7 +27,7 @@ const holdMaxMs = 10_000;
 
 /** The replicas in data directories that have a queue, or know that their deployment has it. */
 export function directoriesAmong(replicas: readonly ReplicaMember[]): ReplicaMember[] {
-  return replicas.filter(({ replica }) => replica.hasFile && (replica.founding?.cause ?? "elsewhere") === "elsewhere");
+  return replicas.filter(({ replica }) => replica.hasFile && (replica.startWait?.cause ?? "elsewhere") === "elsewhere");
 }
 
 /** The leader of the data directories that have a queue, if they can take its jobs now. */

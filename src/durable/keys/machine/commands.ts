@@ -16,8 +16,7 @@ const unchanged = { value: null } as const;
 /** The sender repeats the command in its next request, and that entry deletes more expired keys. */
 const deferred = { refusal: "deferred" } as const;
 
-type Names =
-  "setKey" | "deleteKey" | "incrementKey" | "importKeys" | "takeLock" | "releaseLock" | "pause" | "resume" | "erase";
+type Names = "setKey" | "deleteKey" | "incrementKey" | "importKeys" | "takeLock" | "releaseLock" | "erase";
 
 function matches(old: KeyRow | undefined, ifVersion: number | undefined): boolean {
   return ifVersion === undefined || ifVersion === (old?.version ?? 0);
@@ -132,10 +131,6 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       if (held?.claim === claim) store.deleteLock(held);
       return {};
     },
-
-    // Deleting a store takes the same steps as deleting a queue, but a store has no jobs to pause.
-    pause: () => ({}),
-    resume: () => ({}),
 
     erase() {
       // A lock that vanished could be granted again while its holder still runs.

@@ -243,8 +243,8 @@ export class Group {
   /** Whether the replicas that a write needs are there, as far as the leader has announced. */
   get hasEnoughReplicas(): boolean {
     if (this.leader === undefined) return false;
-    const { copies, shortage, founding, error } = this.leader.replica;
-    return (founding ?? error) === undefined && shortage === undefined && this.replicas.length >= copies;
+    const { copies, shortage, startWait, error } = this.leader.replica;
+    return (startWait ?? error) === undefined && shortage === undefined && this.replicas.length >= copies;
   }
 
   /**
@@ -264,11 +264,11 @@ export class Group {
       return `it has no replica, because ${unconfiguredText}. To keep the jobs only in memory, pass store: true and copies: 1`;
     if (this.leader === undefined)
       return "it has no replica, so all copies are missing. Start the service that stores it. Otherwise open it in two processes with store: true, or give the peer a dataDir";
-    const { copies, shortage, founding, error, hasFile } = this.leader.replica;
+    const { copies, shortage, startWait, error, hasFile } = this.leader.replica;
     if (error !== undefined && (shortage?.voters ?? 1) === 1)
       return `the data directory at ${this.leader.address} cannot store it: ${error}`;
-    if (founding !== undefined) {
-      const { text, remedy } = describeFirstStartWait(this.queue, founding);
+    if (startWait !== undefined) {
+      const { text, remedy } = describeFirstStartWait(this.queue, startWait);
       return `it ${text}: ${remedy}`;
     }
     if (shortage !== undefined) {

@@ -43,7 +43,7 @@ export interface ReplicaTraits {
   /** Set by the replica that explains why the queue waits for a majority of the voters. */
   readonly shortage?: VoterShortage | undefined;
   /** Set while the data directories may not begin the queue. */
-  readonly founding?: FoundingWait | undefined;
+  readonly startWait?: FoundingWait | undefined;
   /** Why no replica of the deployment can use its files. */
   readonly error?: string | undefined;
   readonly hasFile: boolean;

@@ -138,7 +138,7 @@ export class TroubleWatch {
     const shortage = shortageOf(this.#group.queue, replicas.length, leader?.replica.copies ?? 1);
     const entry = this.#presence.list().find(({ key, peer }) => key === presenceKey && peer.id === leader?.id);
     const published = entry === undefined ? [] : knownTroubles(entry.payload);
-    const isExplained = (leader?.replica.shortage ?? leader?.replica.founding) !== undefined;
+    const isExplained = (leader?.replica.shortage ?? leader?.replica.startWait) !== undefined;
     return shortage === undefined || isExplained ? published : [...published, shortage];
   }
 

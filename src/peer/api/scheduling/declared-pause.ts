@@ -17,7 +17,6 @@ export interface PauseSources {
 /** Whether one peer may stall. No method may be called during a core input. */
 export class DeclaredPause {
   readonly #sources: PauseSources;
-  readonly #listeners = new Set<() => void>();
   /** The option `maxPauseMs`, which always wins. A data directory sets it too. */
   #givenMs: number | undefined;
   #isDeclared = false;
@@ -25,11 +24,6 @@ export class DeclaredPause {
 
   constructor(sources: PauseSources) {
     this.#sources = sources;
-  }
-
-  /** Whether the peer has a pause, by its option or by {@link declare}. */
-  get mayPause(): boolean {
-    return this.#isDeclared || (this.#givenMs ?? 0) > 0;
   }
 
   /** Takes the option `maxPauseMs`, which is in the peer's first record. */
@@ -46,15 +40,8 @@ export class DeclaredPause {
     // handlers wait for a turn of the event loop, which an encrypted connection needs between two writes.
     const { runner } = schedule;
     (runner.callAndWrite ?? runner.call).call(runner, (core, now) => core.declarePause(now, workPauseMs));
-    for (const listener of this.#listeners) listener();
     this.checkRoom();
     schedule.slices.cutShort();
-  }
-
-  /** Calls the listener when {@link mayPause} becomes true. @returns a function that removes it */
-  onDeclared(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
   }
 
   /** Warns once if the application's tags leave no room for the declaration. Call it when they change. */

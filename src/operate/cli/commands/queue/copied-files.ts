@@ -47,7 +47,7 @@ export async function serveFiles(peer: Peer, files: CopiedFiles, names: readonly
   hooks.onClose(() => host.stop());
   announcements.onChange(() => {
     host.refresh();
-    if (announcements.own?.upgrade?.founding === "free") host.send({ type: "found" });
+    if (announcements.own?.upgrade?.startWait === "free") host.send({ type: "bootstrap" });
   });
   // A large file takes longer than the timeout of a call, so the command begins only afterwards.
   while (migration!.inspected === undefined || !announcements.own?.isListed || !host.hasJoinedAll) {
