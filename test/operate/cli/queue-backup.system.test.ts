@@ -95,7 +95,12 @@ test("an export of version 2 is restored with everything but the claim, and --ne
       .split("\n")
       .slice(1);
   expect((await run("import", ["--json"], second)).lines()).toMatchObject([{ added: 5, entries: 9 }]);
-  const expected = second.replace(/"running"(.*)"attempts":1(.*)"claims":1/, '"waiting"$1"attempts":0$2"claims":0');
+  const expected = second
+    .replace(/"running"(.*)"attempts":1(.*)"claims":1/, '"waiting"$1"attempts":0$2"claims":0')
+    // Release 2.0 needed these to merge copies. Only the versions of a log's lines have a meaning, as their order.
+    .replace(/.*"logFloor".*\n/, "")
+    .replace('"attributes":6', '"attributes":5')
+    .replace(/("attribute":"\w+","version"):\d+/g, "$1:1");
   expect(body((await run("export", [])).stdout)).toEqual(body(expected));
   expect(await run("import", ["--new-ids"], second)).toMatchObject({
     code: 0,

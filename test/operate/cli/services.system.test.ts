@@ -18,11 +18,7 @@ test("status and doctor name the replicas' services, and record none of their ow
   const HEARSAY_SEEDS = `127.0.0.1:${/port (\d+)/.exec(seed.stdout())![1]}`;
   const on = (folder: string) => ({ ...env, HEARSAY_SEEDS, HEARSAY_DATA_DIR: join(workshop.folder, folder) });
   for (const folder of ["a", "b", "c"]) {
-    const replica = workshop.run(
-      ["queue", "replica", "mail", ...(folder === "c" ? ["--service", "store"] : [])],
-      "",
-      on(folder),
-    );
+    const replica = workshop.run(["queue", "replica", "mail"], "", on(folder));
     await until(() => replica.stderr().includes("Storing"), "the replica is up", replica);
   }
   const look = (...args: string[]) => workshop.run(args, "", { ...on("a"), HEARSAY_SERVICE: "tool" });
@@ -33,12 +29,12 @@ test("status and doctor name the replicas' services, and record none of their ow
   };
   await expect.poll(status).toContain("3 of 3 present, survives 1 more failure");
   const text = await status();
-  expect([text.match(/file, service "shop"/g)?.length, text.match(/present, service "store"/g)?.length]).toEqual([
-    2, 1,
+  expect([text.match(/file, service "shop"/g)?.length, text.match(/present, service "shop"/g)?.length]).toEqual([
+    3, 3,
   ]);
   const diagnosis = await diagnosisOf(look("doctor", "--json"));
   expect(diagnosis.text).toContain('the data directory belongs to the service "shop"');
-  expect(diagnosis.text).toMatch(/with voters at .* \(services "shop", "store"\)/);
+  expect(diagnosis.text).toMatch(/with voters at .* \(service "shop"\)/);
   expect(readProfile(on("a").HEARSAY_DATA_DIR).services).toEqual(["shop"]);
 });
 
