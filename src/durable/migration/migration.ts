@@ -443,7 +443,7 @@ export class Migration implements Driven {
     const cause = origin?.deployment
       ? "was imported from another copy, from which this one had diverged"
       : "was deleted";
-    const message = `${titleOf(name)} ${cause}. So its file of an earlier release, with ${items} of its ${contentOf(name)}, was set aside as ${path}. To read it, copy it into an empty folder, and run there: HEARSAY_SEEDS= HEARSAY_PEERS= ${commandFor(name, "export")} --data-dir . --allow-incomplete`;
+    const message = `${titleOf(name)} ${cause}. So its file of an earlier release, with ${items} of its ${contentOf(name)}, was set aside as ${path}. To read it, copy it into a temporary folder (mktemp -d), and run there: HEARSAY_SEEDS= HEARSAY_PEERS= ${commandFor(name, "export")} --data-dir . --allow-incomplete`;
     this.#report("file-set-aside", path, message);
   }
 

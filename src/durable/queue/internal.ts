@@ -54,7 +54,6 @@ export {
 export { LastingTroubles } from "./health/lasting-troubles.ts";
 export { publishedForMs } from "./health/trouble-watch.ts";
 export {
-  damageAt,
   damageOf,
   disagreementOf,
   shortageOf,

@@ -29,9 +29,7 @@ test("status and doctor name the replicas' services, and record none of their ow
   };
   await expect.poll(status).toContain("3 of 3 present, survives 1 more failure");
   const text = await status();
-  expect([text.match(/file, service "shop"/g)?.length, text.match(/present, service "shop"/g)?.length]).toEqual([
-    3, 3,
-  ]);
+  expect([text.match(/file, service "shop"/g)?.length, text.match(/present, service "shop"/g)?.length]).toEqual([3, 3]);
   const diagnosis = await diagnosisOf(look("doctor", "--json"));
   expect(diagnosis.text).toContain('the data directory belongs to the service "shop"');
   expect(diagnosis.text).toMatch(/with voters at .* \(service "shop"\)/);

@@ -57,23 +57,17 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean, o
 }
 
 /** The trouble of a queue whose replicas have found their files damaged. */
-export function damageOf({ name, replicas }: QueueStatus): Trouble<"damaged-file"> | undefined {
-  return damageAt(
-    name,
-    replicas.flatMap(({ address, damagedFiles = [] }) => damagedFiles.map((path) => `${path} at ${address}`)),
+export function damageOf({ replicas }: QueueStatus): Trouble<"damaged-file"> | undefined {
+  const places = replicas.flatMap(({ address, damagedFiles = [] }) =>
+    damagedFiles.map((path) => `${path} at ${address}`),
   );
-}
-
-/** Like {@link damageOf}, given the paths of the copies that were set aside. */
-export function damageAt(queue: string, places: readonly string[]): Trouble<"damaged-file"> | undefined {
   if (places.length === 0) return undefined;
-  const [risk, step] = isStore(queue)
-    ? ["writes that no other replica had may be lost", "import any missing keys from a backup"]
-    : ["jobs that no other replica had may be lost or repeated", "add any missing jobs again"];
+  // All queues and stores of a deployment are in the same files, so they get the same words.
   return {
     cause: "damaged-file",
-    text: `has had a damaged file (${places.join(", ")}), so ${risk}`,
-    remedy: `check the disk, and ${step}. Then move or delete what was set aside, which ends this report`,
+    text: `has had a damaged file (${places.join(", ")}), so jobs and writes that no other replica had may be lost, and jobs may be repeated`,
+    remedy:
+      "check the disk, and restore any missing jobs and keys. Then move or delete what was set aside, which ends this report",
   };
 }
 
