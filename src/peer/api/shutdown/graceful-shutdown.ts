@@ -296,7 +296,10 @@ export class GracefulShutdown {
     for (let before = ""; this.#unacked > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft));) {
       before = state();
       const maxMs = areInternal() ? stepTimeoutMs : Number.POSITIVE_INFINITY;
+      const startedAt = this.#services.schedule.now;
       await this.#waitUntil(() => state() !== before || this.#haveAllLeft, stepTimeoutMs, maxMs);
+      // In a test network whose time nobody advances, a wait ends at once, and an upload never does.
+      if (this.#services.schedule.now === startedAt && state() === before) return;
     }
   }
 
