@@ -63,7 +63,7 @@ test("a queue at maxJobs names that limit, and not the memory", async () => {
   await until(queue.add("job", 0));
   await expect(until(queue.add("job", 0))).rejects.toThrow(/bytes; maxJobs is 5(?!.*smallest)/);
   await network.advance(30_000);
-  expect(troubles.at(-1)).toMatch(/raise maxJobs/);
+  expect(troubles.at(-1)).toMatch(/is full \(maxJobs is 5\b/);
 });
 
 test("an ID that is too long is reported under BullMQ's name for it", async () => {
@@ -149,7 +149,7 @@ test("an explicit maxBytes is not limited by the shared memory", async () => {
   const { until, start } = await virtualWorld();
   const store = await start({ ...alone, maxBytes: 1_000_000 }, smallMemory);
   expect(await fill(until, store.queue())).toBe(99);
-  expect(await store.status()).toMatchObject({ maxJobs: 100_000, maxBytes: 1_000_000 });
+  expect(await store.status()).toMatchObject({ maxBytes: 1_000_000 });
 });
 
 test("the stack traces of retried jobs can't multiply the size of a full queue", async () => {

@@ -235,6 +235,7 @@ export class MemoryReplica implements HeldReplica {
       sharedMemoryOf(hooks.schedule),
       () => this.#use.options.maxBytes === undefined,
       this.#reviewSoon,
+      hooks.schedule.once(() => this.#running?.host.send({ type: "check" })),
     );
     const host: ReplicaHost = new ReplicaHost({
       peer,
