@@ -1,5 +1,6 @@
 /** How long a process that has just started waits for its directory's vote before it is ready. */
 import { expect, test, vi } from "vitest";
+import { Directory } from "../../src/durable/engine/directory.ts";
 import { openQueue } from "../../src/durable/queue/index.ts";
 import { registryOf } from "../../src/durable/queue/internal.ts";
 import { createTestNetwork, type Peer, type TestPeerOptions } from "../../src/index.ts";
@@ -130,7 +131,8 @@ test("a directory that can't finish joining a working queue is ready after five 
   const d = start("d");
   const warn = vi.spyOn(d[extensionKey], "warn").mockImplementation(() => {});
   const stall = Promise.withResolvers<void>();
-  diskOf(network, "d").volume.beforeCall = (call) => (call === "sync" ? stall.promise : undefined);
+  diskOf(network, "d").volume.beforeCall = (call) =>
+    call === "sync" && Directory.of(d)!.replica?.history ? stall.promise : undefined;
   expect(Math.round((await readyAfterMs(d)) / 10_000)).toBe(30);
   expect((await status()).voting!.failuresTolerated).toBe(0);
   expect(warn.mock.calls).toEqual([[expect.stringContaining("not yet a voter after 5 minutes")]]);
@@ -164,7 +166,7 @@ test("the status names the services of the replicas, and of the voters that are 
 test("replicas in memory can drain without a loss once the network's first directory is ready", async () => {
   await using network = await createTestNetwork({ peers: 3, latencyMs: [20, 30] });
   const replicas = network.peers.slice(1);
-  const opened = replicas.map((peer) => openQueue(peer, "mail", { store: true }));
+  const opened = replicas.map((peer) => openQueue(peer, "mail", { store: true, copies: 1 }));
   const [mail] = await network.until(Promise.all(opened));
   await network.until(Promise.all(Array.from({ length: 400 }, () => mail!.add("x".repeat(10_000)))));
   const first = network.addPeer({ dataDir: "a" });
@@ -176,7 +178,7 @@ test("replicas in memory can drain without a loss once the network's first direc
   await network.advance(500);
   for (const peer of replicas) network.thaw(peer);
   await network.until(isReady);
-  const stored = await network.until(openQueue(first, "mail"));
+  const stored = await network.until(openQueue(first, "mail", { copies: 1 }));
   await network.until(Promise.all(replicas.map((peer) => peer.drain())));
   expect(await network.until(stored.count("waiting"))).toBe(400);
 });

@@ -33,8 +33,11 @@ export async function awaitVote(directory: DirectoryView): Promise<void> {
     const isOthersAll = survey.healthyVoters.length + (isOpen ? 0 : 1) > survey.voters.length / 2;
     if (error !== undefined || survey.history === undefined || isAlone || !isOthersAll) return;
     if (isOpen && survey.leader !== undefined) {
-      if (!wantedVoters(survey).includes(replica.id) || (isAtRest(survey) && (await isCaughtUp(directory)))) return;
-      workedAt = schedule.now;
+      if (!wantedVoters(survey).includes(replica.id)) return;
+      // A leader that stalls keeps its announcement, so only an answer shows that the deployment works.
+      const isSynced = await askIfSynced(directory);
+      if (changes.isEnded || (isSynced && isAtRest(directory.survey))) return;
+      if (isSynced !== undefined) workedAt = schedule.now;
     }
     if (changes.isEnded || schedule.now - workedAt >= stuckMs) return;
     if (schedule.now - startedAt >= waitMaxMs)
@@ -51,13 +54,17 @@ function hasOlderPeer({ peer, hooks }: DirectoryView): boolean {
   return peer.peers({ where: { status: "alive" } }).some((one) => (one.epoch ?? epoch) < epoch);
 }
 
-/** A voter that has restarted may lack much of the log, which only the leader knows. Any queue's status tells. */
-async function isCaughtUp(directory: DirectoryView): Promise<boolean> {
+/**
+ * A voter that has restarted may lack much of the log, which only the leader knows. Any queue's status tells.
+ *
+ * @returns undefined if the leader does not answer
+ */
+async function askIfSynced(directory: DirectoryView): Promise<boolean | undefined> {
   const [name] = directory.names;
   if (name === undefined) return true;
   const endpoint = Endpoint.acquire(directory.peer, directory.hooks, name);
   const result = await endpoint.client.command({}, "status", {}, { waitMs: stuckMs }).catch(() => undefined);
   // An endpoint reports what goes wrong at its end as an event too.
   await endpoint.release().catch(() => {});
-  return result?.value?.status.replicas.find(({ id }) => id === directory.replica?.peer)?.isSynced === true;
+  return result?.value?.status.replicas.some(({ id, isSynced }) => id === directory.replica?.peer && isSynced);
 }
