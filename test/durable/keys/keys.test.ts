@@ -124,12 +124,12 @@ describe("limits", () => {
   });
 
   test("the largest key and value reach every replica, and come back", async () => {
-    const { peers, open, until, network, leader } = await deployment(threeMachines);
+    const { peers, open, until, network, leader, running } = await deployment(threeMachines);
     const keys = await open(peers[2]!);
     const [key, value] = ["\u0001".repeat(1_024), "x".repeat(1_038_334)];
     await until(keys.set(key, value));
     network.crash(leader());
-    const survivor = await open(network.peers[0]!);
+    const survivor = await open(running()[0]!);
     expect((await until(survivor.get(key))).value).toBe(value);
     expect(await until(Array.fromAsync(survivor.list()))).toMatchObject([{ key, value }]);
   });

@@ -17,9 +17,10 @@ async function started(options: TestNetworkOptions) {
 
 describe.each(layouts)("the stores of %s", (_name, layout) => {
   it("are listed apart from queues, with the leader's status", async () => {
-    const { peer, keys, until, leader } = await started(layout);
+    const { peer, keys, until, leader, network } = await started(layout);
     await until((await until(openQueue(peer, "mail"))).add("x"));
     await until(keys.lock("job"));
+    await network.advance(1_000);
     expect(await until(listStores(peer))).toEqual([{ name: "app", replicas: layout === threeMachines ? 3 : 1 }]);
     expect((await until(listQueues(peer))).map(({ name }) => name)).toEqual(["mail"]);
     expect(localStores(leader())).toMatchObject([
