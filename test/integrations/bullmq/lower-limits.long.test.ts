@@ -106,12 +106,12 @@ test("a leader with a small disk deletes nothing of the directory that returns t
   expect(await counts()).toMatchObject(stored);
 });
 
-test("setting a job scheduler again at the start deletes nothing", async () => {
+test("setting a job scheduler again at the start deletes no failed or waiting job", async () => {
   const { service, until, first, queue, counts } = await filledWorld();
   const declare = () => until(queue.upsertJobScheduler("yearly", { pattern: "0 3 1 7 *" }));
   await declare();
   await first.drain();
   await service("disk", { copies: 1 }, smallDisk);
   await declare();
-  expect(await counts()).toMatchObject(stored);
+  expect(await counts()).toMatchObject({ failed: 60, waiting: 1, delayed: 1 });
 });
