@@ -126,6 +126,15 @@ export class Leader {
     if (progress !== undefined) progress.isMessageDue = true;
   }
 
+  /**
+   * A rejection waits for its sender's disk, so it may arrive after the end of a snapshot that has made it obsolete. It
+   * must not cause a second snapshot.
+   */
+  ignoreEarlierRejections(id: ReplicaId): void {
+    const progress = this.#progress.get(id);
+    if (progress !== undefined) progress.rewindCount++;
+  }
+
   onReply(reply: AppendEntriesReply | AppendEntriesRejection | InstallSnapshotReply): void {
     const progress = this.#progress.get(reply.from);
     if (progress === undefined || progress.isExcluded) return;

@@ -278,6 +278,7 @@ export class Raft {
    */
   snapshotEnded(to: ReplicaId): void {
     this.#replica.snapshotsInTransit.delete(to);
+    this.#leadership?.ignoreEarlierRejections(to);
   }
 
   /**

@@ -41,6 +41,22 @@ test("a snapshot that has failed is asked for again", () => {
   expect(group.effectsOf("a", "sendSnapshot")).toHaveLength(2);
 });
 
+test("a rejection that a snapshot has overtaken causes no second one", () => {
+  const group = groupWithEmptyLearner();
+  const leader = group.raft("a");
+  leader.tick();
+  leader.tick();
+  group.deliver(group.step("a"));
+  const rejections = group.step("b");
+  expect(rejections).toMatchObject([{ type: "AppendEntriesRejection" }]);
+  const snapshot = leader.describeSnapshot("b", leader.commitIndex)!;
+  group.raft("b").receiveSnapshot(snapshot, (base) => group.storage("b").install(base));
+  leader.snapshotEnded("b");
+  group.deliver(rejections);
+  group.tick(2);
+  expect([group.effectsOf("a", "sendSnapshot").length, leader.isCaughtUp("b")]).toEqual([1, true]);
+});
+
 test("compaction waits for a snapshot in transit, so that its receiver can continue from the log", () => {
   const group = groupWithEmptyLearner();
   const leader = group.raft("a");
