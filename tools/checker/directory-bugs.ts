@@ -2,7 +2,7 @@
 import type { Guarantee } from "./common/checks/violation.ts";
 import type { Edit } from "./edits.ts";
 
-const holder = "src/durable/queue/host/holder.ts";
+const holder = "src/durable/engine/holder.ts";
 
 function directoryBug(violates: Guarantee, foundBy: number, ...edits: Edit[]) {
   return { violates, foundBy, workload: "directories", edits } as const;

@@ -43,3 +43,22 @@ test("a holder that takes its deleted directory back from a newcomer keeps its j
   const plan = JSON.parse(readFileSync(new URL("returning-holder.json", import.meta.url), "utf8"));
   expect((await simulateDirectories(plan)).violations).toEqual([]);
 });
+
+test("a takeover is prompt if the holder is killed just after three peers have left", async () => {
+  const { violations } = await simulateStore({
+    randomSeed: 1,
+    latencyMaxMs: 2,
+    pipeLatencyMaxMs: 0,
+    seeds: 0,
+    contacts: 0,
+    directories: [1],
+    slots: [0, 0, 0, 0, 0].map((directory) => ({ directory, concurrency: 0 })),
+    store: "keys",
+    steps: [
+      ...[2, 3, 4].map((slot) => ({ atMs: 11_000, slot, do: "drain", downMs: 20_000 })),
+      { atMs: 11_500, slot: 0, do: "crash", downMs: 20_000 },
+      { atMs: 11_600, slot: 1, do: "calls", stages: [[{ kind: "get", key: "a" }]] },
+    ],
+  });
+  expect(violations).toEqual([]);
+});

@@ -8,36 +8,8 @@ import { createTestNetwork } from "../../../src/index.ts";
 import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
 import { simulatePeers } from "../../../tools/checker/common/virtual-cluster.ts";
 import { simulateStore } from "../../../tools/checker/keys/simulate.ts";
-import { simulateQueue } from "../../../tools/checker/queues/simulate.ts";
 import { play } from "../../../tools/checker/stories/play.ts";
 import { virtualWorld } from "../../integrations/bullmq/virtual-world.ts";
-
-/** The only replica restarts while one of two workers is frozen within its `maxPauseMs`, and then gets two jobs. */
-const restartBesideFrozenWorker = {
-  randomSeed: 1,
-  latencyMaxMs: 1,
-  seeds: 0,
-  contacts: 3,
-  queue: { copies: 1 },
-  slots: [
-    { concurrency: 0, store: "directory", syncMs: 1 },
-    { concurrency: 1, maxPauseMs: 120_000 },
-    { concurrency: 1 },
-  ],
-  steps: [
-    { atMs: 14_000, slot: 1, do: "freeze", forMs: 45_000 },
-    { atMs: 15_000, slot: 0, do: "drain", downMs: 300 },
-    { atMs: 18_000, slot: 0, do: "calls", stages: [[{ kind: "add" }, { kind: "add" }]] },
-  ],
-};
-
-// The worker may run jobs whose start no replica has recorded, and starting them again would repeat them.
-test("a new leader starts no job for 10 s while a worker is frozen", async () => {
-  const { violations } = await simulateQueue(restartBesideFrozenWorker);
-  expect(violations).toMatchObject([
-    { promise: "no idle worker", knownCause: "a new leader waits for a frozen worker" },
-  ]);
-});
 
 // The stalled caller had no connection for the goodbye, and no other peer was left to tell it.
 test("a request fails with gone if its caller has stalled through the only responder's drain", async () => {
@@ -54,26 +26,6 @@ test("a request fails with gone if its caller has stalled through the only respo
     ],
   });
   expect(violations).toMatchObject([{ promise: "result or stated error", message: expect.stringContaining("gone") }]);
-});
-
-// A peer whose neighbors have just left delays its verdicts, and the old holder keeps its rank until then.
-test("a takeover takes 3 s if the holder is killed just after three peers have left", async () => {
-  const { violations } = await simulateStore({
-    randomSeed: 1,
-    latencyMaxMs: 2,
-    pipeLatencyMaxMs: 0,
-    seeds: 0,
-    contacts: 0,
-    directories: [1],
-    slots: [0, 0, 0, 0, 0].map((directory) => ({ directory, concurrency: 0 })),
-    store: "keys",
-    steps: [
-      ...[2, 3, 4].map((slot) => ({ atMs: 11_000, slot, do: "drain", downMs: 20_000 })),
-      { atMs: 11_500, slot: 0, do: "crash", downMs: 20_000 },
-      { atMs: 11_600, slot: 1, do: "calls", stages: [[{ kind: "get", key: "a" }]] },
-    ],
-  });
-  expect(violations).toMatchObject([{ promise: "prompt takeover" }]);
 });
 
 // The new processes wait for the frozen one to tell them which members there are.

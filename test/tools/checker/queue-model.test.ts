@@ -317,12 +317,12 @@ describe("the single-server guarantee", () => {
   });
 
   test.each([
-    [2, memory, true],
-    [3, memory, false],
-    [2, directory, false],
-  ])("lets a leader of %i replicas in %o show an unconfirmed job during an outage: %s", (count, slot, isValid) => {
+    [2, memory],
+    [3, memory],
+    [2, directory],
+  ])("lets no leader of %i replicas in %o show an unconfirmed job during an outage", (count, slot) => {
     const story = new ModelStory(Array(count).fill(slot)).freezes(20, 1, 20);
-    expect(story.gets(25, "a", story.adds([21, 41], "a")).gets(30).isValid).toBe(isValid);
+    expect(story.gets(25, "a", story.adds([21, 41], "a")).gets(30).isValid).toBe(false);
   });
 
   test.each([

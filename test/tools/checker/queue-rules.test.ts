@@ -66,7 +66,7 @@ test.each([
   ["its only disk has been restored", [directory], [1], "stale", false],
 ])("a job is lost after %s", (_name, slots, killed, disk, isWrong) => {
   const story = new QueueStory(slots, slots.length);
-  for (const peer of killed) story.kills(30_000, peer, disk);
+  for (const peer of killed) story.kills(30_000, peer, disk).starts(31_000, peer - 1);
   expect(story.audits().violates(noJobLost)).toBe(isWrong);
 });
 

@@ -1,6 +1,6 @@
 /** Checks of when a job runs, and how often. */
 
-import { detectionMs, endedAbruptly, hadEnding } from "../common/checks/conditions.ts";
+import { computedMs, detectionMs, endedAbruptly, hadEnding } from "../common/checks/conditions.ts";
 import { type Violation, violation } from "../common/checks/violation.ts";
 import {
   type CallRecord,
@@ -73,9 +73,12 @@ export function* noJobRepeated(history: History): Iterable<Violation> {
 /** No job starts before its delay or its backoff is over. */
 export function* noEarlyStart(history: History): Iterable<Violation> {
   for (const job of jobsOf(history)) {
-    for (const { call, began } of job.runs) {
+    for (const { call, began, process } of job.runs) {
+      // The simulator records a line at the time of its turn, whereas the process's clock has advanced by its computations.
+      const earlierRuns = process.runs.filter((run) => isBefore(run.began, began));
+      const aheadMs = computedMs([{ ...process, runs: earlierRuns }], began.at, began.at);
       const isOver = ({ called, plan }: CallRecord): boolean =>
-        began.at + earlinessMs(history, called.at, began.at) >= called.at + (plan.delayMs ?? 0);
+        began.at + aheadMs + earlinessMs(history, called.at, began.at) >= called.at + (plan.delayMs ?? 0);
       // Retrying a doubtful job ends its delay too.
       if (![call, ...job.retries, ...newDelaysOf(job)].some(isOver))
         yield violation("no early start", `${job.name} started during its delay`, call.called, began);

@@ -9,13 +9,17 @@ export function mountsDirectory({ store, isForeign, volume }: Slot): boolean {
   return store === "directory" || isForeign === true || volume !== undefined;
 }
 
-/** Beside a directory, replicas in memory don't count as copies. So some of them get directories, if there are too few. */
+/**
+ * Beside a directory, replicas in memory don't count as copies, and they can't succeed it. So some of them get directories,
+ * if too few of those stay.
+ */
 export function withEnoughDirectories<Drawn extends Plan>(plan: Drawn): Drawn {
-  const directories = plan.slots.filter(({ store }) => store === "directory").length;
-  if (directories === 0) return plan;
+  if (plan.slots.every(({ store }) => store !== "directory")) return plan;
+  const stays = (slot: number): boolean => !plan.steps.some((step) => step.do === "retire" && step.slot === slot);
+  const directories = plan.slots.filter(({ store }, slot) => store === "directory" && stays(slot)).length;
   let missing = Math.max(plan.queue!.copies, ...plan.slots.map(({ queue }) => queue?.copies ?? 0)) - directories;
-  const slots = plan.slots.map((slot) =>
-    slot.store === "memory" && missing-- > 0 ? { ...slot, store: "directory" } : slot,
+  const slots = plan.slots.map((slot, number) =>
+    slot.store === "memory" && stays(number) && missing-- > 0 ? { ...slot, store: "directory" } : slot,
   );
   return { ...plan, slots };
 }

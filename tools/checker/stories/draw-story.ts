@@ -26,8 +26,12 @@ export function drawStory(randomSeed: number): Story {
   draft.begin("start");
   if (client !== undefined) draft.addMachines(client);
   for (const { service, machines } of roles) {
-    draft.addMachines(service, machines);
+    const [first] = draft.addMachines(service, machines);
     draft.rest();
+    // A queue that named services share lives where it was first opened, so the service that keeps its disks creates it.
+    const isShared = service === roles[0]!.service && roles[1]?.service.queues === service.queues;
+    if (isShared && service.isNamed && service.storage === "directory")
+      for (const queue of service.queues) draft.add({ do: "check", process: first!.processes[0]!, queue });
   }
   writeChecks(draft, setup, true);
   for (let number = 1; number <= operationCount; number++) {

@@ -4,6 +4,9 @@
  *
  * It happens in a deployment of one or two directories, which includes one whose third has been missing for ten minutes.
  * One of two that stops gracefully passes its vote to the other. Any other directory that ends there is needed again.
+ *
+ * It also happens if the last directory to end has a throwaway disk. Services without names share their voters, so one
+ * that stops last has got the votes of the other.
  */
 import type { Action, Service, Story } from "./story.ts";
 
@@ -24,11 +27,11 @@ export function hasLostMajority(story: Story, actions: readonly Action[], queue:
   return directories.lacksNeeded;
 }
 
-/** The services whose directories may vote in a queue. */
+/** The services whose directories may vote in a queue. Of named services, that is the first to open it. */
 function candidatesFor({ services }: Story, queue: string): Service[] {
-  return services.filter(
-    ({ storage, isNamed, queues }) => storage === "directory" && (!isNamed || queues.includes(queue)),
-  );
+  const stores = services.filter(({ storage }) => storage === "directory");
+  const home = stores.find(({ queues }) => queues.includes(queue));
+  return stores.filter((service) => !service.isNamed || service === home);
 }
 
 /** Follows the directories that run. It counts only the story's waits, so it never overstates an absence. */
@@ -78,8 +81,10 @@ class Directories {
       const onMachine = [...this.#processes.values()].filter((one) => one.machine === machine);
       return isGraceful && (service?.shutdown !== "exit" || onMachine.length === 1);
     });
+    const isThrownAway = processes.some((process) => this.#processes.get(process)?.service.hasLastingDisks === false);
     for (const process of processes) this.#processes.delete(process);
     const after = this.#running;
+    if (isThrownAway && after.length === 0) this.#needed = [...this.#needed, ...before];
     if (this.#missingMs < absenceMs || (passesVote && after.length > 0)) return;
     this.#needed = [...this.#needed, ...before.filter((machine) => !after.includes(machine))];
   }
