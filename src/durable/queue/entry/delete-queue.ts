@@ -4,7 +4,7 @@ import { checkNames } from "../../../peer/api/options/option-names.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import { abortable } from "../../../peer/api/scheduling/waiting.ts";
 import type { Endpoint } from "../endpoint/endpoint.ts";
-import { Requests } from "../group/storage-requests.ts";
+import { isBullmqName, Requests } from "../group/storage-requests.ts";
 import { registryOf } from "../local-queues.ts";
 import { isStore, titleOf } from "../model/store-name.ts";
 import { checkName, optionsOf, waitMsOf } from "../options.ts";
@@ -91,7 +91,9 @@ async function replicasEnd(peer: Peer, { group }: Endpoint, call: QueueCallOptio
   const others = (requests.byQueue.get(group.queue) ?? []).filter(({ id }) => id !== peer.id);
   const isOpen = [requests.own(group.queue), ...others].some(({ use }) => use !== undefined);
   const isGone = (): boolean => group.replicas.length === 0;
-  if (isOpen) return isGone();
+  // Without a data directory, a native handle publishes no request. But its replica in memory ends only with it.
+  const isOpenInMemory = !isBullmqName(group.queue) && group.replicas.some(({ replica }) => !replica.hasFile);
+  if (isOpen || isOpenInMemory) return isGone();
   const owner = {};
   requests.set(group.queue, owner, {});
   try {

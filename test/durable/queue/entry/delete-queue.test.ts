@@ -44,6 +44,18 @@ test("a deleted queue that is open stays empty and unpaused until it is closed",
   expect(processes[0].stored()).toEqual([]);
 });
 
+test("the deletion of a queue that is open in another process's memory does not wait for that replica to end", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
+  const [replica, operator] = network.peers;
+  const queue = await network.until(openQueue(replica, "mail", { store: true, copies: 1 }));
+  await network.until(queue.add("first"));
+  await network.advance(3_000);
+  const startedAt = network.now;
+  expect(await network.until(deleteQueue(operator, "mail"))).toEqual({ isGone: false });
+  expect(network.now - startedAt).toBeLessThan(1_000);
+  expect(await network.until(queue.counts())).toMatchObject({ waiting: 0 });
+});
+
 test("a queue with a worker is not deleted", async () => {
   const { world, processes, queue } = await scene();
   await world.until(queue.add("later", { delayMs: 3_600_000 }));
