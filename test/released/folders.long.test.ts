@@ -1,8 +1,8 @@
 /** The plain folders that BullMQ's factories wrote in releases 0.9 to 1.2 open whole as data directories. */
 import { cpSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../src/durable/queue/index.ts";
-import { json, type PeerOptions } from "../../src/index.ts";
+import { openQueue, recoverQueue } from "../../src/durable/queue/index.ts";
+import { json, type Peer, type PeerOptions } from "../../src/index.ts";
 import { startTestPeer } from "../support/api/loopback.ts";
 import { tempFolder } from "../support/cleanup.ts";
 import { secret } from "./contents.ts";
@@ -20,8 +20,20 @@ describe.each(["0.9", "1.0", "1.1", "1.2"])("the plain folders of release %s", (
     return peer;
   }
 
+  /** Any replica of a plain folder may have continued its queue alone, so only an operator can give up a missing one. */
+  async function recoverAfterWait(peer: Peer): Promise<void> {
+    const queue = await openQueue(peer, "bull:orders");
+    await expect.poll(() => queue.get("last", { waitMs: 500 }).catch(String)).toContain("its import waits for");
+    await recoverQueue(queue);
+  }
+
+  /** Release 0.9 has not recorded that the other replicas had handed their jobs over. */
+  const knowsOthers = (name: string) => name === "a" || `${version} ${name}` === "0.9 dormant-2";
+
   test.each(["a", "dormant-1", "dormant-2"])("%s has its jobs on one machine", async (name) => {
-    await expectOrders(await start(name));
+    const peer = await start(name);
+    if (knowsOthers(name)) await recoverAfterWait(peer);
+    await expectOrders(peer);
   });
 
   test.each(["dormant-1", "dormant-2"])("%s serves its dormant copy to a client of another machine", async (name) => {
@@ -29,17 +41,18 @@ describe.each(["0.9", "1.0", "1.1", "1.2"])("the plain folders of release %s", (
     const peers = [client.address];
     const holder = await start(name, { peers });
     await start(undefined, { peers: [holder.address] });
+    if (knowsOthers(name)) await recoverAfterWait(holder);
     await expectOrders(client);
     expect(await (await openQueue(client, "bull:own")).count("waiting")).toBe(1);
   });
 
-  test("the outdated replica waits alone, and has every confirmed job together with another", async () => {
+  test("the outdated replica waits alone, and has every confirmed job together with the others", async () => {
     const peers = [(await startTestPeer(options)).address];
     const outdated = await start("c", { peers });
     const queue = await openQueue(outdated, "bull:orders");
     await expect(queue.pause({ waitMs: 1_000 })).rejects.toMatchObject({ code: "timeout" });
     await expect(queue.get("last", { waitMs: 1_000 })).rejects.toMatchObject({ code: "timeout" });
-    await start("b", { peers });
+    for (const name of ["b", "a"]) await start(name, { peers });
     await expectOrders(outdated);
     expect(await queue.get("last")).toMatchObject({ key: "last" });
   });

@@ -95,10 +95,11 @@ export function plansOf(knowledge: Knowledge): Map<string, Plan> {
     if (promised !== undefined)
       return { state: "open", choice, isOwn: promised === deployments.get(self), deployment: promised };
     const voters = ownVotersOf(choice.list);
+    // Voters that have handed the name over and left may never return, and the copy that has taken it need not be a voter.
+    const hasOwner = voters.some(({ isExcused }) => !isExcused || isBinding(choice.list));
     const home =
-      voters.length === 0
-        ? choice.best
-        : voters.flatMap(({ id }) => choice.copies.find((copy) => copy.id === id) ?? [])[0];
+      voters.flatMap(({ id }) => choice.copies.find((copy) => copy.id === id) ?? [])[0] ??
+      (hasOwner ? undefined : choice.best);
     // The only voter's file may be damaged, and have lost its ID.
     const host = (home ?? choice.copies.find(({ kind }) => kind === "damaged" && !isBinding(choice.list)))?.host;
     if (host !== undefined)
