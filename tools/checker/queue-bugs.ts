@@ -20,14 +20,22 @@ const departure = "engine/memory/departure";
 /** The bugs, by their names for `--plant`. `planted-bugs.ts` explains the fields. */
 export const queueBugs = {
   "short-delay": bug("no early start", 1, admission, "now + record.dueAt :", "now + (record.dueAt >> 1) :"),
+  // The third job of each producer is confirmed, and not stored.
+  "dropped-job": bug(
+    "no job lost",
+    1,
+    admission,
+    "step.add(job, settings,",
+    "if (job.seq !== 3) step.add(job, settings,",
+  ),
   "ignored-key": {
-    ...bug("a key names one job", 1, admission, "job.key ? queue.find(", "false ? queue.find("),
+    ...bug("a key names one job", 4, admission, "job.key ? queue.find(", "false ? queue.find("),
     needs: calling(({ kind }) => kind === "get"),
   },
-  "extra-attempt": bug("attempts count", 1, attempts, "job.attempts >= attempts", "job.attempts > attempts"),
+  "extra-attempt": bug("attempts count", 2, attempts, "job.attempts >= attempts", "job.attempts > attempts"),
   // A job that its worker hands back in a drain loses an attempt.
   "counted-interruption": {
-    ...bug("attempts count", 1, attempts, "job.attempts--;\n    if (job.isClaimed", "if (job.isClaimed"),
+    ...bug("attempts count", 48, attempts, "job.attempts--;\n    if (job.isClaimed", "if (job.isClaimed"),
     needs: ({ slots }: Plan) => slots.some(({ drainMs }) => drainMs !== undefined),
   },
   // A new leader takes back the jobs that their workers still run.
@@ -47,13 +55,13 @@ export const queueBugs = {
     "step.discard(job);",
   ),
   "ignored-pause": {
-    ...bug("commands take effect", 1, "queue/machine/dispatch", " && !state.isPaused", ""),
+    ...bug("commands take effect", 39, "queue/machine/dispatch", " && !state.isPaused", ""),
     needs: calling(({ kind }) => kind === "pause"),
   },
   "skipped-run": {
     ...bug(
       "no run skipped",
-      1,
+      2,
       schedules,
       "/ timing.everyMs) + 1);",
       "/ timing.everyMs) + (old.run.seq === 2 ? 2 : 1));",
@@ -63,7 +71,7 @@ export const queueBugs = {
   "doubled-run": {
     ...bug(
       "no run doubled",
-      1,
+      2,
       schedules,
       "/ timing.everyMs) + 1);",
       "/ timing.everyMs) + (old.run.seq === 2 ? 0 : 1));",
@@ -71,17 +79,23 @@ export const queueBugs = {
     needs: hasSchedule,
   },
   "exceeded-rate": {
-    ...bug("limits hold", 1, limits, "setWindow(step, starts + count, leftMs);", "setWindow(step, count - 1, leftMs);"),
+    ...bug(
+      "limits hold",
+      51,
+      limits,
+      "setWindow(step, starts + count, leftMs);",
+      "setWindow(step, count - 1, leftMs);",
+    ),
     needs: ({ features }: Plan) => features?.settings.rateLimit !== undefined,
   },
   "exceeded-concurrency": {
-    ...bug("limits hold", 1, limits, "= concurrency - running.size", "= concurrency + 1 - running.size"),
+    ...bug("limits hold", 4, limits, "= concurrency - running.size", "= concurrency + 1 - running.size"),
     needs: ({ features }: Plan) => features?.settings.concurrency !== undefined,
   },
   "excess-retention": {
     ...bug(
       "retention holds",
-      1,
+      9,
       "queue/machine/capacity",
       "queue.count(other) - count;",
       "queue.count(other) - count - 1;",

@@ -22,7 +22,7 @@ export interface Outcome {
   readonly exhausted: readonly string[];
   readonly jobs?: JobTally | undefined;
   readonly coverage?: Coverage | undefined;
-  /** With machines: which of the sizes 1 and 2 a binding list of voters has had. */
+  /** With machines: which of the sizes 1 and 2 the list of voters has had. */
   readonly shortLists?: readonly number[] | undefined;
   /** In real processes: how many have run, and the whole history. */
   readonly processes?: number;

@@ -41,7 +41,7 @@ export async function runPlans(options: Options, folder: string, workload: AnyWo
   const limits = new Map(runner.limits.map((name) => [name, 0]));
   const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0 };
   const covered = { confirmed: 0, checked: 0 };
-  /** The number of runs in which a binding list has had so few voters. */
+  /** The number of runs in which a deployment has had so few voters. */
   let short: { oneVoter: number; twoVoters: number } | undefined;
   let processes = 0;
   let isFound = false;
@@ -97,7 +97,7 @@ export async function runPlans(options: Options, folder: string, workload: AnyWo
       printExcused(total);
     }
     printCoverage(covered);
-    if (short) console.log(`${short.twoVoters} runs had a binding list of two voters, and ${short.oneVoter} of one`);
+    if (short) console.log(`${short.twoVoters} runs had two voters, and ${short.oneVoter} had one`);
     const counts = `${options.real ? `${processes} processes and ` : ""}${total.calls} calls`;
     console.log(
       `${total.runs} runs${workload === "swarm" ? "" : ` with ${counts}`}: ${total.failed} violated a guarantee`,

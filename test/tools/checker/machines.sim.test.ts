@@ -52,8 +52,6 @@ test("a recovery from drained disks excuses only the loss of later jobs", async 
   expect(violations).toMatchObject([{ promise: "no job lost", message: "job-0 is gone" }]);
 });
 
-// The first of these can strand its queue, and the next three can confirm calls on both sides of a partition.
-// In 1.0, the last one waits for ever after it has returned to its previous disk.
 test.each([810_009, 810_022, 810_025, 810_030, 818_005])(
   "a named service keeps all guarantees with the seed %i",
   async (seed) => {

@@ -7,8 +7,8 @@ import { eventsOfChecker, runChecker } from "./run-checker.ts";
 
 const oneStory = (randomSeed: number) => ["--workload", "stories", "--runs", "1", "--random-seed", `${randomSeed}`];
 
-test("a drain that empties its file is worse than the last release, and the printed command replays that", async () => {
-  const { code, stdout, stderr } = await runChecker(...oneStory(8), "--plant", "emptied-on-drain");
+test("a queue that drops a job is worse than the last release, and the printed command replays that", async () => {
+  const { code, stdout, stderr } = await runChecker(...oneStory(8), "--plant", "dropped-job");
   expect(stdout, stderr).toMatch(/^story 8 is worse on the working tree\n/);
   expect(stdout).toMatch(/ finishes\n +the working tree fails in chapter \d, check \w+ in \S+: missing jobs/);
   expect(stdout).toContain("finishes 1, and the working tree finishes 0: 0 better, 1 worse, 0 with a recovery");

@@ -13,8 +13,8 @@ export class Leaders {
   voters: readonly (Machine | undefined)[] = [];
   /** The voters in each change since {@link forgetEarlier}. A voter that no machine has is undefined. */
   lists: (Machine | undefined)[][] = [];
-  /** The sizes of the binding lists that leaders have had. */
-  readonly bindingSizes: Set<number> = new Set();
+  /** The sizes of the lists of voters that leaders have had. */
+  readonly voterCounts: Set<number> = new Set();
   /** A directory of another service that has had a vote, since {@link forgetEarlier}. */
   votingNeighbor: Machine | undefined;
   readonly #cluster: MachineCluster;
@@ -47,7 +47,7 @@ export class Leaders {
         this.changes++;
         this.latest = machine;
         this.voters = list;
-        if (status.voting?.needsMajority) this.bindingSizes.add(list.length);
+        if (status.voting?.needsMajority) this.voterCounts.add(list.length);
       }
       this.lists.push(list);
       if (leads) this.votingNeighbor ??= voters && list.find((one) => one?.kind === "neighbor");

@@ -31,7 +31,7 @@ import { fill, restoreAll, restoreDisk, rot } from "./disks.ts";
 import { playFaults } from "./faults.ts";
 import { checkCopies, expectHealth } from "./health.ts";
 import { halfFill, refound, stall } from "./incomplete-copies.ts";
-import { ownMachineLibrary } from "./library.ts";
+import { type MachineLibrary, ownMachineLibrary } from "./library.ts";
 import { monthMs, sturdy } from "./load.ts";
 import type { MachinePlan, Operation, OperationOf } from "./plan.ts";
 import { expectEqualCopies, expectQuiet, recordDatabases } from "./quiet.ts";
@@ -83,8 +83,9 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
 /** Runs a plan in the simulator. */
 export async function simulateMachines(
   plan: MachinePlan,
+  library: MachineLibrary = ownMachineLibrary,
 ): Promise<Pick<CheckReport, "violations" | "history"> & { coverage: Coverage; shortLists: number[] }> {
-  const deployment = new Deployment(plan, ownMachineLibrary);
+  const deployment = new Deployment(plan, library);
   const { history } = deployment.cluster;
   try {
     await found(deployment, plan);
@@ -104,7 +105,7 @@ export async function simulateMachines(
           ...databasesAreIdentical(history),
           ...deployment.violations,
         ];
-  const shortLists = [1, 2].filter((size) => deployment.leaders.bindingSizes.has(size));
+  const shortLists = [1, 2].filter((size) => deployment.leaders.voterCounts.has(size));
   return { violations, history, coverage: coverageOf(deployment), shortLists };
 }
 
