@@ -18,7 +18,6 @@ import {
   type QueueRequest,
   Requests,
 } from "../queue/group/storage-requests.ts";
-import { recoverAloneRemedy } from "../queue/group/voter-shortage.ts";
 import { registryOf } from "../queue/local-queues.ts";
 import { titleOf } from "../queue/model/store-name.ts";
 import { Announcements } from "./announcements.ts";
@@ -570,7 +569,7 @@ export class Directory implements DirectoryView {
     if (!hasCompany || hooks.hasContacts || kin.length > 1 || this.#hasWarnedOfCutOff) return;
     this.#hasWarnedOfCutOff = true;
     const where = voters.map(({ address }) => address).join(", ");
-    const message = `the data directory ${path} is one of several that store its queues (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. ${recoverAloneRemedy(false)}`;
+    const message = `the data directory ${path} is one of several that store its queues (last seen at ${where}), but has no seeds or peers, so its queues wait for the others. Set HEARSAY_PEERS or HEARSAY_SEEDS, HEARSAY_LISTEN and HEARSAY_SECRET as on the other machines. If those are gone for good, run: hearsay queue recover --copies 1`;
     hooks.emit({ type: "storage", code: "peers-missing", path, message });
   }
 

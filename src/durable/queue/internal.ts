@@ -47,7 +47,6 @@ export { hasQueueListener, repeatedCrashes, warnOfUnheard } from "./group/unhear
 export {
   describeShortage,
   ownServicesOf,
-  recoverAloneRemedy,
   runningReplicasIn,
   voterShortageOf,
 } from "./group/voter-shortage.ts";
@@ -101,7 +100,6 @@ export {
 } from "./model/records.ts";
 export type { ScheduleEntry } from "./model/schedule-entry.ts";
 export {
-  commandFor,
   contentOf,
   isStore,
   queueOfStore,

@@ -164,7 +164,7 @@ export const keyStores: {
   isMissing?: boolean;
 } = {};
 
-/** Marks a peer that leaves the queue files to other processes. It is global, because a process may load several copies. */
+/** Marks a peer that leaves the log and the database to other processes. It is global, because a process may load several copies. */
 export const optOutKey = Symbol.for("hearsay.queues.directory.opted-out");
 
 /** Marks an observer that changes queues, and so may upgrade the files of an earlier release. One that looks must not. */

@@ -70,22 +70,17 @@ export function damagedPathOf(path: string): string {
 }
 
 /** The path itself if nothing is there, or else `<path>.2`, and so on. */
-export function unusedPathOf(path: string): string {
+function unusedPathOf(path: string): string {
   let unused = path;
   for (let number = 2; existsSync(unused); number++) unused = `${path}.${number}`;
   return unused;
 }
 
 /** The paths in a file's folder that begin with its own. Errors are left to the read or write that follows. */
-export async function siblingsOf(path: string): Promise<string[]> {
+async function siblingsOf(path: string): Promise<string[]> {
   const name = basename(path);
   const names = await readdir(dirname(path)).catch((): string[] => []);
   return names.filter((other) => other.startsWith(name)).map((other) => path + other.slice(name.length));
-}
-
-/** Those of a file's siblings that {@link damagedPathOf} has named. */
-export function damagedCopiesOf(path: string, siblings: readonly string[]): string[] {
-  return siblings.filter((other) => /^\.damaged(?:\.\d+)?$/.test(other.slice(path.length))).sort();
 }
 
 /** Creates a folder and those above it, so that they survive a power loss. @throws the errors of Node.js */

@@ -30,27 +30,6 @@ export class VirtualDisk {
     this.volume = volume;
   }
 
-  /** The names of the queues that have a file. */
-  get files(): string[] {
-    return [...this.volume.files.keys()];
-  }
-
-  /** A copy of a queue's file, including what is only in the page cache. Empty if there is no file. */
-  read(queue: string): Buffer {
-    return Buffer.concat(this.volume.files.get(queue)?.chunks ?? []);
-  }
-
-  /** How much of a queue's file would survive a power loss. */
-  syncedBytes(queue: string): number {
-    const { chunks = [], syncedChunks } = this.volume.files.get(queue) ?? {};
-    return chunks.slice(0, syncedChunks).reduce((sum, { length }) => sum + length, 0);
-  }
-
-  /** Puts a file in the place of a queue's, durably. A process that has the old one open finds it replaced. */
-  write(queue: string, content: Uint8Array): void {
-    this.volume.files.set(queue, { chunks: [Uint8Array.from(content)] });
-  }
-
   /**
    * Drops what was not synced. Crash the directory's processes first.
    *
@@ -59,10 +38,8 @@ export class VirtualDisk {
   losePower(remainsOf: (unsynced: Buffer) => Uint8Array = () => new Uint8Array()): void {
     // A crashed test peer still runs its pending microtasks. Without its locks, they can't write any more.
     this.volume.fileLocks.clear();
-    for (const queue of this.files) {
-      const [content, syncedBytes] = [this.read(queue), this.syncedBytes(queue)];
-      this.write(queue, Buffer.concat([content.subarray(0, syncedBytes), remainsOf(content.subarray(syncedBytes))]));
-    }
+    for (const [queue, { chunks, syncedChunks }] of this.volume.files)
+      this.volume.files.set(queue, { chunks: chunks.slice(0, syncedChunks) });
     // A database goes back to its last checkpoint.
     for (const [name, { bytes, size, syncedSize }] of this.volume.replicaFiles) {
       const remains = size > syncedSize ? remainsOf(Buffer.from(bytes.subarray(syncedSize, size))) : new Uint8Array();

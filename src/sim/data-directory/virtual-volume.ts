@@ -56,8 +56,8 @@ export interface Inode {
   syncedChunks?: number;
 }
 
-/** The calls on a queue's file that wait for the disk. */
-export type DiskCall = "open" | "append" | "sync" | "replace" | "set-aside";
+/** The calls that wait for the disk. */
+export type DiskCall = "open" | "sync";
 
 /** One directory, with its lock, its process list, its sockets, its maps and the files of its queues. */
 export class VirtualVolume {

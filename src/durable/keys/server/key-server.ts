@@ -6,6 +6,7 @@
  */
 import type { ContextOf, Proposal, Server, Service, Summary } from "../../deployment/service.ts";
 import { type Batch, encodeResults, readBatch, replyLimitsOf } from "../../queue/machine/batches.ts";
+import { gapOf } from "../../queue/model/missing-jobs.ts";
 import { isStore } from "../../queue/model/store-name.ts";
 import type { ArgsOf, CommandResult, Handlers, ResultOf } from "../../queue/protocol/commands.ts";
 import { encodeMessage, type Refusal } from "../../queue/protocol/messages.ts";
@@ -14,7 +15,7 @@ import { KeyMachine } from "../machine/key-machine.ts";
 import { hasExpired, type KeyRow } from "../machine/tables.ts";
 import { Leases } from "./leases.ts";
 import { Lines } from "./lines.ts";
-import { activityOf, Exports, gapOf, keyReads, statusOf } from "./reads.ts";
+import { activityOf, Exports, keyReads, statusOf } from "./reads.ts";
 
 /** Expired keys are deleted this long after the first of them, so that one entry deletes many. */
 const sweepDelayMs = 250;

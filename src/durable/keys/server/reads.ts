@@ -1,7 +1,7 @@
 /** Answers the commands that only look at a store: its keys, its exports and its status. */
 import type { ContextOf } from "../../deployment/service.ts";
 import type { Activity } from "../../queue/model/activity.ts";
-import type { MissingJobs } from "../../queue/model/missing-jobs.ts";
+import { gapOf } from "../../queue/model/missing-jobs.ts";
 import type { ArgsOf, Handlers, ResultOf } from "../../queue/protocol/commands.ts";
 import type { QueueStatus } from "../../queue/types.ts";
 import type { KeyMachine } from "../machine/key-machine.ts";
@@ -46,14 +46,6 @@ export function keyReads(
       return { value: { now, after: page.after }, records: page.records };
     },
   };
-}
-
-/** Why this replica may lack writes that the store has confirmed. */
-export function gapOf(context: Context): MissingJobs | undefined {
-  const { voting, replicas } = context.replication();
-  if (context.isLeader && voting?.hasMajority !== false) return undefined;
-  const running = voting?.voters.filter(({ isPresent }) => isPresent) ?? replicas;
-  return { cause: "outdated", running: running.length, known: (voting?.voters ?? replicas).length };
 }
 
 /** The status of a store, in the form of a queue's. */

@@ -110,15 +110,3 @@ export function describeShortage(
   const text = `waits for a majority of its ${voters} voters, because ${causes.join(" and ")}`;
   return { text, remedy: remedies.join(", or ") };
 }
-
-/**
- * The remedy for a data directory that was started without the other machines of its queues.
- *
- * @param hasNames - whether it or one of those queues has a service name. A recovery of all its queues could then
- *   include those of other services
- */
-export function recoverAloneRemedy(hasNames: boolean): string {
-  return hasNames
-    ? "If those are gone for good, run this for each queue of your own service: hearsay queue recover <queue> --copies 1. For its stores, which hearsay keys list shows, run: hearsay keys recover <store> --copies 1"
-    : "If those are gone for good, run: hearsay queue recover --copies 1";
-}

@@ -1,18 +1,18 @@
-/** Detects when the running replicas of a queue may be missing some of its jobs. */
+/** Tells a reader that a replica may lack changes which its deployment has confirmed. */
+import type { ServerContext } from "../../deployment/service.ts";
 
-/**
- * Why jobs may be missing. Replies carry it in their field `gap`.
- *
- * The causes:
- *
- * - `handed-over`: the copy was emptied because other replicas had the jobs, and none of those has returned.
- * - `outdated`: enough replicas are absent that they could have continued the queue by themselves. That
- *   includes the last of several data directories to shut down, which can't tell whether the others have run again since.
- */
+/** Says that the absent replicas could have continued by themselves. Replies carry it in their field `gap`. */
 export interface MissingJobs {
-  readonly cause: "handed-over" | "outdated";
-  /** The number of replicas that are running. */
+  /** The number of voters that are running. */
   readonly running: number;
-  /** The number of replicas that the queue has had. */
+  /** The number of all voters. */
   readonly known: number;
+}
+
+/** Undefined at a leader with a majority. */
+export function gapOf(context: Pick<ServerContext, "replication" | "isLeader">): MissingJobs | undefined {
+  const { voting, replicas } = context.replication();
+  if (context.isLeader && voting?.hasMajority !== false) return undefined;
+  const running = voting?.voters.filter(({ isPresent }) => isPresent) ?? replicas;
+  return { running: running.length, known: (voting?.voters ?? replicas).length };
 }

@@ -11,6 +11,7 @@ import { exportPage } from "../machine/export.ts";
 import { JobMachine } from "../machine/job-machine.ts";
 import type { Queue } from "../machine/queue.ts";
 import { steadySkewMs } from "../machine/step.ts";
+import { gapOf } from "../model/missing-jobs.ts";
 import { isStore } from "../model/store-name.ts";
 import { asBuffer } from "../protocol/codec.ts";
 import type { CommandName, Handlers } from "../protocol/commands.ts";
@@ -19,7 +20,7 @@ import type { QueueStatus } from "../types.ts";
 import type { Context, Host, Proposing } from "./host.ts";
 import { Leader, type Reply, refusalOf } from "./leader.ts";
 import { jobReads } from "./reads.ts";
-import { ActivityLog, gapOf, noTotals, statusOf, type Totals } from "./status.ts";
+import { ActivityLog, noTotals, statusOf, type Totals } from "./status.ts";
 import { proposeResults } from "./worker-link.ts";
 
 /** What outlasts the servers of a queue in one process. */

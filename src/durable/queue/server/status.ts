@@ -5,9 +5,8 @@ import { lists } from "../machine/job.ts";
 import { countBetween, oldestDueAt } from "../machine/selections.ts";
 import { unbounded } from "../machine/tables.ts";
 import { type Activity, type ActivitySample, activityStepsMs, thinned } from "../model/activity.ts";
-import type { MissingJobs } from "../model/missing-jobs.ts";
 import type { QueueStatus } from "../types.ts";
-import type { Context, Host } from "./host.ts";
+import type { Host } from "./host.ts";
 
 const counted = ["added", "completed", "retried", "failed", "evictedCompleted", "evictedFailed"] as const;
 
@@ -54,14 +53,6 @@ export function statusOf(
     ...host.context.replication(),
     workers,
   };
-}
-
-/** Why this replica may lack changes that the deployment has confirmed. */
-export function gapOf(context: Pick<Context, "replication" | "isLeader">): MissingJobs | undefined {
-  const { voting, replicas } = context.replication();
-  if (context.isLeader && voting?.hasMajority !== false) return undefined;
-  const running = voting?.voters.filter(({ isPresent }) => isPresent) ?? replicas;
-  return { cause: "outdated", running: running.length, known: (voting?.voters ?? replicas).length };
 }
 
 /** Samples a queue's counts whenever it changes, so that an idle queue needs no timer. */

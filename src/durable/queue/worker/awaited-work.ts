@@ -1,7 +1,7 @@
 /**
  * A drain stops all workers of a process at once. A running handler that awaits a job of another queue would then wait
  * for a stopped worker, and the drain for that handler. So the stopped worker names the awaited jobs to its leader,
- * which gives it those jobs and their siblings, and no others: see `leader/awaited-jobs.ts`.
+ * which gives it those jobs and their siblings, and no others: see `machine/awaited.ts`.
  *
  * A wait counts only while a handler that the drain waits for may be its caller:
  *

@@ -21,6 +21,5 @@ export async function gapAtLeader(peer: Peer, queue: string, timeoutMs: number):
 
 /** A queue that may only be outdated gets a warning, because its other replicas may have been given up on purpose. */
 export function reportGap(queue: string, gap: MissingJobs, findings: Findings): void {
-  const fault = { cause: gap.cause, text: gapText(queue, gap), remedy: gapRemedy };
-  findings[gap.cause === "handed-over" ? "problem" : "warning"]("queues", fault);
+  findings.warning("queues", { cause: "outdated", text: gapText(queue, gap), remedy: gapRemedy });
 }

@@ -73,7 +73,7 @@ function gapHandler(
   let hasWarned = false;
   return (gap) => {
     const text = gapText(name, gap);
-    if (!options.allowIncomplete && (readsFiles || gap.cause === "handed-over"))
+    if (!options.allowIncomplete && readsFiles)
       throw new HearsayError(
         "storage",
         `${text}. For a complete export, ${gapRemedy}. If they are lost, pass --allow-incomplete`,
