@@ -95,7 +95,7 @@ describe("keys", () => {
     const refused = [store.set("b", "1"), store.send("getKey", { key: "a" }), store.send("exportKeys", {} as never)];
     expect(refused.map(({ ok }) => ok)).toEqual([false, false, false]);
     const page = store.send("exportKeys", { cursor: undefined }, { lane: "status" });
-    expect([keysOf(page), page.value!.gap]).toEqual([["a"], { running: expect.any(Number), known: expect.any(Number) }]);
+    expect([keysOf(page), page.value!.gap]).toEqual([["a"], { running: 0, known: 0 }]);
   });
 
   test("an export shows one moment, and no other leader continues it", async () => {
