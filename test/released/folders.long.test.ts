@@ -27,8 +27,8 @@ describe.each(["0.9", "1.0", "1.1", "1.2"])("the plain folders of release %s", (
     await recoverQueue(queue);
   }
 
-  /** Release 0.9 has not recorded that the other replicas had handed their jobs over. */
-  const knowsOthers = (name: string) => name === "a" || `${version} ${name}` === "0.9 dormant-2";
+  /** Only release 1.2 lowered the count of replicas when they handed their jobs over. */
+  const knowsOthers = (name: string) => name === "a" || (name === "dormant-2" && version !== "1.2");
 
   test.each(["a", "dormant-1", "dormant-2"])("%s has its jobs on one machine", async (name) => {
     const peer = await start(name);
