@@ -146,6 +146,8 @@ export type Output =
   | { readonly type: "recovered"; readonly id: number; readonly result: RecoveryResult | "needless" | "later" }
   /** The reply to a `rescue`, or why there is none. */
   | { readonly type: "rescued"; readonly id: number; readonly bytes?: Uint8Array; readonly error?: string }
+  /** Answers a `check`, unless one sync of the log has lasted since the previous check. */
+  | { readonly type: "checked" }
   /** The files of a history that has lost were set aside, and have yet to be imported. */
   | { readonly type: "superseded" }
   /** A `storage` event for the application. */

@@ -85,6 +85,7 @@ export class RaftDriver {
   /** The number of the last sync that Raft has asked for, unless that has begun. */
   #wantedSync: number | undefined;
   #isSyncing = false;
+  #syncs = 0;
   #isCommitDue = false;
   /** Whether deleted rows may have left space that the disk has not got back. */
   #isUntidy = false;
@@ -109,6 +110,11 @@ export class RaftDriver {
   /** The last members that are known to be committed. */
   get members(): Members {
     return this.#parts.storage.log.configurationAt(this.raft.commitIndex).members;
+  }
+
+  /** The number of the log's sync that is under way, if there is one. */
+  get pendingSync(): number | undefined {
+    return this.#isSyncing ? this.#syncs : undefined;
   }
 
   /** See `ServerContext.propose`. Only while it {@link isLeading}. */
@@ -357,6 +363,7 @@ export class RaftDriver {
     }
     const synced = { index: log.lastIndex, term: log.termAt(log.lastIndex) };
     this.#isSyncing = true;
+    this.#syncs++;
     flush();
     storage.sync((error) =>
       this.#later(() => {

@@ -50,6 +50,8 @@ export class Replica {
   #damagedFiles: readonly string[] = [];
   /** The applied index at which a follower's summaries were last refreshed. */
   #summarizedIndex = 0;
+  /** The sync that was under way at the last check. */
+  #checkedSync: number | undefined;
   /** What the host has been told: the state in JSON, the `copies` of each name, and the homes of other names. */
   #announced = "";
   readonly #names = new Map<string, number>();
@@ -197,6 +199,7 @@ export class Replica {
       case "doubt":
         return void files.running?.driver.raft.doubt();
       case "check":
+        this.#answerCheck();
         return void (files.running && this.#check(files.running));
       case "bootstrap":
         if (files.running !== undefined && this.#survey.history === undefined) files.beginHistory();
@@ -240,6 +243,12 @@ export class Replica {
     this.#takesPart &&= this.#files.running !== undefined;
     this.#servers.restart();
     this.#changed();
+  }
+
+  #answerCheck(): void {
+    const sync = this.#files.running?.driver.pendingSync;
+    if (sync === undefined || sync !== this.#checkedSync) this.#emit({ type: "checked" });
+    this.#checkedSync = sync;
   }
 
   #check(running: Running): void {

@@ -14,7 +14,7 @@ const togetherMs = 250;
 const successorMs = 2_000;
 /** How long a leader that gives up its files waits for another voter to lead. */
 const passLeadMs = 2_000;
-/** How long an offer waits for the next change of the voters. A supervisor may allow only 10 s for a shutdown. */
+/** How long an offer waits for the next step toward new voters. A supervisor may allow only 10 s for a shutdown. */
 const offerStepMs = 8_000;
 /** Busy machines make each change slow. This is the default timeout of a drain, which makes the same changes. */
 const offerMaxMs = 25_000;
@@ -112,8 +112,8 @@ export class Departure {
     let isOver = false;
     const wait = async (): Promise<void> => {
       for (let hasChanged = true; hasChanged && !this.#isAtRest && schedule.now < deadline;) {
-        const before = JSON.stringify(this.#directory.survey.voters);
-        const isDue = (): boolean => this.#isAtRest || JSON.stringify(this.#directory.survey.voters) !== before;
+        const before = this.#progress;
+        const isDue = (): boolean => this.#isAtRest || this.#progress !== before;
         hasChanged = await this.#changes.until(isDue, Math.min(offerStepMs, deadline - schedule.now));
       }
       if (!this.#changes.isEnded && !this.#isAtRest && this.#directory.survey.isVoter(announcements.own?.id))
@@ -139,6 +139,12 @@ export class Departure {
     this.#cancelOffer?.();
     this.#cancelOffer = this.#directory.hooks.schedule.after(offerMs, () => this.withdrawOffer());
     this.#directory.host?.refresh();
+  }
+
+  /** Changes with each step toward new voters. To fill a learner takes several round trips, and so is a step of its own. */
+  get #progress(): string {
+    const { voters, hosts } = this.#directory.survey;
+    return JSON.stringify([voters, hosts.filter(({ hasData }) => hasData).length]);
   }
 
   get #isLastProcess(): boolean {

@@ -426,7 +426,7 @@ export class Directory implements DirectoryView {
   #checkFiles(): void {
     this.#threadError = undefined;
     this.#host?.send({ type: "relock" });
-    this.#host?.send({ type: "check" });
+    this.#host?.check();
   }
 
   /** A closing peer takes no more calls. So a follower stops at once, and a leader serves its own last calls. */

@@ -72,6 +72,9 @@ const memoryRank = -(2 ** 40);
 /** How many seconds a replica may take to close its files. */
 const stopMaxS = 10;
 
+/** How many checks in a row a replica may leave unanswered. They come every two seconds while this process runs. */
+const silentChecksMax = 5;
+
 /** How many replicas each peer has started, which keeps their IDs apart. */
 const startsByPeer = new WeakMap<Peer, number>();
 
@@ -103,6 +106,7 @@ export class ReplicaHost {
   #isListed = false;
   #lastLeader: string | undefined;
   #isStopping = false;
+  #silentChecks = 0;
 
   constructor(owner: HostOwner) {
     const { peer, hooks, announcements } = owner;
@@ -180,6 +184,14 @@ export class ReplicaHost {
     if (!this.#isStopping) this.#port.send(input);
   }
 
+  /** Lets the replica look at its disk. A disk that hangs may block the replica's thread, so only the host can report it. */
+  check(): void {
+    // A thread may take long to start on a busy machine.
+    if (this.state !== undefined && !this.#isStopping && this.#silentChecks++ === silentChecksMax)
+      this.#reportDisk("file-unusable", (path) => `cannot use the data directory ${path}: the disk is not responding`);
+    this.send({ type: "check" });
+  }
+
   /** Passes on a change of the announcements, or of anything that the owner says. */
   refresh(): void {
     const { hooks, announcements, traits, circumstances } = this.#owner;
@@ -249,10 +261,14 @@ export class ReplicaHost {
   #awaitStop(leftS: number): void {
     const { hooks } = this.#owner;
     if (leftS > 0) return void this.#cleanUps.push(hooks.schedule.after(1_000, () => this.#awaitStop(leftS - 1)));
-    const path = hooks.dataDirectory?.path ?? "";
-    const message = `cannot close the files in ${path}: the disk is not responding`;
-    hooks.emit({ type: "storage", code: "file-unusable", path, message });
+    this.#reportDisk("file-unusable", (path) => `cannot close the files in ${path}: the disk is not responding`);
     this.#finish();
+  }
+
+  #reportDisk(code: StorageCode, describe: (path: string) => string): void {
+    const { hooks } = this.#owner;
+    const path = hooks.dataDirectory?.path ?? "";
+    hooks.emit({ type: "storage", code, path, message: describe(path) });
   }
 
   #take(output: Output): void {
@@ -286,6 +302,11 @@ export class ReplicaHost {
         else this.homes.set(output.name, output.home);
         this.#owner.namesChanged?.(output.name);
         return void this.#announceSoon();
+      case "checked":
+        if (this.#silentChecks > silentChecksMax)
+          this.#reportDisk("file-recovered", (path) => `the data directory ${path} can be used again`);
+        this.#silentChecks = 0;
+        return;
       case "superseded":
         return void this.#importer.start();
       case "report":

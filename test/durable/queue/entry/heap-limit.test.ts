@@ -5,24 +5,21 @@ const mebibyte = 2 ** 20;
 const none = Number.POSITIVE_INFINITY;
 
 test.each([
-  ["node", 4_288, 0, none, 4_096, "heap"],
-  ["node", 259, 0, 256, 192, "container"],
-  ["node", 524, 0, 1_024, 460, "heap"],
-  ["node", 4_144, 4_096, 512, 384, "container"],
-  ["bun", 278, 0, 24_000, 4_096, "heap"],
-  ["bun", 278, 2_048, 24_000, 2_048, "heap"],
-  ["bun", 278, 0, 256, 128, "heap"],
-  ["bun", 278, 2_048, 256, 192, "container"],
-  ["deno", 4_192, 0, none, 4_000, "heap"],
-  ["deno", 4_192, 0, 512, 384, "container"],
+  ["node", 4_288, 0, none, 4_096],
+  ["node", 259, 0, 256, 192],
+  ["node", 524, 0, 1_024, 460],
+  ["node", 4_144, 4_096, 512, 384],
+  ["bun", 278, 0, 24_000, 4_096],
+  ["bun", 278, 2_048, 24_000, 2_048],
+  ["bun", 278, 0, 256, 128],
+  ["bun", 278, 2_048, 256, 192],
+  ["deno", 4_192, 0, none, 4_000],
+  ["deno", 4_192, 0, 512, 384],
 ])(
   "%s that reports %d MiB, with a flag of %d and a container of %d, may use %d",
-  (runtime, reported, given, container, heap, limitedBy) => {
+  (runtime, reported, given, container, heap) => {
     const [reportedBytes, givenBytes, containerBytes] = [reported, given, container].map((one) => one * mebibyte);
-    expect(heapLimitOf({ runtime, reportedBytes, givenBytes, containerBytes, assumedBytes: containerBytes })).toEqual({
-      heapBytes: heap * mebibyte,
-      limitedBy,
-    });
+    expect(heapLimitOf({ runtime, reportedBytes, givenBytes, containerBytes, assumedBytes: containerBytes })).toBe(heap * mebibyte);
   },
 );
 
@@ -49,8 +46,5 @@ test.each([
 
 test("if Node.js has sized its heap by a cgroup's reservation, the young generation is estimated from that reservation", () => {
   const [reportedBytes, containerBytes, assumedBytes] = [259, 2_048, 128].map((one) => one * mebibyte);
-  expect(heapLimitOf({ runtime: "node", reportedBytes, givenBytes: 0, containerBytes, assumedBytes })).toEqual({
-    heapBytes: 251 * mebibyte,
-    limitedBy: "heap",
-  });
+  expect(heapLimitOf({ runtime: "node", reportedBytes, givenBytes: 0, containerBytes, assumedBytes })).toBe(251 * mebibyte);
 });

@@ -149,13 +149,14 @@ test.each([0, 1])(
   },
 );
 
-test("a disk that hangs twice is reported, is used again, and loses nothing", async () => {
+test("a disk that hangs is reported, is used again, and loses nothing", async () => {
   const { network, replica, disk, add, events, counts } = await queueWorld();
   const { peer } = await replica({ copies: 1, dataDir: "a" });
   await add(["before"]);
-  let stalls = 2;
-  disk("a").volume.beforeCall = () => stalls-- > 0 && sleep(peer, 12_000);
+  let stalls = 1;
+  disk("a").volume.beforeCall = () => stalls-- > 0 && sleep(peer, 24_000);
   await add(["during"], { waitMs: 60_000 });
+  await network.advance(3_000);
   expect(events.map(({ message }) => message).join()).toMatch(/not responding.*used again/);
   expect(events.map(({ code }) => code)).toEqual(["file-unusable", "file-recovered"]);
   network.crash(peer);

@@ -41,7 +41,7 @@ test("a process that opens a queue without replicas emits queue-trouble", async 
 });
 
 test("a replica that cannot write is reported as a missing copy", async () => {
-  const { network, client, replica, dataDir: "a" } = await queueWorld();
+  const { network, client, replica, disk } = await queueWorld();
   for (const dataDir of "ab") await replica({ dataDir });
   const { events } = troublesOf(network.peers[0]!);
   disk("b").volume.isFull = true;

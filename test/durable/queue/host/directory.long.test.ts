@@ -1,7 +1,7 @@
 /** The queues of a data directory: who holds their files, and which directories store them. */
 import { describe, expect, test } from "vitest";
 import { listQueues } from "../../../../src/durable/queue/entry/open-queue.ts";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
+import { Directory } from "../../../../src/durable/engine/directory.ts";
 import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.ts";
 import { listed } from "../support/world.ts";
 
@@ -275,7 +275,7 @@ describe("no queue is stranded", () => {
   test("a holder that opts out passes the files to another process", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world)];
-    DirectoryStorage.optOut(first.peer);
+    Directory.optOut(first.peer);
     await world.advance(1_000);
     expect([first.stored(), second.stored(), await first.waiting()]).toEqual([[], ["mail"], ["a"]]);
   });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
+import { Directory } from "../../../../src/durable/engine/directory.ts";
 import {
   deleteQueue,
   listQueues,
@@ -80,7 +80,7 @@ describe("a first start", () => {
 
   test("does not wait for an empty directory whose only process stores no queues", async () => {
     const { start, open, until } = await deployment({ dataDir: ["a", "b", "c"], peers: 0 });
-    DirectoryStorage.optOut(start("a"));
+    Directory.optOut(start("a"));
     const [queue] = [await open(start("b")), await open(start("c"))];
     await until(queue.add("first"));
   });
@@ -258,7 +258,7 @@ describe("a directory that has run alone", () => {
   test("is awaited by new machines while its only process stores no queues", async () => {
     const { network, start, open, until, refusalOf } = await deployment({ dataDir: ["a", "b"], peers: 0 });
     diskOf(network, "a").restore(await loneDisk());
-    DirectoryStorage.optOut(start("a"));
+    Directory.optOut(start("a"));
     const [queue] = [await open(start("b")), await open(start("c"))];
     await refusalOf(queue);
     start("a");

@@ -12,8 +12,9 @@ test.each([0, 2_600, 100_000])("pending adds of %i bytes to several queues stay 
   const { network, client } = await queueWorld();
   const queues = [client, await openQueue(network.peers[0]!, "other")];
   const heapBytes = 2_000_000;
-  heapBudget.setHeap({ heapBytes, usedBytes: 0, maxBytes: 0 });
-  onTestFinished(() => heapBudget.setHeap(undefined));
+  const before = heapBudget.heapBytes;
+  heapBudget.heapBytes = heapBytes;
+  onTestFinished(() => void Object.assign(heapBudget, { heapBytes: before }));
   const payload = Buffer.alloc(bytes);
   async function acceptedCalls(): Promise<number> {
     const calls = numbers(500).flatMap(() => queues.map((queue) => queue.add(payload).catch(({ code }) => code)));

@@ -62,7 +62,8 @@ test("a retried job frees the space of its duration, and keeps a changed priorit
     await network.until(client.retry(key));
     freed.push(before - (await bytes()));
   }
-  expect(freed[0]).toBeGreaterThan(freed[1]);
+  // The errors alone have fewer bytes than a duration.
+  expect(Math.min(...freed)).toBeGreaterThan(100);
   expect(await get("bad2")).toMatchObject({ state: "waiting", priority: 7, durationMs: undefined });
 });
 

@@ -1,7 +1,7 @@
 /** Which replicas get the seats of a queue, as machines come and go. */
 import { describe, expect, test } from "vitest";
 import { shortageOf } from "../../../../src/durable/queue/health/troubles.ts";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
+import { Directory } from "../../../../src/durable/engine/directory.ts";
 import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
 import { machines } from "../support/machines.ts";
 
@@ -297,7 +297,7 @@ describe("only voters count:", () => {
 
 describe("directories that offer their seats", () => {
   const offer = ({ network, peersOf }, some) =>
-    network.until(Promise.all(peersOf(some).map((peer) => DirectoryStorage.of(peer)!.offerSeats())));
+    network.until(Promise.all(peersOf(some).map((peer) => Directory.of(peer)!.offerSeats())));
 
   test("can then exit together without a drain", async () => {
     const world = await machines("abc");
@@ -354,7 +354,7 @@ describe("directories that offer their seats", () => {
       return network.now - began;
     };
     expect(await timeOf("b")).toBe(0);
-    DirectoryStorage.of(world.peersOf("b")[0])!.withdrawOffers();
+    Directory.of(world.peersOf("b")[0])!.withdrawOffers();
     await world.start("d");
     for (const peer of world.peersOf("acd")) network.freeze(peer);
     expect(await timeOf("b")).toBe(8_000);
@@ -367,7 +367,7 @@ describe("directories that offer their seats", () => {
     await world.start("def");
     const began = network.now;
     let tookMs: number | undefined;
-    const offers = peersOf("abc").map((peer) => DirectoryStorage.of(peer)!.offerSeats());
+    const offers = peersOf("abc").map((peer) => Directory.of(peer)!.offerSeats());
     void Promise.all(offers).then(() => (tookMs = network.now - began));
     while (tookMs === undefined) {
       for (const peer of peersOf("def")) network.freeze(peer);

@@ -96,11 +96,14 @@ describe.each([
     expect([await count("d"), warnings]).toEqual([2, []]);
   });
 
-  test.each(["drain", "crash"] as const)("are awaited by replacements after a %s, until a recovery begins the queue again", async (how) => {
+  test.each(["drain", "crash"] as const)("are awaited by replacements after a %s, until an operator begins the queue again", async (how) => {
     const world = await beside(own);
     await world[how](own);
     await world.startOwn(fresh);
     await expect(world.count("d")).rejects.toThrow("run: hearsay queue recover mail");
+    // The first recovery gives up the addresses that have not answered. Only then does the other service name the home.
+    await world.network.until(recoverQueue(world.at("d")));
+    await expect(world.count("d")).rejects.toThrow("exists, but no running machine has it");
     await world.network.until(recoverQueue(world.at("d")));
     expect([await world.voters("d"), await world.count("d")]).toEqual([fresh, 0]);
   });

@@ -67,7 +67,7 @@ test("a follower that is blocked beyond the timeout of a call does not delay job
 });
 
 test("a write of one queue waits for one blocking handler of another queue, and not for a whole batch", async () => {
-  const { network, add, dataDir: "a" } = await queueWorld();
+  const { network, add, disk } = await queueWorld();
   const peer = network.addPeer({ dataDir: "a" });
   const [queue, other] = await network.until(
     Promise.all(["mail", "other"].map((name) => openQueue(peer, name, { copies: 1 }))),

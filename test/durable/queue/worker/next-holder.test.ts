@@ -1,6 +1,6 @@
 /** How long a draining worker keeps its results while its queue has no replica. */
 import { expect, test } from "vitest";
-import { DirectoryStorage } from "../../../../src/durable/queue/host/directory-storage.ts";
+import { Directory } from "../../../../src/durable/engine/directory.ts";
 import type { QueueOptions } from "../../../../src/durable/queue/index.ts";
 import { DirectoryWorld } from "../support/directory-world.ts";
 import { sleep } from "../support/world.ts";
@@ -12,7 +12,7 @@ async function deployment(options: QueueOptions = {}, isOptedOut = false) {
   await world.until((await api.open()).add("invoice"));
   await world.advance(6_000);
   const worker = await world.start();
-  if (isOptedOut) DirectoryStorage.optOut(worker.peer);
+  if (isOptedOut) Directory.optOut(worker.peer);
   (await worker.open("mail", options)).work(() => sleep(worker.peer, 4_000));
   await world.advance(1_000);
   const drain = (timeoutMs: number) => {
