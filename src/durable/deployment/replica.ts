@@ -358,6 +358,9 @@ export class Replica {
         learners: running!.driver.members.learners,
         votersMax: upkeep.votersMax,
         hasShrunk: upkeep.hasShrunk,
+        leaving: others.flatMap((one) =>
+          (one.isDraining || one.isOffering) && !this.#survey.isVoter(one.id) ? one.id : [],
+        ),
         lost: [...running!.driver.lost],
         awaits: this.#survey.isMajorityLeaving ? this.#servers.awaited : undefined,
       },

@@ -20,6 +20,8 @@ export interface Leadership {
   readonly votersMax: number;
   /** Whether a voter has been missing for so long that the deployment counts as one of fewer machines. */
   readonly hasShrunk: boolean;
+  /** The standbys that it has seen drain or offer their place. It makes none of them a learner unless it must. */
+  readonly leaving?: readonly ReplicaId[] | undefined;
   /** The members that have less than they have acknowledged. Each takes a new ID. */
   readonly lost: readonly ReplicaId[];
   /**

@@ -20,6 +20,11 @@ const shrunkAfterMs = 600_000;
  * stop it although a third was running. The wait is short, because a directory may be stalled.
  */
 const gatherMs = 1_000;
+/**
+ * How long an erased name stays after its last process has closed it. If that process crashed before the other replicas
+ * had heard of the close, the next leader would otherwise create the name again.
+ */
+const dropAfterMs = 250;
 const votersMin = 3;
 
 /** What the upkeep needs of its replica. */
@@ -49,6 +54,8 @@ export class Upkeep {
   readonly #proposed = new Set<string>();
   /** The answers to `locate` that are still owed. */
   readonly #locating = new Set<(home?: string) => void>();
+  /** The erased names that no process uses, each with its timer until it may be dropped. */
+  readonly #unused = new Map<string, { isDue: boolean; cancel(): void }>();
   #isGathering: boolean;
   #hasShrunk = false;
   /** What the `copies` of the resources depend on besides their wishes, as of the last review. */
@@ -148,6 +155,7 @@ export class Upkeep {
   end(): void {
     for (const answer of this.#locating) answer();
     this.#locating.clear();
+    for (const { cancel } of this.#unused.values()) cancel();
     this.#cancelGathering?.();
     this.#timer?.cancel();
   }
@@ -166,9 +174,11 @@ export class Upkeep {
     const { state } = this.#parts.driver;
     const resource = state.resources.byName.get(name);
     const wish = this.#parts.wishes.get(name);
-    if (resource === undefined && !wish?.mayCreate) return;
     if (resource !== undefined && !isInUse(wish) && state.serviceOf(name)[1].isErased(resource))
-      return void this.#propose(name, { type: "drop", name });
+      return void this.#dropWhenDue(name);
+    this.#unused.get(name)?.cancel();
+    this.#unused.delete(name);
+    if (resource === undefined && !wish?.mayCreate) return;
     const limits = wish?.limits ?? {};
     const { copies, raisedCopies } = wishedCopies(
       resource?.row.copies,
@@ -183,6 +193,21 @@ export class Upkeep {
       resource.limits.maxJobs === limits.maxJobs &&
       resource.limits.maxBytes === limits.maxBytes;
     if (!isCurrent) this.#propose(name, { type: "configure", name, limits, copies, raisedCopies });
+  }
+
+  #dropWhenDue(name: string): void {
+    const { runtime, run } = this.#parts;
+    const ring = (): void => {
+      unused.isDue = true;
+      this.touch(name);
+    };
+    const unused = this.#unused.getOrInsertComputed(name, () => ({
+      isDue: false,
+      cancel: runtime.after(dropAfterMs, () => run(ring)),
+    }));
+    if (!unused.isDue) return;
+    this.#unused.delete(name);
+    this.#propose(name, { type: "drop", name });
   }
 
   #reviewSettings(survey: Survey, view: View): void {

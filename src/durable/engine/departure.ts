@@ -14,6 +14,8 @@ const togetherMs = 250;
 const successorMs = 2_000;
 /** How long a leader that gives up its files waits for another voter to lead. */
 const passLeadMs = 2_000;
+/** How long a standby that leaves waits for the leader to notice that. The leader may be stalled. */
+const heardMs = 1_000;
 /** How long an offer waits for the next step toward new voters. A supervisor may allow only 10 s for a shutdown. */
 const offerStepMs = 8_000;
 /** Busy machines make each change slow. This is the default timeout of a drain, which makes the same changes. */
@@ -190,15 +192,18 @@ export class Departure {
     const halfTimeAt = (schedule.now + drainDeadline) / 2;
     const halfLeftMs = (): number => Math.max(0, halfTimeAt - schedule.now);
     const ownId = (): string | undefined => directory.announcements.own?.id;
+    const whenHeard = (): Promise<boolean> => changes.until(() => this.#isHeard, Math.min(heardMs, halfLeftMs()));
     if (!this.#mustPassVote && directory.survey.voters.length > 0 && !directory.survey.isVoter(ownId())) {
       // The leader would prefer this standby to a new machine, although the directory's other processes may end next.
       this.#openOffer();
-      // A learner may get its vote before the leader hears of the offer, and must then pass it on like any voter.
+      await whenHeard();
+      // A learner may get its vote all the same, and must then pass it on like any voter.
       await changes.until(() => !this.#isLearner, halfLeftMs());
     }
     if (!this.#mustPassVote) return await this.passLead();
     this.isDraining = this.isExiting = true;
     directory.host?.refresh();
+    await whenHeard();
     await changes.until(() => this.#isAtRest);
     // A voter that left at once could be missed by a majority that turns out to stop with it, and still has results to store.
     if (directory.survey.hasMajority && directory.survey.isVoter(ownId()))
@@ -219,6 +224,17 @@ export class Departure {
     await changes.until(() => awaited() !== "results");
     await changes.until(() => this.#isAtRest);
     if (this.#isEndingMajority && !changes.isEnded) this.#reportLostMajority(directory.survey);
+  }
+
+  /**
+   * Announcements lag behind the log, so a standby may have got a vote that they don't show yet. It knows only from an
+   * announcement that the leader has made after hearing that the standby leaves.
+   */
+  get #isHeard(): boolean {
+    const { survey, announcements } = this.#directory;
+    const { own } = announcements;
+    if (own === undefined || own.error !== undefined || !survey.hasMajority || survey.isVoter(own.id)) return true;
+    return survey.leadership?.leaving?.includes(own.id) === true;
   }
 
   get #isLearner(): boolean {

@@ -62,7 +62,7 @@ export class Leader {
   /** The requests that wait until a bulk has been added. */
   #held: (() => void)[] = [];
   #isKeepingUp = false;
-  #timer: { readonly at: number; cancel(): void } | undefined;
+  #timer: { readonly ringsAt: number; cancel(): void } | undefined;
   readonly #warned = new Set<string>();
 
   constructor(host: Host, totals: Totals) {
@@ -253,7 +253,9 @@ export class Leader {
   /** An earlier timer stays, since moving it for each job would cost more than waking once in vain. */
   #wakeAt(at: number, now: number): void {
     const isIdle = at === Number.POSITIVE_INFINITY;
-    if (!isIdle && this.#timer !== undefined && this.#timer.at <= at) return;
+    // The deployment's clock can step, and a timer does not follow it. So timers are compared on the monotonic clock.
+    const ringsAt = Math.floor(this.#host.context.monotonicMs) + at - now;
+    if (!isIdle && this.#timer !== undefined && this.#timer.ringsAt <= ringsAt + 1) return;
     this.#timer?.cancel();
     this.#timer = undefined;
     if (isIdle) return;
@@ -261,6 +263,6 @@ export class Leader {
       this.#timer = undefined;
       this.#host.review();
     });
-    this.#timer = { at, cancel };
+    this.#timer = { ringsAt, cancel };
   }
 }

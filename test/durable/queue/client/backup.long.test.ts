@@ -89,4 +89,3 @@ test("a job that is imported as doubtful does not run", async () => {
   await network.advance(5_000);
   expect([runs, await doubtful()]).toEqual([[], ["old"]]);
 });
-

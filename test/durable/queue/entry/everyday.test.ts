@@ -30,7 +30,7 @@ test("a schedule runs once per interval until it is removed", async () => {
   expect(runs).toBe(3);
 });
 
-test("a retired directory passes its seat on, and can be reinstated", async () => {
+test("a retired directory passes its vote on, and can be reinstated", async () => {
   const { network, start, peersOf, voters, status } = await machines("abc");
   await start("d");
   await network.until(retireDirectory(peersOf("a")[0]));

@@ -19,7 +19,9 @@ test.each([
   "%s that reports %d MiB, with a flag of %d and a container of %d, may use %d",
   (runtime, reported, given, container, heap) => {
     const [reportedBytes, givenBytes, containerBytes] = [reported, given, container].map((one) => one * mebibyte);
-    expect(heapLimitOf({ runtime, reportedBytes, givenBytes, containerBytes, assumedBytes: containerBytes })).toBe(heap * mebibyte);
+    expect(heapLimitOf({ runtime, reportedBytes, givenBytes, containerBytes, assumedBytes: containerBytes })).toBe(
+      heap * mebibyte,
+    );
   },
 );
 
@@ -46,5 +48,7 @@ test.each([
 
 test("if Node.js has sized its heap by a cgroup's reservation, the young generation is estimated from that reservation", () => {
   const [reportedBytes, containerBytes, assumedBytes] = [259, 2_048, 128].map((one) => one * mebibyte);
-  expect(heapLimitOf({ runtime: "node", reportedBytes, givenBytes: 0, containerBytes, assumedBytes })).toBe(251 * mebibyte);
+  expect(heapLimitOf({ runtime: "node", reportedBytes, givenBytes: 0, containerBytes, assumedBytes })).toBe(
+    251 * mebibyte,
+  );
 });

@@ -238,4 +238,3 @@ test.each([{ everyMs: 0 }, { cron: "every day", timeZone: "UTC" }, { rule: "dail
   "the timing %j gives an error instead of a time",
   (timing) => expect(() => nextDueAt(timing as Timing, 0, 0)).toThrow(),
 );
-

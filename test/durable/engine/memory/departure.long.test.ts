@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
 import { AnswerError, createTestNetwork, type Peer } from "../../../../src/index.ts";
-import { empty, numbers, queueWorld, sleep } from "../support/world.ts";
+import { empty, numbers, queueWorld, sleep } from "../../queue/support/world.ts";
 
 const later = { delayMs: 1e9 };
 
@@ -139,4 +139,3 @@ describe("the last replica without a file", () => {
     expect(network.now - began).toBeLessThan(5_000);
   });
 });
-

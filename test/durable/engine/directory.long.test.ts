@@ -1,9 +1,9 @@
 /** The queues of a data directory: who holds their files, and which directories store them. */
 import { describe, expect, test } from "vitest";
-import { listQueues } from "../../../../src/durable/queue/entry/open-queue.ts";
-import { Directory } from "../../../../src/durable/engine/directory.ts";
-import { type DirectoryProcess, DirectoryWorld } from "../support/directory-world.ts";
-import { listed } from "../support/world.ts";
+import { listQueues } from "../../../src/durable/queue/entry/open-queue.ts";
+import { Directory } from "../../../src/durable/engine/directory.ts";
+import { type DirectoryProcess, DirectoryWorld } from "../queue/support/directory-world.ts";
+import { listed } from "../queue/support/world.ts";
 
 /** A process with the queue `mail`, to which it has added jobs. */
 async function producer(world: DirectoryWorld, ...payloads: string[]) {

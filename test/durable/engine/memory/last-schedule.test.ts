@@ -1,6 +1,6 @@
 /** What the next run of a schedule means to the last replica without a file. */
 import { expect, test } from "vitest";
-import { queueWorld, sleep } from "../support/world.ts";
+import { queueWorld, sleep } from "../../queue/support/world.ts";
 
 async function scheduledWorld(everyMs: number, copies = 1) {
   const world = await queueWorld();
@@ -73,4 +73,3 @@ test("the next run is handed over to a replica that stays", async () => {
   await network.advance(11_000);
   expect(runs).toEqual(["run"]);
 });
-

@@ -1,11 +1,11 @@
 /** Queues in one or two data directories, which need a majority of their voters like those in three. */
 import { describe, expect, test } from "vitest";
-import { openQueue, type QueueOptions, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import { createTestNetwork, type Peer } from "../../../../src/index.ts";
-import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.ts";
-import type { TestPeerOptions } from "../../../../src/sim/test-network.ts";
-import { directoryOf } from "../../engine/rescue/support.ts";
-import { machines } from "../support/machines.ts";
+import { openQueue, type QueueOptions, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { createTestNetwork, type Peer } from "../../../src/index.ts";
+import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
+import type { TestPeerOptions } from "../../../src/sim/test-network.ts";
+import { directoryOf } from "../engine/rescue/support.ts";
+import { machines } from "../queue/support/machines.ts";
 
 const votersAt = (peer: Peer) => directoryOf(peer).replica?.voters ?? [];
 
@@ -40,7 +40,7 @@ describe("one of two machines", () => {
     expect([await voters("c"), await count("c")]).toEqual(["bc", 2]);
   });
 
-  test("passes its seat on at once when it drains, so an empty machine can replace it without a warning", async () => {
+  test("passes its vote on at once when it drains, so an empty machine can replace it without a warning", async () => {
     const { start, drain, voters, add, count, warnings } = await machines("ab");
     await add("a");
     await drain("a");
@@ -134,7 +134,6 @@ describe.each([1, 2, 3, 4])("a process that opens a new queue as it joins anothe
     const { peer, voting } = await statusAfter({ dataDir: "a", service: "mail" }, {});
     expect(voting.voters.map(({ address }) => address)).toEqual([peer.address]);
   });
-
 });
 
 test("an explicit copies: 1 on several directories needs their majority", async () => {
@@ -145,4 +144,3 @@ test("an explicit copies: 1 on several directories needs their majority", async 
   await crash("b");
   await expect(add("c")).rejects.toThrow("majority of its 3 voters");
 });
-

@@ -21,20 +21,23 @@ async function threeReplicas(machines = 3) {
   return { world, processes, obliterate };
 }
 
-test.each(endsAfter(0, 10))("a successor does not keep the queue after a %s of the holder %i ms later", async (end, delayMs) => {
-  for (const user of [0, 1] as const) {
-    const world = new DirectoryWorld();
-    const processes = [await world.start(), await world.start()] as const;
-    for (const process of processes) await process.open("other");
-    const mail = await processes[user].open();
-    await world.until(mail.add("a"));
-    await world.obliterate(processes[user], mail);
-    await world.advance(delayMs);
-    await world.until(ends[end](processes[0]));
-    await world.advance(10_000);
-    expect(processes[1].stored()).toEqual(["other"]);
-  }
-});
+test.each(endsAfter(0, 10))(
+  "a successor does not keep the queue after a %s of the holder %i ms later",
+  async (end, delayMs) => {
+    for (const user of [0, 1] as const) {
+      const world = new DirectoryWorld();
+      const processes = [await world.start(), await world.start()] as const;
+      for (const process of processes) await process.open("other");
+      const mail = await processes[user].open();
+      await world.until(mail.add("a"));
+      await world.obliterate(processes[user], mail);
+      await world.advance(delayMs);
+      await world.until(ends[end](processes[0]));
+      await world.advance(10_000);
+      expect(processes[1].stored()).toEqual(["other"]);
+    }
+  },
+);
 
 test.each([
   ["is used again", ["b"]],
@@ -95,19 +98,22 @@ test.each(endsAfter(0, 500))(
   },
 );
 
-test.each(["before", "after"])("a name is used again %s the return of a voter that was killed just after the obliteration", async (when) => {
-  const { world, processes, obliterate } = await threeReplicas();
-  await obliterate();
-  await world.advance(500);
-  processes[2].kill();
-  await world.advance(10_000);
-  if (when === "after") await (await world.restart(processes[2])).open();
-  const mail = await processes[0].open();
-  await world.until(mail.add("b"));
-  if (when === "before") await world.restart(processes[2]);
-  await world.advance(5_000);
-  expect(await world.until(listed(mail, "waiting"))).toEqual(["b"]);
-});
+test.each(["before", "after"])(
+  "a name is used again %s the return of a voter that was killed just after the obliteration",
+  async (when) => {
+    const { world, processes, obliterate } = await threeReplicas();
+    await obliterate();
+    await world.advance(500);
+    processes[2].kill();
+    await world.advance(10_000);
+    if (when === "after") await (await world.restart(processes[2])).open();
+    const mail = await processes[0].open();
+    await world.until(mail.add("b"));
+    if (when === "before") await world.restart(processes[2]);
+    await world.advance(5_000);
+    expect(await world.until(listed(mail, "waiting"))).toEqual(["b"]);
+  },
+);
 
 test("an empty queue that was obliterated earlier still waits for its majority", async () => {
   const { world, processes, obliterate } = await threeReplicas(4);
@@ -135,4 +141,3 @@ test("a queue that reuses an obliterated name keeps its jobs, and stays once it 
   await world.advance(5_000);
   expect(processes.flatMap((process) => process.stored())).toEqual(["mail", "mail", "mail"]);
 });
-

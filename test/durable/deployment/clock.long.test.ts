@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.ts";
-import type { Schedule } from "../../../../src/peer/api/scheduling/schedule.ts";
-import { addProcess, type ProcessOptions, queueWorld, scheduleOf } from "../support/world.ts";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import type { Schedule } from "../../../src/peer/api/scheduling/schedule.ts";
+import { addProcess, type ProcessOptions, queueWorld, scheduleOf } from "../queue/support/world.ts";
 
 const hourMs = 3_600_000;
 

@@ -1,7 +1,7 @@
 /** Replicas that stall within their `maxPauseMs`: when the queue continues without them, and what it leaves to them. */
 import { describe, expect, test } from "vitest";
-import { localQueues, openQueue, type Queue } from "../../../../src/durable/queue/index.ts";
-import { addProcess, empty, type ProcessOptions, queueWorld, sleep } from "../support/world.ts";
+import { localQueues, openQueue, type Queue } from "../../../src/durable/queue/index.ts";
+import { addProcess, empty, type ProcessOptions, queueWorld, sleep } from "../queue/support/world.ts";
 
 const later = { delayMs: 1e9 };
 
@@ -211,4 +211,3 @@ describe("a stalled follower", () => {
     expect(localQueues(replicas[1]!.peer)[0]).toMatchObject({ role: "follower", storedJobs: 2 });
   });
 });
-

@@ -1,9 +1,9 @@
-/** Which replicas get the seats of a queue, as machines come and go. */
+/** Which replicas get the votes of a queue, as machines come and go. */
 import { describe, expect, test } from "vitest";
-import { shortageOf } from "../../../../src/durable/queue/health/troubles.ts";
-import { Directory } from "../../../../src/durable/engine/directory.ts";
-import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import { machines } from "../support/machines.ts";
+import { shortageOf } from "../../../src/durable/queue/health/troubles.ts";
+import { Directory } from "../../../src/durable/engine/directory.ts";
+import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { machines } from "../queue/support/machines.ts";
 
 const elevenMinutesMs = 660_000;
 const codesOf = (warnings) => warnings.flatMap(({ code }) => code ?? []);
@@ -21,7 +21,7 @@ describe("a voter that drains", () => {
     expect(await count("a")).toBe(1);
   });
 
-  test("takes its seat back from a younger directory when it returns", async () => {
+  test("takes its vote back from a younger directory when it returns", async () => {
     const { start, drain, voters } = await machines("abc");
     await start("def");
     for (const name of "abc") {
@@ -48,14 +48,13 @@ describe("an absent voter", () => {
     for (const dataDir of "de") {
       const before = JSON.stringify(listed().map(({ id }) => id));
       const peer = network.addPeer({ dataDir });
-      const isSeated = () => listed().some(({ address }) => address === peer.address);
-      await network.until(dataDir === "d" ? () => JSON.stringify(listed().map(({ id }) => id)) !== before : isSeated);
+      const isVoter = () => listed().some(({ address }) => address === peer.address);
+      await network.until(dataDir === "d" ? () => JSON.stringify(listed().map(({ id }) => id)) !== before : isVoter);
       network.crash(peer);
       await network.advance(15_000);
       expect([listed().length, await count("a")]).toEqual([3, 1]);
     }
   });
-
 });
 
 describe("two machines that once had a third", () => {
@@ -88,7 +87,7 @@ describe("two machines that once had a third", () => {
     expect(await count("d")).toBe(1);
   });
 
-  test("pass the seat on even if both processes of a directory are signalled at once", async () => {
+  test("pass the vote on even if both processes of a directory are signalled at once", async () => {
     const { network, start, peersOf, count } = await shrunk();
     const sibling = network.addPeer({ dataDir: "b" });
     await network.advance(2_000);
@@ -97,7 +96,7 @@ describe("two machines that once had a third", () => {
     expect(await count("d")).toBe(1);
   });
 
-  test("keep their seats if the third has been missing for less than ten minutes, and the drain says that the queue stops", async () => {
+  test("keep their votes if the third has been missing for less than ten minutes, and the drain says that the queue stops", async () => {
     const { start, drain, count, warnings } = await shrunk(540_000);
     await drain("b");
     expect(codesOf(warnings)).toEqual(["majority-lost"]);
@@ -151,7 +150,7 @@ describe("two machines that once had a third", () => {
 });
 
 describe("dedicated replicas", () => {
-  test.each(["before", "after"])("keep the seats if they start %s three directories", async (order) => {
+  test.each(["before", "after"])("keep the votes if they start %s three directories", async (order) => {
     const { start, startDedicated, drain, voters, status, add, count } = await machines("");
     if (order === "before") await startDedicated("xyz");
     await start("abc");
@@ -163,7 +162,7 @@ describe("dedicated replicas", () => {
     expect(await count("d")).toBe(1);
   });
 
-  test("take their seats back after a rolling restart", async () => {
+  test("take their votes back after a rolling restart", async () => {
     const { start, startDedicated, drain, voters } = await machines("");
     await startDedicated("xyz");
     await start("abc");
@@ -190,7 +189,7 @@ test("directories that switch to store: false can leave the queue to replicas in
 });
 
 describe("with named services", () => {
-  test.each(["web", undefined])("the directories of another service (%s) never take a seat", async (other) => {
+  test.each(["web", undefined])("the directories of another service (%s) never take a vote", async (other) => {
     const { network, start, startOthers, drain, voters, add, count } = await machines("");
     await startOthers("xyz", other);
     await start("abc", {}, "mail");
@@ -295,7 +294,7 @@ describe("only voters count:", () => {
   });
 });
 
-describe("directories that offer their seats", () => {
+describe("directories that offer their votes", () => {
   const offer = ({ network, peersOf }, some) =>
     network.until(Promise.all(peersOf(some).map((peer) => Directory.of(peer)!.offerSeats())));
 
@@ -319,7 +318,7 @@ describe("directories that offer their seats", () => {
     expect(await world.voters("a")).toBe("abc");
   });
 
-  test("pass on the seat of a deployment that has shrunk", async () => {
+  test("pass on the vote of a deployment that has shrunk", async () => {
     const world = await machines("abc");
     await world.add("a");
     await world.drain("c");
@@ -330,7 +329,7 @@ describe("directories that offer their seats", () => {
     expect(await world.count("d")).toBe(1);
   });
 
-  test("get no further seat from a deployment that has shrunk, so the next one can leave too", async () => {
+  test("get no further vote from a deployment that has shrunk, so the next one can leave too", async () => {
     const world = await machines("abc");
     await world.add("a");
     await world.drain("c");

@@ -2,10 +2,10 @@
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import { createPeer } from "../../../../src/index.ts";
-import { closedAtEnd, tempFolder } from "../../../support/cleanup.ts";
-import { empty, listed, numbers, queueWorld, sleep } from "../support/world.ts";
+import { openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { createPeer } from "../../../src/index.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
+import { empty, listed, numbers, queueWorld, sleep } from "../queue/support/world.ts";
 
 const dayMs = 86_400_000;
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { localQueues, openQueue, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import { extensionKey } from "../../../../src/peer/api/extension.ts";
-import { DirectoryWorld } from "../support/directory-world.ts";
-import { machines } from "../support/machines.ts";
+import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { extensionKey } from "../../../src/peer/api/extension.ts";
+import { DirectoryWorld } from "../queue/support/directory-world.ts";
+import { machines } from "../queue/support/machines.ts";
 
 test("only the partition with a majority of voters continues, even if the other has more machines", async () => {
   const { network, start, peersOf, voters, add, count } = await machines("abc");
@@ -48,7 +48,7 @@ test.each([
   expect([await voters("d"), await count("d"), warnings]).toEqual(["def", 1, []]);
 });
 
-test("old machines hand over their seats even if all their processes are signalled at once", async () => {
+test("old machines hand over their votes even if all their processes are signalled at once", async () => {
   const { network, start, peersOf, voters } = await machines("abc");
   const siblings = [..."abc"].map((dataDir) => network.addPeer({ dataDir }));
   await start("def");

@@ -1,18 +1,18 @@
 /** What a merge keeps of a voter's copy when that returns after a long time. */
 import { expect, test } from "vitest";
-import { localQueues, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import { machines } from "../support/machines.ts";
+import { localQueues, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { machines } from "../queue/support/machines.ts";
 
 test.each([
   ["without a job", false],
   ["with a job", true],
-])("a queue that was founded again %s keeps the schedules of the voters that return", async (_how, hasJob) => {
+])("a queue that was begun again %s keeps the schedules of the voters that return", async (_how, hasJob) => {
   const { network, start, crash, add, at } = await machines("abc");
   await network.until(at("a").schedule("report", "", { everyMs: 3_600_000 }));
   await network.advance(1_000);
   await crash("abc");
   await start("def");
-  // The new machines would wait for the old ones, so it takes a mistaken operator to found the queue again.
+  // The new machines would wait for the old ones, so it takes a mistaken operator to begin the queue again.
   await network.until(recoverQueue(at("d")));
   if (hasJob) await add("d");
   await start("c");
@@ -20,7 +20,7 @@ test.each([
   expect((await network.until(at("a").schedules())).map(({ name }) => name)).toEqual(["report"]);
 });
 
-test("a voter that has kept its seat through a drain brings no finished job back, even after days", async () => {
+test("a voter that has kept its vote through a drain brings no finished job back, even after days", async () => {
   const { network, start, drain, at, warnings } = await machines("abc");
   await network.until(at("a").add("job"));
   await drain("c");

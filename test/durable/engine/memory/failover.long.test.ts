@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
 import { seededRuns } from "../../../support/seeded.ts";
-import { empty, numbers, queueWorld } from "../support/world.ts";
+import { empty, numbers, queueWorld } from "../../queue/support/world.ts";
 
 seededRuns("a rollout without disks runs each job once, also if pods drain together", 6, async (randomSeed) => {
   const { network, client, replica, add, runs, counts, events } = await queueWorld({ randomSeed });
@@ -154,7 +154,6 @@ test("closing a queue hands its jobs over, and the peer can open the queue again
   await network.advance(1_000);
   expect(runs).toEqual(numbers(3));
 });
-
 
 test("an add takes one round trip from the leader, and two from a follower", async () => {
   const { network, replica } = await queueWorld({ latencyMs: [10, 10] });

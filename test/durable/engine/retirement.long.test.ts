@@ -1,9 +1,9 @@
 import { Queue, Worker } from "bullmq";
 import { describe, expect, it } from "vitest";
-import { openQueue, recoverQueue, reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.ts";
-import { createTestNetwork } from "../../../../src/index.ts";
-import { createBackendFactory } from "../../../../src/integrations/bullmq/index.ts";
-import { machines } from "../support/machines.ts";
+import { openQueue, recoverQueue, reinstateDirectory, retireDirectory } from "../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
+import { machines } from "../queue/support/machines.ts";
 
 /** Machines that are named by letters, with two jobs, and with the older ones as the voters. */
 async function deployment(old: string, fresh = "", options = {}) {
@@ -27,7 +27,7 @@ describe("retireDirectory", () => {
   it.each([
     ["at once", ["abc"]],
     ["one after another", ["a", "b", "c"]],
-  ])("moves the seats of three machines that retire %s, so that all three may be killed", async (_how, groups) => {
+  ])("moves the votes of three machines that retire %s, so that all three may be killed", async (_how, groups) => {
     const world = await deployment("abc", "def");
     for (const group of groups) await world.retire(group);
     expect(await world.voters("d")).toBe("def");
@@ -91,7 +91,7 @@ describe("retireDirectory", () => {
     expect(await world.count("b")).toBe(2);
   });
 
-  it("moves the seat of a dedicated replica to a directory of the application", async () => {
+  it("moves the vote of a dedicated replica to a directory of the application", async () => {
     const { network, voters, start } = await machines("");
     await start("abc");
     const replica = network.addPeer({ dataDir: "replica", observer: true });
@@ -120,7 +120,7 @@ describe("retireDirectory", () => {
     expect(await world.voters("b")).toBe("bcd");
   });
 
-  it("keeps the seats away from a directory that restarts", async () => {
+  it("keeps the votes away from a directory that restarts", async () => {
     const world = await deployment("abc", "d");
     await world.retire("a");
     await world.crash("a");
@@ -133,7 +133,7 @@ describe("retireDirectory", () => {
     ["drain together", "drain", ["def"]],
     ["drain in turn", "drain", ["d", "e", "f"]],
     ["crash in turn", "crash", ["d", "e", "f"]],
-  ] as const)("gives no seat back to retired machines while the new ones %s", async (_title, how, groups) => {
+  ] as const)("gives no vote back to retired machines while the new ones %s", async (_title, how, groups) => {
     const world = await deployment("abc", "def");
     await world.retire("abc");
     for (const group of groups) await world[how](group);
@@ -167,7 +167,7 @@ describe("retireDirectory", () => {
     expect([await world.voters("a"), await world.count("a")]).toEqual(["abc", 3]);
   });
 
-  it("gives no seat back to the retired machine of a named service while its successor restarts", async () => {
+  it("gives no vote back to the retired machine of a named service while its successor restarts", async () => {
     const world = await machines("");
     await world.startOthers("xyz", "blog");
     for (const name of "ab") await world.start(name, { copies: 1 }, "shop");
@@ -193,7 +193,7 @@ describe("a retirement that can't succeed", () => {
     expect([await world.voters("a"), await world.retiring("a")]).toEqual([names, ""]);
   });
 
-  it("does not give a seat back to a machine that has retired", async () => {
+  it("does not give a vote back to a machine that has retired", async () => {
     const world = await deployment("abc", "d");
     await world.retire("a");
     const second = retireDirectory(world.peersOf("b")[0]).catch((error) => error);
@@ -261,7 +261,7 @@ describe("a retirement that can't succeed", () => {
 });
 
 describe("reinstateDirectory", () => {
-  it("lets the old machines take the seats back, so that the new ones can retire", async () => {
+  it("lets the old machines take the votes back, so that the new ones can retire", async () => {
     const world = await deployment("abc", "def");
     await world.retire("abc");
     await expect(world.retire("d")).rejects.toMatchObject({ code: "failed" });
@@ -330,7 +330,7 @@ describe("blue-green with an API and a worker on each machine", () => {
     expect([await countAfterAdd(), codes]).toEqual([2, []]);
   });
 
-  it("keeps the seats on the new machines while the files pass to another process", async () => {
+  it("keeps the votes on the new machines while the files pass to another process", async () => {
     const { network, old, start, retire, countAfterAdd } = await twoProcessMachines("native");
     await start("def");
     await retire("api");
@@ -362,12 +362,12 @@ describe("a drain without a retirement", () => {
     return world;
   }
 
-  it.each([0, 30])("says that the seats stay behind if its holder has closed only %i ms before", async (gapMs) => {
+  it.each([0, 30])("says that the votes stay behind if its holder has closed only %i ms before", async (gapMs) => {
     const { codes } = await closeHoldersAndDrain(gapMs);
     expect(codes).toEqual(["seats-kept", "seats-kept", "seats-kept"]);
   });
 
-  it("passes the seats on, and is quiet, once it has taken the files from a holder that has closed", async () => {
+  it("passes the votes on, and is quiet, once it has taken the files from a holder that has closed", async () => {
     const { codes, countAfterAdd } = await closeHoldersAndDrain(2_000);
     expect([await countAfterAdd(), codes]).toEqual([2, []]);
   });

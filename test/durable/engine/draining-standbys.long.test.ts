@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
-import { createTestNetwork } from "../../../../src/index.ts";
-import { seededRuns, statistically } from "../../../support/seeded.ts";
+import { localQueues, openQueue } from "../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../src/index.ts";
+import { seededRuns, statistically } from "../../support/seeded.ts";
 
 /** Machines with two processes each. The first holds the files, and the older machines are the voters. */
 async function deployment(names: string, randomSeed = 1) {
@@ -60,7 +60,7 @@ function drainSlowly(peers) {
 }
 
 describe("a standby whose holder drains before the other process of its directory", () => {
-  seededRuns("takes no seat from the old voters that drain with it", 4, async (randomSeed) => {
+  seededRuns("takes no vote from the old voters that drain with it", 4, async (randomSeed) => {
     const { network, codes, holders, others, voters, countAfterAdd } = await deployment("abcdexyz", randomSeed);
     // The seeds move the standbys' drains through the changes of the list.
     const ofVoters = drain([...holders("abc"), ...others("abc")]);
@@ -70,22 +70,22 @@ describe("a standby whose holder drains before the other process of its director
     expect([await countAfterAdd(), await voters(), codes]).toEqual([2, "xyz", []]);
   });
 
-  seededRuns("passes on a seat that the leader has just given it", 3, async (randomSeed) => {
+  seededRuns("passes on a vote that the leader has just given it", 3, async (randomSeed) => {
     const { network, holders, others } = await deployment("abcdxy", randomSeed);
     const [standby] = holders("d");
-    const isSeated = () =>
+    const isVoter = () =>
       holders("abc").some((peer) =>
         localQueues(peer)[0]?.status?.voting?.voters.some(({ address }) => address === standby.address),
       );
     const ofVoter = drain([...holders("c"), ...others("c")]);
-    for (let step = 0; step < 500 && !isSeated(); step++) await network.advance(1);
-    expect(isSeated()).toBe(true);
+    for (let step = 0; step < 500 && !isVoter(); step++) await network.advance(1);
+    expect(isVoter()).toBe(true);
     await network.until(drain([standby, ...others("d")]));
-    expect(isSeated()).toBe(false);
+    expect(isVoter()).toBe(false);
     await network.until(ofVoter);
   });
 
-  seededRuns("leaves the seats with the voters if all machines stop", 3, async (randomSeed) => {
+  seededRuns("leaves the votes with the voters if all machines stop", 3, async (randomSeed) => {
     const { network, holders, others, countAfterAdd } = await deployment("abcde", randomSeed);
     await network.until(drain([...holders("abcde"), ...others("abcde")]));
     for (const dataDir of "abc") await network.until(openQueue(network.addPeer({ dataDir }), "mail"));
@@ -119,7 +119,7 @@ describe("a standby whose holder drains before the other process of its director
     expect([await countAfterAdd(), codes]).toEqual([2, []]);
   });
 
-  it("still takes a seat that no other machine can, and keeps it for the other process", async () => {
+  it("still takes a vote that no other machine can, and keeps it for the other process", async () => {
     const { network, holders, others, voters, countAfterAdd } = await deployment("abcd");
     const finish = drainSlowly(holders("d"));
     await network.advance(1_000);
@@ -130,7 +130,7 @@ describe("a standby whose holder drains before the other process of its director
     expect(await voters()).toMatch(/^[AB]cd$/);
   });
 
-  it("changes no voter, and can get a seat again under its next holder", async () => {
+  it("changes no voter, and can get a vote again under its next holder", async () => {
     const { network, codes, holders, others, voters } = await deployment("abcde");
     await network.until(drain(holders("d")), { limitMs: 100 });
     await network.advance(5_000);
@@ -165,7 +165,7 @@ describe("a standby whose holder drains before the other process of its director
   });
 });
 
-it("reports no kept seat if a process ends while its directory's holder is still passing the seat on", async () => {
+it("reports no kept vote if a process ends while its directory's holder is still passing the vote on", async () => {
   const { network, codes, holders, others, voters } = await deployment("abcwxyz");
   await network.until(drain([...holders("abc"), ...others("abc")]));
   expect([await voters(), codes]).toEqual(["wxy", []]);

@@ -1,8 +1,8 @@
-/** A retired directory takes no seat, so a rollback that forgets to undo the retirement stops the queue. */
+/** A retired directory takes no vote, so a rollback that forgets to undo the retirement stops the queue. */
 import { expect, test } from "vitest";
-import { reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.ts";
-import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.ts";
-import { machines } from "../support/machines.ts";
+import { reinstateDirectory, retireDirectory } from "../../../src/durable/queue/index.ts";
+import { lostMajorityText } from "../../../src/durable/queue-admin/voters.ts";
+import { machines } from "../queue/support/machines.ts";
 
 const undo = "hearsay queue retire --undo";
 

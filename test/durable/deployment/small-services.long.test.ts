@@ -1,7 +1,7 @@
 /** Named services with one or two machines, in a network with the directories of another service. */
 import { describe, expect, test } from "vitest";
-import { type Queue, recoverQueue } from "../../../../src/durable/queue/index.ts";
-import { machines } from "../support/machines.ts";
+import { type Queue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { machines } from "../queue/support/machines.ts";
 
 async function listed(queue: Queue, state: "delayed") {
   const jobs = [];
@@ -67,7 +67,7 @@ describe("in a partition, only one side confirms calls", () => {
     expect(await count("b")).toBe(2);
   });
 
-  test("if a machine that has passed on its seat restarts on the other side", async () => {
+  test("if a machine that has passed on its vote restarts on the other side", async () => {
     const { network, drain, startOwn, split, accepting, peersOf, voters } = await beside("ab");
     await drain("b");
     expect(await voters("a")).toBe("a");
@@ -96,17 +96,20 @@ describe.each([
     expect([await count("d"), warnings]).toEqual([2, []]);
   });
 
-  test.each(["drain", "crash"] as const)("are awaited by replacements after a %s, until an operator begins the queue again", async (how) => {
-    const world = await beside(own);
-    await world[how](own);
-    await world.startOwn(fresh);
-    await expect(world.count("d")).rejects.toThrow("run: hearsay queue recover mail");
-    // The first recovery gives up the addresses that have not answered. Only then does the other service name the home.
-    await world.network.until(recoverQueue(world.at("d")));
-    await expect(world.count("d")).rejects.toThrow("exists, but no running machine has it");
-    await world.network.until(recoverQueue(world.at("d")));
-    expect([await world.voters("d"), await world.count("d")]).toEqual([fresh, 0]);
-  });
+  test.each(["drain", "crash"] as const)(
+    "are awaited by replacements after a %s, until an operator begins the queue again",
+    async (how) => {
+      const world = await beside(own);
+      await world[how](own);
+      await world.startOwn(fresh);
+      await expect(world.count("d")).rejects.toThrow("run: hearsay queue recover mail");
+      // The first recovery gives up the addresses that have not answered. Only then does the other service name the home.
+      await world.network.until(recoverQueue(world.at("d")));
+      await expect(world.count("d")).rejects.toThrow("exists, but no running machine has it");
+      await world.network.until(recoverQueue(world.at("d")));
+      expect([await world.voters("d"), await world.count("d")]).toEqual([fresh, 0]);
+    },
+  );
 
   test.each(["first", "last"])(
     "restart beside empty disks of the other service, which has stopped %s",
@@ -145,7 +148,7 @@ test("a service that has grown to three machines waits for their majority, like 
   await expect(count("d")).rejects.toThrow("majority of its 3 voters");
 });
 
-test("a machine that has passed on its seat names the one that it waits for, and can be recovered", async () => {
+test("a machine that has passed on its vote names the one that it waits for, and can be recovered", async () => {
   const { network, drain, crash, startOwn, count, at, peersOf } = await beside("ab");
   const [{ address }] = peersOf("b");
   await drain("a");

@@ -17,8 +17,7 @@ async function machines(count: number) {
   await world.until(handles[0].schedule("old", "run", { everyMs: 1e9 }));
   for (const handle of handles) await world.until(handle.close());
   await world.advance(1_000);
-  const obliterate = async (process: DirectoryProcess) =>
-    world.obliterate(process, await process.open());
+  const obliterate = async (process: DirectoryProcess) => world.obliterate(process, await process.open());
   async function add(process: DirectoryProcess, payload: string) {
     const mail = await process.open();
     await world.until(mail.add(payload));
@@ -104,7 +103,7 @@ test("a voter that returns after the other two were replaced finds the queue del
   expect(returned.stored()).toEqual([]);
 });
 
-test.each([0, 5, 10, 1_000])(
+test.each([0, 245, 250, 255, 1_000])(
   "a name is used again %i ms later, before or after its replicas forget it",
   async (afterMs) => {
     const { world, processes, obliterate, add, content } = await machines(3);
@@ -115,4 +114,3 @@ test.each([0, 5, 10, 1_000])(
     expect(await content(processes[2]!)).toEqual(["new"]);
   },
 );
-

@@ -1,17 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { Directory } from "../../../../src/durable/engine/directory.ts";
-import {
-  deleteQueue,
-  listQueues,
-  openQueue,
-  type Queue,
-  recoverQueue,
-} from "../../../../src/durable/queue/index.ts";
-import { lostMajorityText } from "../../../../src/durable/queue-admin/voters.ts";
-import { createTestNetwork, type TestNetworkOptions } from "../../../../src/index.ts";
-import type { Peer } from "../../../../src/peer/api/peer.ts";
-import { diskOf } from "../../../../src/sim/data-directory/virtual-disk.ts";
-import { sleep } from "../support/world.ts";
+import { Directory } from "../../../src/durable/engine/directory.ts";
+import { deleteQueue, listQueues, openQueue, type Queue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { lostMajorityText } from "../../../src/durable/queue-admin/voters.ts";
+import { createTestNetwork, type TestNetworkOptions } from "../../../src/index.ts";
+import type { Peer } from "../../../src/peer/api/peer.ts";
+import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { sleep } from "../queue/support/world.ts";
 
 const later = { delayMs: 86_400_000 };
 
@@ -224,7 +218,6 @@ describe("a deployment", () => {
     await until(queue.add("first", { waitMs: 500 }));
     expect((await until(queue.status())).voting?.voters).toHaveLength(3);
   });
-
 });
 
 describe("a directory that has run alone", () => {

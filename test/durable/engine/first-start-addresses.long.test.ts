@@ -2,13 +2,13 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.ts";
-import type { PeerOptions } from "../../../../src/index.ts";
-import { serveAdmin } from "../../../../src/operate/admin/index.ts";
-import { startTestPeer } from "../../../support/api/loopback.ts";
-import { tempFolder } from "../../../support/cleanup.ts";
-import { patienceMs } from "../../../support/patience.ts";
-import { freePorts } from "../../../support/ports.ts";
+import { openQueue } from "../../../src/durable/queue/index.ts";
+import type { PeerOptions } from "../../../src/index.ts";
+import { serveAdmin } from "../../../src/operate/admin/index.ts";
+import { startTestPeer } from "../../support/api/loopback.ts";
+import { tempFolder } from "../../support/cleanup.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { freePorts } from "../../support/ports.ts";
 
 const patient = { waitMs: patienceMs };
 

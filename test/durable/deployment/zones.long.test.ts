@@ -1,7 +1,7 @@
 /** The spread of a queue's voters over zones. */
 import { expect, test } from "vitest";
-import { openQueue, type Queue, type QueueOptions } from "../../../../src/durable/queue/index.ts";
-import { createTestNetwork } from "../../../../src/index.ts";
+import { openQueue, type Queue, type QueueOptions } from "../../../src/durable/queue/index.ts";
+import { createTestNetwork } from "../../../src/index.ts";
 
 /** Starts one machine for each letter, oldest first. The letter is its zone, and "-" stands for none. */
 async function inZones(first: string, options: QueueOptions = {}) {
@@ -23,7 +23,7 @@ async function inZones(first: string, options: QueueOptions = {}) {
     network,
     start,
     youngest: () => queues.at(-1)!,
-    async seats() {
+    async voterZones() {
       const { voters } = (await network.until(queues.at(-1)!.status())).voting!;
       const zones = voters.map(({ address }) => zoneAt.get(address));
       return zones.sort().join("");
@@ -38,31 +38,31 @@ async function inZones(first: string, options: QueueOptions = {}) {
 }
 
 test("a queue survives the loss of the zone that has its two oldest directories", async () => {
-  const { network, youngest, seats, lose } = await inZones("aabbcc");
+  const { network, youngest, voterZones, lose } = await inZones("aabbcc");
   await network.until(youngest().add("before"));
-  expect(await seats()).toBe("abc");
+  expect(await voterZones()).toBe("abc");
   await lose("a");
   await network.until(youngest().add("after"));
-  expect([await seats(), (await network.until(youngest().counts())).waiting]).toEqual(["bbc", 2]);
+  expect([await voterZones(), (await network.until(youngest().counts())).waiting]).toEqual(["bbc", 2]);
 });
 
-test("a zone that appears later takes a seat from the zone that has the most", async () => {
-  const { start, seats } = await inZones("aaa");
+test("a zone that appears later takes a vote from the zone that has the most", async () => {
+  const { start, voterZones } = await inZones("aaa");
   await start("b");
-  expect(await seats()).toBe("aab");
+  expect(await voterZones()).toBe("aab");
   await start("bc");
-  expect(await seats()).toBe("abc");
+  expect(await voterZones()).toBe("abc");
 });
 
 test("five voters leave no zone of three with a majority", async () => {
-  const { seats } = await inZones("aaabbbc", { copies: 3 });
-  expect(await seats()).toBe("aabbc");
+  const { voterZones } = await inZones("aaabbbc", { copies: 3 });
+  expect(await voterZones()).toBe("aabbc");
 });
 
 test.each([
   ["--abc", "abc"],
   ["aab-", "-ab"],
 ])("a machine without a zone votes only where no further zone can: %s", async (zones, wanted) => {
-  const { seats } = await inZones(zones);
-  expect(await seats()).toBe(wanted);
+  const { voterZones } = await inZones(zones);
+  expect(await voterZones()).toBe(wanted);
 });

@@ -1,7 +1,7 @@
 /** Queues of one name that have started apart, and then meet. */
 import { describe, expect, test } from "vitest";
 import { Endpoint } from "../../../../src/durable/queue/endpoint/endpoint.ts";
-import { empty, hooksOf, queueWorld } from "../support/world.ts";
+import { empty, hooksOf, queueWorld } from "../../queue/support/world.ts";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
@@ -118,6 +118,4 @@ describe.each(["first", "last"])("if the old machine starts %s", (order) => {
       expect([Math.round((nextAt - network.now) / dayMs), await counts()]).toEqual([7, { ...empty, delayed: 1 }]);
     },
   );
-
 });
-
