@@ -46,6 +46,10 @@ export interface Wish extends ResourceOptions {
   readonly hasDefaultCopies: boolean;
   /** Whether the name is this deployment's to create. */
   readonly mayCreate: boolean;
+  /** Set while other deployments run, and the name has yet to be claimed among them. It is not created until then. */
+  readonly needsClaim?: boolean | undefined;
+  /** The `copies` that the processes of this directory pass. Users are told if that is overruled. */
+  readonly localCopies?: number | undefined;
   /** Whether no process has the name open, and the wish only keeps its options. */
   readonly isUnused?: boolean | undefined;
   /** What its calls wait for, if another deployment has it and is missing. */

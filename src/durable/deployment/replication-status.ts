@@ -34,7 +34,7 @@ export function votingOf(survey: Survey, copies: number): VotingStatus | undefin
     needsMajority: !hosts[0]?.isInMemory && (copies > 1 || voters.length > 1 || !hasMajority),
     hasMajority,
     failuresTolerated: Math.max(0, healthyVoters.length - Math.max(copies, majorityOf(voters))),
-    ...(!hasMajority && services.length > 0 && { services }),
+    ...(!hasMajority && { services }),
   };
 }
 

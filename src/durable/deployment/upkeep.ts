@@ -178,7 +178,7 @@ export class Upkeep {
       return void this.#dropWhenDue(name);
     this.#unused.get(name)?.cancel();
     this.#unused.delete(name);
-    if (resource === undefined && !wish?.mayCreate) return;
+    if (resource === undefined && (!wish?.mayCreate || wish.needsClaim)) return;
     const limits = wish?.limits ?? {};
     const { copies, raisedCopies } = wishedCopies(
       resource?.row.copies,

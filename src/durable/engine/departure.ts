@@ -192,18 +192,20 @@ export class Departure {
     const halfTimeAt = (schedule.now + drainDeadline) / 2;
     const halfLeftMs = (): number => Math.max(0, halfTimeAt - schedule.now);
     const ownId = (): string | undefined => directory.announcements.own?.id;
-    const whenHeard = (): Promise<boolean> => changes.until(() => this.#isHeard, Math.min(heardMs, halfLeftMs()));
+    const wait = async (isOver: () => boolean, maxMs: number): Promise<void> => {
+      if (halfLeftMs() > 0) await changes.until(isOver, Math.min(maxMs, halfLeftMs()));
+    };
     if (!this.#mustPassVote && directory.survey.voters.length > 0 && !directory.survey.isVoter(ownId())) {
       // The leader would prefer this standby to a new machine, although the directory's other processes may end next.
       this.#openOffer();
-      await whenHeard();
+      await wait(() => this.#isHeard || this.#mustPassVote, heardMs);
       // A learner may get its vote all the same, and must then pass it on like any voter.
-      await changes.until(() => !this.#isLearner, halfLeftMs());
+      await wait(() => !this.#isLearner || this.#mustPassVote, Number.POSITIVE_INFINITY);
     }
     if (!this.#mustPassVote) return await this.passLead();
     this.isDraining = this.isExiting = true;
     directory.host?.refresh();
-    await whenHeard();
+    await wait(() => this.#isHeard, heardMs);
     await changes.until(() => this.#isAtRest);
     // A voter that left at once could be missed by a majority that turns out to stop with it, and still has results to store.
     if (directory.survey.hasMajority && directory.survey.isVoter(ownId()))

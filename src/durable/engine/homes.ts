@@ -67,6 +67,11 @@ export class Homes {
     return this.#claimed.has(name);
   }
 
+  /** Only a leader claims names. A replica that becomes one must not create those that it has wanted until then. */
+  needsClaim(name: string): boolean {
+    return this.#strangers.length > 0 && !this.#claimed.has(name);
+  }
+
   /** What the calls of a name wait for, if its home is known and none of that deployment's replicas runs. */
   waitOf(name: string): FoundingWait | undefined {
     const isMissing = this.#directory.host?.homes.has(name) === true && this.#announcersOf(name).length === 0;

@@ -218,7 +218,7 @@ export class ReplicaHost {
     if (wish === undefined) this.#wishes.delete(name);
     else this.#wishes.set(name, wish);
     this.send({ type: "wish", name, wish });
-    if (!this.names.has(name)) this.#announceSoon();
+    this.#announceSoon();
   }
 
   /** See `Resources.locate`. @returns the home that the name has afterwards, if the replica leads */
@@ -388,7 +388,11 @@ export class ReplicaHost {
       wantedCopies: wantedCopies?.(),
       ...(explains && { shortage, startWait, error: state.error }),
     };
-    for (const [name, own] of names) this.#join(name, { ...shared, ...own });
+    for (const [name, own] of names) {
+      // A higher wish of a directory takes effect, so only a lower one is a disagreement.
+      const { localCopies = own.copies } = this.#wishes.get(name) ?? {};
+      this.#join(name, { ...shared, ...own, ...(localCopies < own.copies && { wantedCopies: localCopies }) });
+    }
     // A leader's last entries may create names, so they are complete only once it leads, or if it never will.
     const isComplete = (survey.leader !== undefined || !survey.hasMajority) && !state.upgrade?.isListing;
     if (!this.#isListed && isComplete) {

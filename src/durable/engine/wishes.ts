@@ -14,7 +14,7 @@ export interface WishContext {
   isLocal(request: Published<object>): boolean;
   /** The services of the data directory of a process. Undefined if it has none. */
   servicesOf(request: Published<object>): readonly string[] | undefined;
-  readonly homes: Pick<Homes, "mayCreate" | "waitOf">;
+  readonly homes: Pick<Homes, "mayCreate" | "needsClaim" | "waitOf">;
 }
 
 /** A process without a directory creates names in its service's deployment, else at dedicated replicas, else in the oldest. */
@@ -52,6 +52,8 @@ export function wishFor(
     copies,
     hasDefaultCopies: open.some((request) => request.copies === undefined),
     mayCreate: isWanted && context.homes.mayCreate(name),
+    needsClaim: context.homes.needsClaim(name),
+    localCopies: mergedOptions(local).copies,
     wait: isWanted ? context.homes.waitOf(name) : undefined,
   };
 }

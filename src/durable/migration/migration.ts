@@ -346,7 +346,7 @@ export class Migration implements Driven {
       if (wish === undefined)
         return { limits: {}, copies: stored, hasDefaultCopies: stored === undefined, mayCreate: true };
       const highest = wish.hasDefaultCopies ? Math.max(wish.copies ?? 0, stored ?? 0) || undefined : wish.copies;
-      return { ...wish, copies: highest, mayCreate: true };
+      return { ...wish, copies: highest, mayCreate: true, needsClaim: false };
     }
     // A name is dropped only while nobody wishes for it.
     if (wish === undefined || rows.get(name)?.phase === "released") return undefined;

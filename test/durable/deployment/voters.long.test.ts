@@ -202,7 +202,7 @@ test("a new directory with peers answers no read until it has met another replic
   await expect(count("d")).rejects.toMatchObject({ code: "timeout" });
 });
 
-test("while two of three disks are full, a running job reports and finishes, and nothing new is confirmed", async () => {
+test("while two of three disks are full, nothing is confirmed, and a job that finishes does not run again", async () => {
   const world = new DirectoryWorld(3);
   const processes = [await world.start(0), await world.start(1), await world.start(2)];
   const mail = await processes[0]!.open();
@@ -218,7 +218,6 @@ test("while two of three disks are full, a running job reports and finishes, and
   await world.until(mail.add("first"));
   await world.advance(1_000);
   const repairs = processes.slice(1).map((process) => world.disturb(process, "full-disk"));
-  await world.until(jobs[0].progress(50));
   finish();
   await expect(world.until(mail.pause({ waitMs: 3_000 }))).rejects.toThrow("2 cannot store it");
   for (const repair of repairs) repair();

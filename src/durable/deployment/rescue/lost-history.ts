@@ -165,21 +165,23 @@ export class LostHistories {
     }
   }
 
-  #begin({ name, mark, pageBytes }: Extract<ImportRequest, { op: "begin" }>): void {
+  #begin({ name, mark, pageBytes }: Extract<ImportRequest, { op: "begin" }>): number {
     const { storage, state, since, skewMs } = this.#folder!.data!;
     const { byName, now: endedAt } = state.resources;
+    const now = Math.max(endedAt, Math.floor(this.#runtime.wallMs() + skewMs));
     const commands = state.serviceOf(name)[0].rescuer!.commandsOf(storage.sql, {
       id: byName.get(this.#folder!.left.get(name)!.keptAs ?? name)!.id,
       isNew: this.#folder!.left.get(name)!.isNew,
       since,
       mark,
       endedAt,
-      now: Math.max(endedAt, Math.floor(this.#runtime.wallMs() + skewMs)),
+      now,
       pageBytes,
       onDamage: () => void reading.damagedRows++,
     });
     const reading: Reading = { commands, damagedRows: 0 };
     this.#reading = reading;
+    return now;
   }
 
   *#nextPage(): Steps<Uint8Array> {

@@ -38,7 +38,7 @@ export type ImportRequest =
   | { readonly op: "folders" }
   /** Opens a folder in the place of any other, and replies with its {@link ImportPlan}. */
   | { readonly op: "plan"; readonly path: string }
-  /** Begins to read a name of the open folder. */
+  /** Begins to read a name of the open folder, and replies with the present on that folder's clock. */
   | { readonly op: "begin"; readonly name: string; readonly mark: number; readonly pageBytes: number }
   /** Replies with its next command, or with no bytes after the last. */
   | { readonly op: "page" }

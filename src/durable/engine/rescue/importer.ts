@@ -13,6 +13,7 @@ import { backoffMs } from "../../../protocol/core/timing/backoff.ts";
 import type { ImportPlan, ImportRequest, LostName } from "../../deployment/rescue/requests.ts";
 import type { Survey } from "../../deployment/survey.ts";
 import { Condition } from "../../queue/group/condition.ts";
+import { shiftedRecord } from "../../queue/model/export-items.ts";
 import type { ValueRecord } from "../../queue/model/key-records.ts";
 import { shellWord } from "../../queue/model/shell-word.ts";
 import { isStore, queueOfStore, titleOf } from "../../queue/model/store-name.ts";
@@ -22,6 +23,8 @@ import { NameSender } from "./sender.ts";
 /** The backoff after an import has failed. A queue may stay full for long. */
 const retryFirstMs = 1_000;
 const retryMaxMs = 60_000;
+/** A smaller difference between two clocks may come only from the time that an answer takes. */
+const leadMinMs = 1_000;
 
 /** What an importer needs of the replica's host. */
 export interface ImporterParts {
@@ -121,7 +124,9 @@ export class Importer {
     let exists = existed;
     let doubtful = 0;
     let hasSentData = false;
-    await this.#ask({ op: "begin", name, mark, pageBytes: sender.group.pageBytes });
+    const lostNow = await this.#ask<number>({ op: "begin", name, mark, pageBytes: sender.group.pageBytes });
+    const lostSkewMs = lostNow - hooks.schedule.clockMs();
+    let aheadMs: number | undefined;
     for (let page = await ask({ op: "page" }); page.length > 0; page = await ask({ op: "page" })) {
       const { name: command, args, records } = decodeCommand(page);
       if (this.#isOver) throw new HearsayError("closed", "the process is leaving");
@@ -130,11 +135,13 @@ export class Importer {
       if (!exists) sender.create(copies);
       exists = true;
       hasSentData ||= records.length > 0;
+      // Each history has its own clock, and an import must change no delay. Keys carry the time that they have left.
+      aheadMs ??= isStore(name) ? 0 : await clockLeadOf(sender, lostSkewMs);
       // A queue that the winner has keeps running.
       const { value } = await sender.send(
         command,
         args,
-        records.filter(({ type }) => !existed || type !== "pause"),
+        records.filter(({ type }) => !existed || type !== "pause").map((record) => shiftedRecord(record, aheadMs!)),
       );
       if (value === undefined) throw new HearsayError("timeout", "it no longer knows what it has imported");
       if (value.whyFull !== undefined) throw new HearsayError("busy", `it is full: ${value.whyFull}`);
@@ -168,6 +175,13 @@ export class Importer {
     if (hasFile && !this.#reported.has(subject)) hooks.emit({ type: "storage", code: "file-set-aside", path, message });
     this.#reported.add(subject);
   }
+}
+
+/** How far a queue's clock is ahead of another clock. @param skewMs - how far that other one is ahead of this machine's */
+async function clockLeadOf(sender: NameSender, skewMs: number): Promise<number> {
+  const { value } = await sender.send("status", {});
+  const leadMs = Math.round(value!.now - sender.group.schedule.clockMs() - skewMs);
+  return Math.abs(leadMs) < leadMinMs ? 0 : leadMs;
 }
 
 function describeDuplicate(name: string, keptAs: string): string {

@@ -30,7 +30,7 @@ export interface ReplicaTraits {
   readonly term: number;
   /** The `copies` in force, as far as the replica knows. */
   readonly copies: number;
-  /** The `copies` in the options of a replica in memory. */
+  /** The `copies` in the options of a replica in memory, or those of a data directory if they are lower. */
   readonly wantedCopies?: number | undefined;
   /** When the replica's deployment has created the queue, in milliseconds since 1970. Only for a data directory. */
   readonly createdAt?: number | undefined;

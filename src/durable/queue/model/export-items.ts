@@ -10,6 +10,7 @@ import {
   type JobKey,
   type JobRecord,
   keyOf,
+  type QueueRecord,
   type StateRecord,
 } from "./records.ts";
 import type { ScheduleEntry } from "./schedule-entry.ts";
@@ -54,6 +55,13 @@ export function shifted(item: Item, byMs: number): Item {
   const isInterval = schedule.timing !== undefined && "everyMs" in schedule.timing;
   const nextAt = schedule.nextAt + (isInterval ? byMs : 0);
   return { ...item, value: JSON.stringify({ ...schedule, nextAt, run: moved(schedule.run) }) };
+}
+
+/** Like {@link shifted}, for one record of a page. */
+export function shiftedRecord(record: QueueRecord, byMs: number): QueueRecord {
+  if (record.type === "job") return { ...record, addedAt: record.addedAt + byMs, dueAt: record.dueAt + byMs };
+  if (record.type === "state") return { ...record, at: record.at + byMs };
+  return record.type === "entry" ? (shifted(record, byMs) as EntryRecord) : record;
 }
 
 /** The same item with another producer in each job ID that it contains. */

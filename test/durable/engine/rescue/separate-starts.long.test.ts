@@ -31,11 +31,11 @@ describe.each(["first", "last"])("if the old machine starts %s", (order) => {
   }
 
   test("the jobs of both are kept once, even if a backup of each disk returns later", async () => {
-    const { network, old, fresh, alone, meet, disk, doubtful, counts } = await twoSides();
+    const { network, old, fresh, alone, meet, replica, disk, doubtful, counts } = await twoSides();
     for (const one of [old, fresh]) await alone(one, 0, (queue) => queue.add("reminder", { delayMs: 30 * dayMs }));
     for (const one of [old, fresh]) disk(`copy of ${one}`).restore(disk(one).backUp());
     await meet(2 * dayMs);
-    for (const one of [old, fresh]) network.addPeer({ dataDir: `copy of ${one}` }).on("storage", () => {});
+    for (const one of [old, fresh]) await replica({ copies: 1, dataDir: `copy of ${one}` }, 2 * dayMs);
     await network.advance(15_000);
     expect([await doubtful(), await counts()]).toEqual([[], { ...empty, delayed: 2 }]);
   });

@@ -124,6 +124,10 @@ export class DirectoryWorld {
     Object.assign(this.#cluster.volumes[directory]!, { syncMs });
   }
 
+  volume(directory = 0) {
+    return this.#cluster.volumes[directory]!;
+  }
+
   /** The numbers of the processes that have held a directory, in order. */
   holders(directory = 0): number[] {
     return tenuresOf(this.#cluster.history, directory).map(({ holder }) => holder.number);

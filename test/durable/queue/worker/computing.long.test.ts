@@ -74,7 +74,8 @@ test("a write of one queue waits for one blocking handler of another queue, and 
   );
   await add(numbers(8));
   await network.until(other.counts());
-  disk("a").volume.beforeCall = () => sleep(peer, 30);
+  // The handlers take no virtual time, so only a sync that fits into the break after one ends as early as a real one.
+  disk("a").volume.beforeCall = () => sleep(peer, 5);
   let computedMs = 0;
   Object.assign(scheduleOf(peer).runner, { monotonicMs: () => network.now + computedMs });
   const order: string[] = [];

@@ -29,10 +29,10 @@ async function deployment(options: QueueOptions = {}, isOptedOut = false) {
 /** Lets a new process take the lock, which needs 18 s to read the files. */
 async function slowSuccessor({ world, api }: Awaited<ReturnType<typeof deployment>>) {
   const next = await world.start();
-  world.setDiskMs(18_000);
+  world.volume().beforeCall = (call) => call === "open" && sleep(next.peer, 18_000);
   await world.until(api.peer.drain());
   await world.advance(1_000);
-  world.setDiskMs(1);
+  world.volume().beforeCall = undefined;
   return next;
 }
 
