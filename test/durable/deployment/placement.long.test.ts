@@ -296,7 +296,7 @@ describe("only voters count:", () => {
 
 describe("directories that offer their votes", () => {
   const offer = ({ network, peersOf }, some) =>
-    network.until(Promise.all(peersOf(some).map((peer) => Directory.of(peer)!.offerSeats())));
+    network.until(Promise.all(peersOf(some).map((peer) => Directory.of(peer)!.offerVote())));
 
   test("can then exit together without a drain", async () => {
     const world = await machines("abc");
@@ -353,7 +353,7 @@ describe("directories that offer their votes", () => {
       return network.now - began;
     };
     expect(await timeOf("b")).toBe(0);
-    Directory.of(world.peersOf("b")[0])!.withdrawOffers();
+    Directory.of(world.peersOf("b")[0])!.withdrawOffer();
     await world.start("d");
     for (const peer of world.peersOf("acd")) network.freeze(peer);
     expect(await timeOf("b")).toBe(8_000);
@@ -366,7 +366,7 @@ describe("directories that offer their votes", () => {
     await world.start("def");
     const began = network.now;
     let tookMs: number | undefined;
-    const offers = peersOf("abc").map((peer) => Directory.of(peer)!.offerSeats());
+    const offers = peersOf("abc").map((peer) => Directory.of(peer)!.offerVote());
     void Promise.all(offers).then(() => (tookMs = network.now - began));
     while (tookMs === undefined) {
       for (const peer of peersOf("def")) network.freeze(peer);
