@@ -27,7 +27,6 @@ export async function inWorkspace<Result>(
 
 /** The environment without the variables of a real network, and without extra certificates, which slow each start. */
 export function workerEnvironment(): NodeJS.ProcessEnv {
-  const isKept = (name: string): boolean =>
-    name === "HEARSAY_ENGINE" || (!name.startsWith("HEARSAY_") && name !== "NODE_EXTRA_CA_CERTS");
+  const isKept = (name: string): boolean => !name.startsWith("HEARSAY_") && name !== "NODE_EXTRA_CA_CERTS";
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
 }

@@ -79,6 +79,14 @@ export interface RecoveryResult {
   readonly missingReplicas: number;
 }
 
+/** What `retireDirectory` has done. */
+export interface RetirementResult {
+  /** The directory's queues, sorted by name, each with the voters that continue it. */
+  readonly queues: readonly { readonly name: string; readonly voters: readonly VoterStatus[] }[];
+  /** Likewise its key-value stores, including those of shards and elections. */
+  readonly stores: RetirementResult["queues"];
+}
+
 /** Why data directories may not begin a queue that they don't have. `recoverQueue` ends the wait with an empty queue. */
 export interface FoundingWait {
   /**

@@ -8,7 +8,7 @@ import { fileTrouble } from "../../peer/storage/file-trouble.ts";
 import { severalCopies } from "../deployment/copies.ts";
 import { isAtRest } from "../deployment/placement.ts";
 import { votersOf, votingOf } from "../deployment/replication-status.ts";
-import type { VoterStatus } from "../deployment/status.ts";
+import type { RetirementResult } from "../deployment/status.ts";
 import { majorityOf } from "../deployment/survey.ts";
 import { memberOf, queuePrefix } from "../queue/group/members.ts";
 import { describeShortage, voterShortageOf } from "../queue/group/voter-shortage.ts";
@@ -19,14 +19,6 @@ import type { DirectoryView } from "./directory-view.ts";
 const undoMaxMs = 5_000;
 /** How long no machine may be there to take the vote before the retirement fails. New ones may still be starting. */
 const searchMs = 10_000;
-
-/** What `retireDirectory` has done. */
-export interface RetirementResult {
-  /** The directory's queues, sorted by name, each with the voters that continue it. */
-  readonly queues: readonly { readonly name: string; readonly voters: readonly VoterStatus[] }[];
-  /** Likewise its key-value stores, including those of shards and elections. */
-  readonly stores: RetirementResult["queues"];
-}
 
 /**
  * - `moving`: the leader or the holder has more to do.

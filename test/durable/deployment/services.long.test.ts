@@ -1,10 +1,8 @@
 /** Named services have a deployment each, and share one set of names. */
-import { beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { listStores, openKeys } from "../../../src/durable/keys/index.ts";
 import { deleteQueue, listQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../src/index.ts";
-
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
 
 /** The services shop and billing, each on three machines. */
 async function twoServices() {

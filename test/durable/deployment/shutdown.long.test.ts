@@ -1,11 +1,9 @@
 /** How the process of a replica ends. */
-import { beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { openKeys } from "../../../src/durable/keys/index.ts";
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../src/index.ts";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
-
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
 
 test("a machine that is cut off drains at once", async () => {
   await using network = await createTestNetwork({ dataDir: ["a", "b", "c"], latencyMs: [1, 3] });

@@ -5,7 +5,6 @@ import { createPeer } from "../../../src/index.ts";
 import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 
 test("a key of a real data directory expires when the application sets its clock forward", async () => {
-  vi.stubEnv("HEARSAY_ENGINE", "raft");
   const keys = await openKeys(closedAtEnd(await createPeer({ dataDir: tempFolder() })), "app");
   await keys.set("day", 1, { ttlMs: 86_400_000 });
   await keys.set("hour", 1, { ttlMs: 3_600_000 });

@@ -1,10 +1,8 @@
 /** Groups in memory: their first start, their recovery, and the end of their replicas. */
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../../src/index.ts";
 import { empty, listed, numbers, queueWorld } from "../../queue/support/world.ts";
-
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
 
 const later = { delayMs: 1e9 };
 

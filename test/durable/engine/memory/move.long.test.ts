@@ -1,10 +1,8 @@
 /** Queues in memory that meet a data directory. */
-import { beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
 import { virtualWorld } from "../../../integrations/bullmq/virtual-world.ts";
 import { empty, numbers, queueWorld, sleep } from "../../queue/support/world.ts";
-
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
 
 const later = { delayMs: 1e9 };
 

@@ -1,10 +1,8 @@
 /** The capacity of BullMQ's queues in memory that have no limits of their own. */
-import { beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { sharedMemoryOf } from "../../../../src/durable/engine/memory/shared-memory.ts";
 import { jobsOf, virtualWorld } from "../../../integrations/bullmq/virtual-world.ts";
 import { scheduleOf } from "../../queue/support/world.ts";
-
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
 
 const limitBytes = 4_000_000;
 const mail = "x".repeat(10_000);

@@ -1,14 +1,12 @@
 /** Real processes whose data directory is deleted, and real files whose bytes are flipped. */
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { openKeys } from "../../../../src/durable/keys/index.ts";
 import { createPeer } from "../../../../src/index.ts";
 import { seededRandom } from "../../../../src/protocol/core/random.ts";
 import { Workshop } from "../../../operate/cli/running.ts";
 import { until } from "../../../support/patience.ts";
-
-beforeEach(() => void vi.stubEnv("HEARSAY_ENGINE", "raft"));
 
 function writers(names: string[]) {
   const workshop = new Workshop(undefined, join(import.meta.dirname, "writer-program.ts"));

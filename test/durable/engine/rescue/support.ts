@@ -1,5 +1,4 @@
 /** A test network on the Raft log, whose machines can be stopped and started by name. */
-import { vi } from "vitest";
 import { Directory } from "../../../../src/durable/engine/directory.ts";
 import { recoverStore } from "../../../../src/durable/keys/index.ts";
 import { visitStore } from "../../../../src/durable/keys/operations.ts";
@@ -11,7 +10,6 @@ import { deployment } from "../../keys/support.ts";
 export const directoryOf = (peer: Peer) => Directory.of(peer)!;
 
 export async function machines(options: TestNetworkOptions) {
-  vi.stubEnv("HEARSAY_ENGINE", "raft");
   const world = await deployment(options);
   atEnd(() => world.network.close());
   return {
