@@ -49,7 +49,7 @@ export const queueBugs = {
   // The job of a crashed worker is dropped.
   "job-ends-with-worker": bug(
     "no job lost",
-    1,
+    21,
     attempts,
     'fail(step, job, { kind: "crash", error: lostWorkerError });',
     "step.discard(job);",

@@ -46,7 +46,8 @@ export class ProcessStatuses {
     this.#hooks = hooks;
     this.#listener = listener;
     this.#cleanUps = (["join", "alive", "suspect", "dead", "leave"] as const).map((type) =>
-      peer.on(type, ({ peer: state }) => this.#follow(state)),
+      // If a restart is the first news of a crash, the event `dead` has the status of the new process.
+      peer.on(type, ({ peer: state }) => this.#follow(type === "dead" ? { ...state, status: "dead" } : state)),
     );
     for (const state of peer.peers()) this.#follow(state);
   }
