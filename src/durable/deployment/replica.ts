@@ -12,6 +12,7 @@ import type { Input, Output, ReplicaOptions, Runtime, View, Wish } from "./chann
 import { copiesOf, severalCopies } from "./copies.ts";
 import { machineVersion } from "./entry.ts";
 import { isSameHistory } from "./history.ts";
+import { isAtRest } from "./placement.ts";
 import { Recoveries } from "./recoveries.ts";
 import { ReplicaFiles, type Running } from "./replica-files.ts";
 import { missingCopiesOf, replicationOf } from "./replication-status.ts";
@@ -21,11 +22,14 @@ import type { StoredResource } from "./resources.ts";
 import { Servers } from "./servers.ts";
 import type { Service, Summary } from "./service.ts";
 import type { ReplicationStatus } from "./status.ts";
-import { type Host, type ReplicaState, Survey } from "./survey.ts";
+import { type Host, type ReplicaState, Survey, stays } from "./survey.ts";
 import { isInUse, Upkeep } from "./upkeep.ts";
 
 /** The announced space changes only by more than this share, so that a busy disk causes no gossip. */
 const spaceTolerance = 1 / 16;
+
+/** How long a replica in memory keeps its copy outside the group. Raft's messages may overtake the news that it was added. */
+const leftOutMs = 2_000;
 
 /** The replica. It is driven only by {@link handle}, and by its timers and its disk. */
 export class Replica {
@@ -45,6 +49,8 @@ export class Replica {
   #survey: Survey = new Survey([], { services: [] });
   /** Whether this replica's history wins, and no earlier process with its ID is known to run. */
   #takesPart = false;
+  /** Set while {@link #hasNeedlessCopy} holds. */
+  #cancelDrop: (() => void) | undefined;
   #spaceBytes: number | undefined;
   #twins: readonly string[] = [];
   #damagedFiles: readonly string[] = [];
@@ -221,6 +227,7 @@ export class Replica {
       case "stop":
         this.#lostHistories.end();
         this.#backups.end();
+        this.#cancelDrop?.();
         this.#isStopped = true;
         files.close(() => {
           this.#emit({ type: "stopped" });
@@ -291,6 +298,7 @@ export class Replica {
     if (running !== undefined) this.#followHistory(view);
     if (running !== this.#files.running) return true;
     if (running !== undefined) this.#steer(running, view);
+    this.#watchNeedlessCopy();
     const isServing = this.#takesPart && running?.driver.isLeading === true;
     if (isServing !== (this.#upkeep !== undefined)) {
       this.#endTerm();
@@ -431,6 +439,32 @@ export class Replica {
       raft.doubt();
     clock.isAlone = raft.members.voters.every((voter) => voter === id);
     links.review();
+  }
+
+  /**
+   * Whether this is a replica in memory whose group has settled without it. Its copy gets no more entries. If it were cut
+   * off with another standby, they would recover from that copy, and so run finished jobs again and undo later changes.
+   */
+  get #hasNeedlessCopy(): boolean {
+    const survey = this.#survey;
+    const isLeftOut = this.#takesPart && this.#files.running?.driver.isDormant === true && this.#state!.hasData;
+    if (!isLeftOut || !this.#view!.self.isInMemory || this.#view!.self.isDraining) return false;
+    return survey.hasMajority && isAtRest(survey) && survey.healthyVoters.every(stays);
+  }
+
+  #watchNeedlessCopy(): void {
+    if (!this.#hasNeedlessCopy) {
+      this.#cancelDrop?.();
+      this.#cancelDrop = undefined;
+      return;
+    }
+    this.#cancelDrop ??= this.#runtime.after(leftOutMs, () =>
+      this.#run(() => {
+        this.#cancelDrop = undefined;
+        const { history, voters } = this.#survey;
+        if (this.#hasNeedlessCopy) this.#files.setAside("removed", { history: history!, voters });
+      }),
+    );
   }
 
   #announce(): void {

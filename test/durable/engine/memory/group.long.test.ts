@@ -1,6 +1,6 @@
 /** Groups in memory: their first start, their recovery, and the end of their replicas. */
 import { describe, expect, test } from "vitest";
-import { openQueue } from "../../../../src/durable/queue/index.ts";
+import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../../src/index.ts";
 import { empty, listed, numbers, queueWorld } from "../../queue/support/world.ts";
 
@@ -31,6 +31,27 @@ test("two standbys that continue alone keep the pause and the limits", async () 
   await network.until(queue.resume());
   await network.advance(5_000);
   expect(runs).toBe(5);
+});
+
+test("replaced voters drop their copies, so that their recovery brings back no job and loses no schedule", async () => {
+  const { network, all, client } = await group(5);
+  await network.until(client.add("a", { ...later, key: "removed" }));
+  // Each standby votes for a while, until the voter that it has replaced returns.
+  for (const away of [[all[2]], [all[2], all[3]]]) {
+    network.partition(away.map(({ peer }) => peer));
+    await network.advance(20_000);
+  }
+  network.heal();
+  await network.advance(20_000);
+  const standbys = all.map(({ peer }) => peer).filter((peer) => localQueues(peer)[0].role === "standby");
+  expect(standbys.map((peer) => localQueues(peer)[0].storedJobs)).toEqual([0, 0]);
+  await network.until(Promise.all([client.remove("removed"), client.schedule("daily", "", { everyMs: 1e8 })]));
+  network.partition(standbys);
+  await network.advance(20_000);
+  network.heal();
+  await network.advance(20_000);
+  expect(await network.until(client.get("removed"))).toBeUndefined();
+  expect(await network.until(client.schedules())).toMatchObject([{ name: "daily" }]);
 });
 
 describe("a first start", () => {
