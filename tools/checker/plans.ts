@@ -46,6 +46,8 @@ export function* plansOf(options: Options, workload: AnyWorkload): Iterable<Draw
     else if (workload === "swarm") yield { randomSeed, plan: swarmScenario(randomSeed) };
     else {
       const plan = workloads[workload as Workload](randomSeed);
+      if (options.upgradeFrom !== undefined && (isServedPlan(plan) || (isShardPlan(plan) && plan.shards.directories)))
+        refuse(`--upgrade-from can't run the seed ${randomSeed}, whose plan has a store`);
       // A plan that real processes can't run is replaced by the next.
       if (options.real && (plan.slots.length > realSlotsMax || plan.incident !== undefined)) left++;
       else if (bug?.needs?.(plan) !== false) yield { randomSeed, plan };

@@ -36,7 +36,10 @@ export async function splitServices(deployment: Deployment, operation: Operation
   for (const forMs of operation.forMs) {
     const first = deployment.find(operation.role);
     const side = [first, ...neighbors.filter(() => dice.oneIn(2))];
-    const others = [...machines, ...neighbors].filter((one) => !side.includes(one)).map(({ slot }) => slot);
+    // A client that reached both sides would relay their messages.
+    const others = [...machines, ...neighbors, ...deployment.clients]
+      .filter((one) => !side.includes(one))
+      .map(({ slot }) => slot);
     // A drain that begins just before the partition may or may not pass its vote on.
     if (operation.restarts) deployment.signal(first, operation.restarts);
     deployment.burst();
