@@ -28,6 +28,7 @@ const fragments: Readonly<Record<string, string>> = {
   "src/integrations/bullmq/index.ts": "an application of BullMQ",
   "src/integrations/bullmq/move/move-queue.ts": "a Redis server",
   "src/integrations/bullmq/test/index.ts": "a test runner",
+  "src/durable/keys/operations.ts": "a store that has lost its majority",
   "src/durable/queue/entry/recover-queue.ts": "a queue that has lost its majority",
   "src/durable/queue/entry/retire-directory.ts": "other machines",
   "src/sim/network.ts": "a core and its settings",
