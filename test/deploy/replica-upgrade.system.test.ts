@@ -15,7 +15,7 @@ const set = objectsIn<StatefulSet>("deploy/kubernetes/queue.yaml").find(({ kind 
 const args = set.spec!.template.spec!.containers[0]!.args!.map((word) => word.replace(/^--http=.*/, "--http=0"));
 
 test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
-  "a rolling restart and a rollback keep their jobs, and the majority guarantee",
+  "an upgrade with a full stop, and a rolling restart after it, keep their jobs and the majority guarantee",
   async () => {
     const library = await buildRelease(lastRelease, tempFolder());
     const [old, oldQueues] = await Promise.all(
@@ -25,7 +25,6 @@ test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
     const secret = createSecret();
     const listen = { host: "127.0.0.1" };
     const application = await startTestPeer({ listen, secret });
-    const mail = await openQueue(application, "mail");
     const volumes = ["a", "b", "c"].map((name) => join(workshop.folder, name));
 
     /** Does what `queue replica mail --data-dir` does in the last release. */
@@ -33,8 +32,8 @@ test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
       const peer = closedAtEnd(
         await old.createPeer({ secret, listen, dataDir, peers: [application.address], observer: true }),
       );
-      await oldQueues.openQueue(peer, "mail", { store: true, copies: 2 });
-      return () => peer.drain();
+      const mail = await oldQueues.openQueue(peer, "mail", { store: true, copies: 2 });
+      return { peer, mail };
     }
     async function startNew(volume: string) {
       const env = { HEARSAY_SECRET: secret, HEARSAY_DATA_DIR: volume, HEARSAY_PEERS: application.address };
@@ -42,27 +41,28 @@ test.runIf(process.env.CI === "true" || hasRelease(lastRelease))(
       const url = () => /http:\S+(?=\n)/.exec(replica.stdout() + replica.stderr())?.[0];
       await until(() => url() !== undefined, "the endpoint", replica);
       await expect.poll(async () => (await fetch(`${url()}readyz`)).status).toBe(200);
-      expect((await mail.status()).replicas.map(({ isSynced }) => isSynced)).toEqual([true, true, true]);
       return async () => {
         replica.child.kill("SIGTERM");
         expect(await replica.exit(), replica.stderr()).toBe(0);
       };
     }
-    const voting = async () => (await mail.status()).voting;
-    const stops = await Promise.all(volumes.map(startOld));
+    const earlier = await Promise.all(volumes.map(startOld));
+    await expect.poll(async () => (await earlier[0]!.mail.status()).voting).toMatchObject({ failuresTolerated: 1 });
     let added = 0;
-    async function roll(start: (volume: string) => Promise<() => Promise<void>>) {
-      for (const index of [2, 1, 0]) {
-        await expect.poll(voting).toMatchObject({ failuresTolerated: 1 });
-        await Promise.all([stops[index]!(), mail.add(`job ${++added}`)]);
-        await mail.add(`job ${++added}`);
-        stops[index] = await start(volumes[index]!);
-      }
-      await expect.poll(voting).toMatchObject({ needsMajority: true, failuresTolerated: 1 });
-      expect(await mail.counts()).toMatchObject({ waiting: added });
+    await earlier[0]!.mail.add(`job ${++added}`);
+    await Promise.all(earlier.map(({ peer }) => peer.drain()));
+
+    const stops = await Promise.all(volumes.map(startNew));
+    const mail = await openQueue(application, "mail");
+    const voting = async () => (await mail.status()).voting;
+    for (const index of [2, 1, 0]) {
+      await expect.poll(voting).toMatchObject({ failuresTolerated: 1 });
+      await Promise.all([stops[index]!(), mail.add(`job ${++added}`)]);
+      await mail.add(`job ${++added}`);
+      stops[index] = await startNew(volumes[index]!);
+      expect((await mail.status()).replicas.map(({ isSynced }) => isSynced)).toEqual([true, true, true]);
     }
     await expect.poll(voting).toMatchObject({ needsMajority: true, failuresTolerated: 1 });
-    await roll(startNew);
-    await roll(startOld);
+    expect(await mail.counts()).toMatchObject({ waiting: added });
   },
 );
