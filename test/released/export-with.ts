@@ -5,18 +5,22 @@ import { resolve } from "node:path";
 import { promisify } from "node:util";
 
 /**
- * Exports from a data directory that is in use. The command gets the writer's clock, to which it converts all times.
+ * Runs a command on a data directory that is in use. It gets the writer's clock, to which it converts all times.
  *
- * @param command - such as `["queue", "export", "reports"]`
+ * @returns its output
  */
+export async function runWith(checkout: string, command: readonly string[], dataDir: string): Promise<string> {
+  const clock = `data:text/javascript,const now = Date.now; Date.now = () => now() + ${Date.now() - Math.round(performance.timeOrigin + performance.now())};`;
+  const words = [resolve(checkout, "lib/cli/main.js"), ...command, "--data-dir", dataDir];
+  return (await promisify(execFile)(process.execPath, ["--import", clock, ...words])).stdout;
+}
+
+/** @param command - such as `["queue", "export", "reports"]` */
 export async function exportWith(
   checkout: string,
   command: readonly string[],
   dataDir: string,
   target: string,
 ): Promise<void> {
-  const clock = `data:text/javascript,const now = Date.now; Date.now = () => now() + ${Date.now() - Math.round(performance.timeOrigin + performance.now())};`;
-  const words = [resolve(checkout, "lib/cli/main.js"), ...command, "--data-dir", dataDir];
-  const { stdout } = await promisify(execFile)(process.execPath, ["--import", clock, ...words]);
-  writeFileSync(target, stdout);
+  writeFileSync(target, await runWith(checkout, command, dataDir));
 }

@@ -1,5 +1,5 @@
-/** Lets a release write files and exports of queues that need format 2. `write-files.ts` calls this. */
-import { copyFileSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+/** Lets a release write exports and a backup of queues with keys, results, settings and schedules. `write-files.ts` calls this. */
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,22 +8,20 @@ import type { QueueOptions } from "../../src/durable/queue/index.ts";
 import type { Peer } from "../../src/index.ts";
 import type { BackendOptions } from "../../src/integrations/bullmq/index.ts";
 import { everyByte, longDelayMs, queueSettings } from "./contents.ts";
-import { exportWith } from "./export-with.ts";
+import { exportWith, runWith } from "./export-with.ts";
 
-/** The files are copied while their queues are open, as a crash would leave them. */
+/** The commands run while the queues are open. */
 export async function writeExtendedQueues(checkout: string, target: string): Promise<void> {
   const { createPeer }: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
   const peer = await createPeer({ dataDir: folder, network: "hearsay", listen: { host: "127.0.0.1" } });
 
   await fillReports(checkout, peer, { copies: 1 });
-  copyFileSync(join(folder, "reports.queue"), join(target, "reports.queue"));
   await exportWith(checkout, ["queue", "export", "reports"], folder, join(target, "reports.jsonl"));
 
   await fillOrders(checkout, peer, { copies: 1 });
-  const orders = readdirSync(folder).find((name) => name.endsWith("orders.queue"))!;
-  copyFileSync(join(folder, orders), join(target, "orders.queue"));
   await exportWith(checkout, ["queue", "export", "bull:orders"], folder, join(target, "orders.jsonl"));
+  await runWith(checkout, ["backup", join(target, "queues.hearsay")], folder);
 
   await peer.close();
   rmSync(folder, { recursive: true });

@@ -44,7 +44,7 @@ for (const [name, security] of Object.entries({ plain: { insecure: true }, signe
   writeFileSync(join(folder, "id.txt"), keeper.id);
 }
 
-await writeQueue(hearsay, await import(resolve(checkout, "lib/queue/index.js")), join(folder, "mail.queue"));
+await writeQueue(hearsay, await import(resolve(checkout, "lib/queue/index.js")), join(folder, "mail"));
 await writeExtendedQueues(checkout, folder);
 await writeDataDirectory(checkout, join(folder, "data"));
 await writeVoters(checkout, join(folder, "voters"));

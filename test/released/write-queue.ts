@@ -1,18 +1,18 @@
-/** Lets a release write a queue file with jobs in every state. `write-files.ts` calls this. */
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+/** Lets a release write a data directory with jobs in every state. `write-files.ts` calls this. */
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { everyByte, longDelayMs } from "./contents.ts";
+import { copyRunningDirectory } from "./write-data-directory.ts";
 
-/** The file is copied while a job runs, so it is what a crash would leave: a snapshot, and the changes after it. */
+/** It is copied while a job runs, so it is what a crash would leave: a database, and the entries after it. */
 export async function writeQueue(
   { createPeer }: typeof import("../../src/index.ts"),
   { openQueue }: typeof import("../../src/durable/queue/index.ts"),
   target: string,
 ): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "hearsay-released-"));
-  const file = join(folder, "mail.queue");
   const start = () => createPeer({ dataDir: folder, network: "hearsay", listen: { host: "127.0.0.1" } });
   const first = await start();
 
@@ -36,7 +36,7 @@ export async function writeQueue(
   await queue.remove(await queue.add("removed"));
   await queue.add(everyByte, { headers: { tenant: "ü" }, timeoutMs: 60_000 });
   await queue.add("urgent", { priority: -5 });
-  copyFileSync(file, target);
+  copyRunningDirectory(folder, target);
   await peer.close();
   rmSync(folder, { recursive: true });
 }

@@ -1,10 +1,10 @@
-/** Lets a release write a retiring data directory with a tombstone. `write-files.ts` calls this. */
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+/** Lets a release write a retiring data directory. `write-files.ts` calls this. */
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { copyRunningDirectory } from "./write-data-directory.ts";
 
-/** The directory has the queue "mail" with one job. `trial.backup` is the file of a queue that was deleted afterward. */
+/** The directory has the queue "mail" with one job. The queue "trial" was deleted. */
 export async function writeRetired(checkout: string, target: string): Promise<void> {
   const { createPeer }: typeof import("../../src/index.ts") = await import(resolve(checkout, "lib/index.js"));
   const { deleteQueue, openQueue, retireDirectory }: typeof import("../../src/durable/queue/index.ts") = await import(
@@ -16,11 +16,10 @@ export async function writeRetired(checkout: string, target: string): Promise<vo
   const trial = await openQueue(peer, "trial");
   await trial.add("deleted");
   await trial.close();
-  copyFileSync(join(dataDir, "trial.queue"), join(dataDir, "trial.backup"));
   await deleteQueue(peer, "trial");
 
   await (await openQueue(peer, "mail")).add("kept");
-  // No machine can take the seat, and a timeout leaves the directory retiring.
+  // No machine can take the vote, and a timeout leaves the directory retiring.
   await retireDirectory(peer, { waitMs: 2_000 }).catch((error) => error.code === "timeout" || Promise.reject(error));
 
   copyRunningDirectory(dataDir, target);
