@@ -5,10 +5,13 @@ import { documentedNames, unannouncedLosses, wordOf } from "./documented.ts";
 import { reportOf } from "./report.ts";
 
 const surface = currentSurface();
-const lost = unannouncedLosses(surface, readFileSync(reportFile, "utf8"), readFileSync("CHANGELOG.md", "utf8"));
+const report = readFileSync(reportFile, "utf8");
+const lost = unannouncedLosses(surface, report, readFileSync("CHANGELOG.md", "utf8"));
 if (lost.length === 0) {
   const documented = documentedNames(".");
-  const isDocumented = (name: string): boolean => documented.has(wordOf(name));
+  // Programs go on using a name after its page has been shortened, so a name leaves the report only with the product.
+  const listed = new Set(report.split(/\r?\n/).flatMap((line) => line.split(": ")[1]?.split(" ") ?? []));
+  const isDocumented = (name: string): boolean => listed.has(name) || documented.has(wordOf(name));
   writeFileSync(reportFile, reportOf(surface, isDocumented));
 } else {
   for (const path of lost) console.error(`gone: ${path}`);
