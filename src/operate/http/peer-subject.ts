@@ -16,8 +16,8 @@ import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.ts";
 import { RecentMessages } from "./recent-messages.ts";
 import { RequestFailure } from "./request-failure.ts";
 import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.ts";
-import { VoteReadiness } from "./vote-readiness.ts";
 import { certificateFaults, type Subject, type WriteRequest } from "./subject.ts";
+import { VoteReadiness } from "./vote-readiness.ts";
 
 /** Before a write, the peer waits at most this long for the current entries of the map. */
 const readyMaxMs = 5_000;

@@ -1,7 +1,7 @@
 /** Which replicas get the votes of a queue, as machines come and go. */
 import { describe, expect, test } from "vitest";
-import { shortageOf } from "../../../src/durable/queue/health/troubles.ts";
 import { Directory } from "../../../src/durable/engine/directory.ts";
+import { shortageOf } from "../../../src/durable/queue/health/troubles.ts";
 import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
 import { machines } from "../queue/support/machines.ts";
 

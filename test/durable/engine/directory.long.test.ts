@@ -1,7 +1,7 @@
 /** The queues of a data directory: who holds their files, and which directories store them. */
 import { describe, expect, test } from "vitest";
-import { listQueues } from "../../../src/durable/queue/entry/open-queue.ts";
 import { Directory } from "../../../src/durable/engine/directory.ts";
+import { listQueues } from "../../../src/durable/queue/entry/open-queue.ts";
 import { type DirectoryProcess, DirectoryWorld } from "../queue/support/directory-world.ts";
 import { listed } from "../queue/support/world.ts";
 

@@ -9,11 +9,11 @@ import {
 } from "../../../../durable/engine/rescue/examination.ts";
 import { hasReplicaFiles } from "../../../../durable/engine/rescue/new-directory.ts";
 import { contentOf, titleOf } from "../../../../durable/queue/internal.ts";
+import { countedQueues } from "../../../../durable/queue-admin/deployments.ts";
 import { addressesOf } from "../../../../durable/queue-admin/voters.ts";
 import { hasStored } from "../../../../peer/storage/data-directory/fence.ts";
 import { fileTrouble } from "../../../../peer/storage/file-trouble.ts";
 import { CopiedFiles } from "../queue/copied-files.ts";
-import { countedQueues } from "../../../../durable/queue-admin/deployments.ts";
 import type { Findings } from "./findings.ts";
 
 /** The service that uses a directory. */

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { QueueListing, QueueStatus } from "../../../../durable/queue/index.ts";
 import { contentOf, listQueuesAndStoresWithin, olderReleaseAt } from "../../../../durable/queue/internal.ts";
+import { countedQueues, mergedTroubles, type NamedTrouble } from "../../../../durable/queue-admin/deployments.ts";
 import {
   confirmationMs,
   type SurveyedTrouble,
@@ -11,7 +12,6 @@ import {
 import { addressesOf, missingVoters, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
-import { countedQueues, mergedTroubles, type NamedTrouble } from "../../../../durable/queue-admin/deployments.ts";
 import { reportFewVoters } from "./few-voters.ts";
 import type { Findings } from "./findings.ts";
 import { gapAtLeader, reportGap } from "./gaps.ts";

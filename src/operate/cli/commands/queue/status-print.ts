@@ -10,6 +10,7 @@ import {
   type Trouble,
   titleOf,
 } from "../../../../durable/queue/internal.ts";
+import { countedQueues, mergedTroubles } from "../../../../durable/queue-admin/deployments.ts";
 import { surveyQueue, unopenedQueues } from "../../../../durable/queue-admin/survey.ts";
 import { lostMajorityOf, missingVoterOf, servicesText, toleranceText } from "../../../../durable/queue-admin/voters.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
@@ -19,7 +20,6 @@ import { exitFine, exitTimeout } from "../../exit-codes.ts";
 import type { ObserverOptions } from "../../observer.ts";
 import { type Output, withProgress } from "../../terminal/output.ts";
 import { tableLines } from "../../terminal/table.ts";
-import { countedQueues, mergedTroubles } from "../../../../durable/queue-admin/deployments.ts";
 import { withQueueObserver } from "./queue-observer.ts";
 
 /** How {@link printList} shows queues, or stores. */
