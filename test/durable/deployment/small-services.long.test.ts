@@ -138,14 +138,14 @@ test("one of two machines waits after the other's crash, until that is back", as
   expect(await count("b")).toBe(1);
 });
 
-test("a service that has grown to three machines waits for their majority, like any other", async () => {
+test("a service that has grown to three machines is awaited by new machines while all three are down", async () => {
   const { startOwn, crash, voters, count } = await beside("a");
   await startOwn("b");
   await startOwn("c");
   expect(await voters("a")).toBe("abc");
   await crash("abc");
   await startOwn("def");
-  await expect(count("d")).rejects.toThrow("majority of its 3 voters");
+  await expect(count("d")).rejects.toThrow("exists, but no running machine has it");
 });
 
 test("a machine that has passed on its vote names the one that it waits for, and can be recovered", async () => {
