@@ -203,6 +203,7 @@ export class Departure {
       await wait(() => !this.#isLearner || this.#mustPassVote, Number.POSITIVE_INFINITY);
     }
     if (!this.#mustPassVote) return await this.passLead();
+    const hadCompany = directory.survey.voters.length > 1;
     this.isDraining = this.isExiting = true;
     directory.host?.refresh();
     await wait(() => this.#isHeard, heardMs);
@@ -225,7 +226,7 @@ export class Departure {
     await changes.until(() => awaited() === undefined, halfLeftMs());
     await changes.until(() => awaited() !== "results");
     await changes.until(() => this.#isAtRest);
-    if (this.#isEndingMajority && !changes.isEnded) this.#reportLostMajority(directory.survey);
+    if (this.#isEndingMajority && !changes.isEnded) this.#reportLostMajority(directory.survey, hadCompany);
   }
 
   /**
@@ -260,14 +261,18 @@ export class Departure {
       .some(({ id }) => !isKnown(id));
   }
 
-  /** Reports a drain that stops the queues for processes that keep running. They would only see their calls time out. */
-  #reportLostMajority(survey: Survey): void {
+  /**
+   * Reports a drain that stops the queues for processes that keep running. They would only see their calls time out.
+   *
+   * @param hadCompany - whether there were other voters when the drain began. They may have passed their votes on since
+   */
+  #reportLostMajority(survey: Survey, hadCompany: boolean): void {
     const { requests, hooks, peer } = this.#directory;
     const undo = undoAdvice(
       survey.hosts.map((host) => ({ ...host, isDraining: host.isDraining === true, isVoter: survey.isVoter(host.id) })),
     );
     // A deployment with one voter is expected to stop with it, unless a retired directory could have taken its vote.
-    if ((survey.voters.length === 1 && undo === "") || !this.#isLastProcess) return;
+    if ((survey.voters.length === 1 && !hadCompany && undo === "") || !this.#isLastProcess) return;
     const isLeaving = (id: string): boolean =>
       id === peer.id || requests.processes.some((one) => one.id === id && one.isLeaving);
     const isUsed = (name: string): boolean =>

@@ -59,7 +59,7 @@ export class Workers {
   /** The list that was last proposed, as JSON. */
   #proposed: string;
   #mayHaveChanged = true;
-  #isDetached = false;
+  #isDetaching = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -143,7 +143,7 @@ export class Workers {
     const host = this.#host;
     const { queue } = host;
     this.#reviewAbsences();
-    if (host.context.isWindingDown !== this.#isDetached) this.#detach();
+    if (host.context.isWindingDown && !this.#isDetaching) this.#detach();
     for (const worker of queue.state.workers) {
       const link = this.links.get(worker.name);
       if (link?.awaitsJob && hasJobToClaim(host, worker)) link.wake();
@@ -287,13 +287,23 @@ export class Workers {
 
   /**
    * When all replicas shut down, none may see how the running attempts end, so the next leader must count no crash for
-   * them. This process's own worker can report until the very end.
+   * them. Only a lone voter's own worker can report until the very end, because it needs no other replica for that. A new
+   * session takes a worker off the list, as after a change of the leader, so each review checks the list again.
    */
   #detach(): void {
     const { queue, context } = this.#host;
-    this.#isDetached = context.isWindingDown;
-    const isAlive = (name: string): boolean => name !== context.self && context.statusOf(name) === "running";
-    const detached = [...queue.loads.keys()].filter(isAlive);
-    if (this.#isDetached && detached.length > 0) this.#host.propose({ op: "upkeep", detached });
+    const needsMark = (name: string): boolean =>
+      !queue.state.detached.includes(name) &&
+      (name === context.self
+        ? context.replication().voting?.voters.length !== 1
+        : context.statusOf(name) === "running");
+    const detached = [...queue.loads.keys()].filter(needsMark);
+    if (detached.length === 0) return;
+    this.#isDetaching = true;
+    // A change that has failed would fail again.
+    const done = (outcome: JobOutcome | Error): void => {
+      this.#isDetaching = outcome instanceof Error;
+    };
+    this.#host.propose({ op: "upkeep", detached }, { done });
   }
 }

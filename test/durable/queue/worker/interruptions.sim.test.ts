@@ -156,7 +156,6 @@ test("a worker whose jobs finish after the last replica has gone reports their r
   await expect(network.until(worker.peer.drain())).rejects.toMatchObject({ code: "storage" });
   expect(events).toMatchObject([
     { code: "majority-lost" },
-    { code: "majority-lost" },
     { message: expect.stringContaining(slow!), unsaved: { queue: "mail", jobIds: [slow] } },
   ]);
 });
