@@ -139,6 +139,7 @@ export class Leader {
     const progress = this.#progress.get(reply.from);
     if (progress === undefined || progress.isExcluded) return;
     progress.silentTicks = 0;
+    progress.isInDoubt = false;
     if (reply.type === "AppendEntriesRejection") {
       this.#onRejection(reply, progress);
       return;
@@ -347,7 +348,13 @@ export class Leader {
   /** A new voter that lags would hold up all commits (§4.2.1). This one lacks no more than its messages in flight. */
   isCaughtUp(id: ReplicaId): boolean {
     const progress = this.#progress.get(id);
-    return progress?.isPipelining === true && progress.matchIndex > 0 && progress.nextIndex > this.#log.commitIndex;
+    if (progress?.isPipelining !== true || progress.matchIndex === 0) return false;
+    return (progress.isInDoubt ? progress.matchIndex : progress.nextIndex - 1) >= this.#log.commitIndex;
+  }
+
+  onDown(id: ReplicaId): void {
+    const progress = this.#progress.get(id);
+    if (progress !== undefined) progress.isInDoubt = true;
   }
 
   #trackMembers(nextIndex: number): void {

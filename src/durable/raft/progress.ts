@@ -19,6 +19,8 @@ export class Progress {
   rewindCount = 0;
   /** For how many ticks the member has owed a reply, and sent none. */
   silentTicks = 0;
+  /** Whether the member has not replied since it was taken for dead. The messages in flight are then probably lost. */
+  isInDoubt = false;
   /** The member gets an AppendEntries at the next flush, even if there are no entries for it. */
   isMessageDue = false;
   /**

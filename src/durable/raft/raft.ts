@@ -196,6 +196,7 @@ export class Raft {
       return;
     }
     this.#replica.down.add(member);
+    this.#leadership?.onDown(member);
     // The voter that is told last finds the others ready, and wins at once.
     if (member === this.#leader) this.#startPreVote();
   }

@@ -34,6 +34,21 @@ test("a learner that lacks more than its window has not caught up", () => {
   expect(group.raft("a").isCaughtUp("b")).toBe(false);
 });
 
+test("a member that was down has not caught up until it has answered for what was sent meanwhile", () => {
+  const group = new TestGroup(["a"], ["b"]);
+  const leader = group.raft("a");
+  group.write("a", "x");
+  leader.setAlive("b", false);
+  expect(leader.isCaughtUp("b")).toBe(true);
+  group.cutOff.add("b");
+  group.write("a", "y");
+  group.cutOff.delete("b");
+  leader.setAlive("b", true);
+  expect(leader.isCaughtUp("b")).toBe(false);
+  group.tick(10);
+  expect(leader.isCaughtUp("b")).toBe(true);
+});
+
 test("a snapshot that has failed is asked for again", () => {
   const group = groupWithEmptyLearner();
   group.raft("a").snapshotEnded("b");
