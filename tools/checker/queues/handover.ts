@@ -8,6 +8,8 @@ import { auditOf, callsOf, jobsOf } from "./jobs.ts";
 /** Generous allowances: for each job's other fields, states and message headers, and for each session. */
 const overheadBytes = 2_000;
 const sessionBytes = 20_000;
+/** A snapshot has a page for each table and index, even without jobs. */
+const emptyDatabaseBytes = 131_072;
 /** A job that is added during a rollout may be sent to each leader in turn, and then be replicated. */
 const resendsMax = 5;
 
@@ -31,11 +33,12 @@ export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
       runs.reduce((sum, { call }) => sum + bytesOf(call), 0) +
       scheduledRuns * resendsMax * overheadBytes +
       replicas.length * sessionBytes;
+    const limitBytes = emptyDatabaseBytes + 1.5 * allowedBytes;
     // Reading the failed list fetches payloads too.
-    if (last.totalBytes > 1.5 * allowedBytes && !replica.calls.some(({ plan }) => plan.kind === "retry"))
+    if (last.totalBytes > limitBytes && !replica.calls.some(({ plan }) => plan.kind === "retry"))
       yield violation(
         "each job is sent once",
-        `peer ${number} has received ${last.totalBytes} bytes, and needed at most ${allowedBytes}`,
+        `peer ${number} has received ${last.totalBytes} bytes, and needed at most ${limitBytes}`,
         spawned,
         last,
       );
