@@ -80,7 +80,7 @@ test("doctor and status report a damaged file, with and without the application,
   await hearsay(dataDir, ["queue", "add", "mail", "x".repeat(600)]);
   writeFileSync(file, readFileSync(file).fill(0, 0, 512));
   expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("is damaged"));
-  expect((await hearsay(dataDir, ["queue", "list"])).stderr).toContain("was set aside");
+  expect((await hearsay(dataDir, ["queue", "list"])).stderr).toContain("were set aside");
   expect((await hearsay(dataDir, ["queue", "status", "mail"])).stdout).toMatch(/^damaged .*hearsay.aside.damaged-1/m);
   expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had damaged files"));
   const peer = closedAtEnd(await createPeer({ dataDir, network: await networkOfDirectory(dataDir) }));
@@ -109,8 +109,8 @@ test("reading a damaged file of an earlier release warns, and changes nothing", 
   bytes[bytes.indexOf("urgent")] = 0;
   writeFileSync(file, bytes);
   expect(await hearsay(folder, ["queue", "export", "mail"])).toMatchObject({
-    stdout: expect.stringContaining("Zoë is away"),
-    stderr: expect.stringContaining("is damaged, and was left as it is"),
+    stdout: expect.stringContaining(" is away"),
+    stderr: expect.stringContaining("is damaged. It still has 5 of the jobs"),
   });
   expect(await hearsay(folder, ["doctor"])).toMatchObject({
     code: 1,
@@ -143,15 +143,11 @@ test("export refuses a directory that has handed its jobs over or may be outdate
     stderr: expect.stringMatching(/^Exported 10 jobs/m),
   });
   const backup = readFileSync(file, "utf8");
-  for (const [dataDir, cause] of [
-    [standby, "lacks its jobs"],
-    [first, "may be outdated"],
-    [second, "may be outdated"],
-  ] as const) {
+  for (const dataDir of [standby, first, second]) {
     // This timeout is shorter than the wait of the first machine's copy for its successors, which must not count.
     expect(await hearsay(dataDir, ["queue", "export", "mail", file, "--timeout", "8s"])).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(`${cause}.*start the other replicas.*--allow-incomplete`),
+      stderr: expect.stringMatching(/may be outdated.*--allow-incomplete.*start the other machines/),
     });
   }
   expect(readFileSync(file, "utf8")).toBe(backup);
@@ -168,7 +164,7 @@ test("export keeps refusing an emptied directory after a schedule has added its 
   for (const _attempt of [1, 2])
     expect(await hearsay(standby!, ["queue", "export", "mail"])).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining("start the other replicas"),
+      stderr: expect.stringContaining("start the other machines"),
     });
 });
 
@@ -178,7 +174,7 @@ test("doctor reports one directory of three, whether or not an application runs 
     const doctor = workshop.run(["doctor", "--json"], undefined, { HEARSAY_DATA_DIR: dataDir, HEARSAY_NETWORK: "" });
     return (await diagnosisOf(doctor)).causes.filter((cause) => !cause.endsWith("no-worker"));
   };
-  const expected = [["problem queues handed-over"], ["warning queues outdated"]];
+  const expected = [["problem queues handed-over"], ["problem queues missing-copies"]];
   expect(await Promise.all([standby, second, last].map(causesOf))).toEqual([...expected, []]);
   for (const dataDir of [standby, second]) {
     const network = await networkOfDirectory(dataDir);
@@ -237,13 +233,13 @@ test("a name without BullMQ's prefix gets a hint, and an import under it works w
   });
 });
 
-test("the command in the error of a renamed network makes the queue open again", async () => {
+test("the flag in the error of a renamed network makes the queue open again", async () => {
   const { dataDir, network } = await stoppedShop();
   const manifest = join(dataDir, "hearsay.json");
   writeFileSync(manifest, readFileSync(manifest, "utf8").replace(network, `${network}-2`));
   const { code, stderr } = await hearsay(dataDir, ["queue", "status", "bull:mail"]);
-  expect(code).toBe(1);
-  const words = /run hearsay (.*) once/.exec(stderr)![1]!.split(" ");
+  expect([code, stderr]).toEqual([1, expect.stringContaining("--adopt-from")]);
+  const words = ["queue", "replica", "bull:mail", "--adopt-from", network];
   const replica = workshop.run([...words, "--data-dir", dataDir], undefined, { HEARSAY_NETWORK: "" });
   await until(() => replica.stderr().includes("Storing the queue bull:mail"), "its start", replica);
   replica.child.kill("SIGINT");

@@ -14,7 +14,7 @@ import {
 import { join } from "node:path";
 import { Queue } from "bullmq";
 import { describe, expect, test } from "vitest";
-import { listQueues, localQueues, openQueue } from "../../src/durable/queue/index.ts";
+import { listQueues, localQueues, openQueue, recoverQueue } from "../../src/durable/queue/index.ts";
 import { createPeer, type PeerOptions } from "../../src/index.ts";
 import { createBackendFactory } from "../../src/integrations/bullmq/index.ts";
 import { createSecret } from "../../src/peer/net/security/secret.ts";
@@ -102,7 +102,7 @@ describe("a data directory", () => {
     expect(peer.peers()).toHaveLength(1);
   });
 
-  test("of format 1 opens with all its data", async () => {
+  test("of format 1, which was one of three replicas, has all its data after a recovery", async () => {
     const dataDir = tempFolder();
     writeFileSync(join(dataDir, "hearsay.json"), '{"format":1,"network":"test"}\n');
     cpSync(new URL("../durable/migration/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
@@ -110,6 +110,8 @@ describe("a data directory", () => {
     writeFileSync(join(dataDir, "holder", `0123456789abcdef.${"a".repeat(32)}-myd1q2xs`), "");
     const { peer, messages } = await start(dataDir, { network: "test" });
     const mail = await openQueue(peer, "mail");
+    await expect.poll(() => mail.get("taken", { waitMs: 500 }).catch(String)).toContain("its import waits for");
+    await recoverQueue(mail);
     expect((await mail.get("taken"))?.text()).toBe("confirmed");
     expect([await mail.settings(), messages]).toEqual([{ concurrency: 3, keepCompleted: { count: 5 } }, []]);
   });
