@@ -73,7 +73,7 @@ export class ReplicaFiles {
   /** Why the files can't be used. */
   error: string | undefined;
   errorKind: ReplicaState["errorKind"];
-  /** When they were last opened, by the machine's clock. */
+  /** When they were last opened, by the machine's clock, but after any running replica with the same ID. */
   openedAt = 0;
   readonly #parts: FileParts;
   readonly #replacement: Replacement;
@@ -260,7 +260,10 @@ export class ReplicaFiles {
       throw new ForeignFilesError(
         `its queues and stores belong to the network ${JSON.stringify(label.network)}, and not to ${JSON.stringify(network)}. If you have renamed the network, pass adoptFrom or --adopt-from with the old name`,
       );
-    this.openedAt = runtime.wallMs();
+    // Of a directory and its copy, the one that was opened later gives up its files. A slow clock must not make that the
+    // original, which may have confirmed calls since it was copied.
+    const namesakes = view().others.filter(({ id }) => id === label.id);
+    this.openedAt = Math.max(runtime.wallMs(), ...namesakes.map(({ openedAt }) => openedAt + 1));
     if (notesOf(volume).some(({ winner }) => winner !== undefined)) emit({ type: "superseded" });
     this.#start(
       storage,

@@ -53,10 +53,10 @@ export interface ReplicaState {
   /** Why it can't use its files. It then takes no part. */
   readonly error?: string | undefined;
   /**
-   * Set if that is a `full` disk, which passes, or the `foreign` files of another network, which don't. `fenced` needs no
+   * Set if that is a `full` or `hanging` disk, which may pass, or the `foreign` files of another network, which don't. `fenced` needs no
    * operator: another process has taken the files, or they were deleted and are about to be written again.
    */
-  readonly errorKind?: "full" | "foreign" | "fenced" | undefined;
+  readonly errorKind?: "full" | "hanging" | "foreign" | "fenced" | undefined;
   /** The processes that use its ID too, although it has made sure that it still holds its own files. */
   readonly twins?: readonly string[] | undefined;
   /** See `ReplicaStatus.damagedFiles`. */

@@ -285,7 +285,8 @@ export class Directory implements DirectoryView {
     const error = this.#host?.state?.error && this.error;
     // Calls wait for space, and other machines stand in for a disk that fails. But the start must show a wrong volume.
     const { errorKind } = this.#host?.state ?? {};
-    const isFatal = errorKind === "foreign" || (errorKind !== "full" && !this.survey.hasMajority);
+    const mayPass = errorKind === "full" || errorKind === "hanging";
+    const isFatal = errorKind === "foreign" || (!mayPass && !this.survey.hasMajority);
     if (error && isFatal) throw new HearsayError("storage", error);
   }
 

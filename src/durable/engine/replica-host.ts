@@ -5,7 +5,6 @@
 import type { StorageCode } from "../../peer/api/events/storage-event.ts";
 import type { ExtensionHooks } from "../../peer/api/extension.ts";
 import type { Peer } from "../../peer/api/peer.ts";
-import type { Writable } from "../../protocol/core/writable.ts";
 import type { Input, NameTraits, Output, View, Wish } from "../deployment/channel.ts";
 import { severalCopies } from "../deployment/copies.ts";
 import { votersOf, votingOf } from "../deployment/replication-status.ts";
@@ -80,9 +79,6 @@ const startsByPeer = new WeakMap<Peer, number>();
 
 /** One run of a replica. */
 export class ReplicaHost {
-  readonly #writable: Writable<ReplicaHost> = this;
-  /** Undefined until the replica has opened its files, or has failed to. */
-  readonly state: ReplicaState | undefined;
   /** Resolves when the replica has closed its files. */
   readonly stopped: Promise<void>;
   /** The replica's queues and stores. */
@@ -101,6 +97,7 @@ export class ReplicaHost {
   readonly #cleanUps: (() => void)[];
   readonly #announceSoon: () => void;
   #markStopped!: () => void;
+  #state: ReplicaState | undefined;
   #lastRequest = 0;
   #view = "";
   #isListed = false;
@@ -145,6 +142,15 @@ export class ReplicaHost {
     ];
   }
 
+  /**
+   * Undefined until the replica has opened its files, or has failed to. A disk that hangs may block the replica's thread,
+   * so only the host can say that it takes no part.
+   */
+  get state(): ReplicaState | undefined {
+    if (this.#state === undefined || this.#silentChecks <= silentChecksMax) return this.#state;
+    return { ...this.#state, leadership: undefined, error: "the disk is not responding", errorKind: "hanging" };
+  }
+
   /** The deployment as this process knows it. */
   get survey(): Survey {
     const { announcements, traits } = this.#owner;
@@ -184,11 +190,10 @@ export class ReplicaHost {
     if (!this.#isStopping) this.#port.send(input);
   }
 
-  /** Lets the replica look at its disk. A disk that hangs may block the replica's thread, so only the host can report it. */
+  /** Lets the replica look at its disk. */
   check(): void {
     // A thread may take long to start on a busy machine.
-    if (this.state !== undefined && !this.#isStopping && this.#silentChecks++ === silentChecksMax)
-      this.#reportDisk("file-unusable", (path) => `cannot use the data directory ${path}: the disk is not responding`);
+    if (this.state !== undefined && !this.#isStopping && this.#silentChecks++ === silentChecksMax) this.#announce();
     this.send({ type: "check" });
   }
 
@@ -261,14 +266,10 @@ export class ReplicaHost {
   #awaitStop(leftS: number): void {
     const { hooks } = this.#owner;
     if (leftS > 0) return void this.#cleanUps.push(hooks.schedule.after(1_000, () => this.#awaitStop(leftS - 1)));
-    this.#reportDisk("file-unusable", (path) => `cannot close the files in ${path}: the disk is not responding`);
-    this.#finish();
-  }
-
-  #reportDisk(code: StorageCode, describe: (path: string) => string): void {
-    const { hooks } = this.#owner;
     const path = hooks.dataDirectory?.path ?? "";
-    hooks.emit({ type: "storage", code, path, message: describe(path) });
+    const message = `cannot close the files in ${path}: the disk is not responding`;
+    hooks.emit({ type: "storage", code: "file-unusable", path, message });
+    this.#finish();
   }
 
   #take(output: Output): void {
@@ -290,7 +291,7 @@ export class ReplicaHost {
       case "summary":
         return void this.#summarize(output.name, output.summary);
       case "state":
-        this.#writable.state = output.state;
+        this.#state = output.state;
         return void this.#announce();
       case "resource":
         if (output.traits === undefined) this.names.delete(output.name);
@@ -303,8 +304,7 @@ export class ReplicaHost {
         this.#owner.namesChanged?.(output.name);
         return void this.#announceSoon();
       case "checked":
-        if (this.#silentChecks > silentChecksMax)
-          this.#reportDisk("file-recovered", (path) => `the data directory ${path} can be used again`);
+        if (this.#silentChecks > silentChecksMax) this.#announceSoon();
         this.#silentChecks = 0;
         return;
       case "superseded":

@@ -163,3 +163,38 @@ test("a disk that hangs is reported, is used again, and loses nothing", async ()
   await replica({ copies: 1, dataDir: "a" });
   expect(await counts()).toEqual({ ...empty, waiting: 2 });
 });
+
+test.each([0, 1])("if the disk of voter %i hangs, a standby takes its vote", async (hanging) => {
+  const { network, replica, disk, add } = await queueWorld();
+  const replicas = [];
+  for (const dataDir of "0123") replicas.push(await replica({ dataDir }));
+  await add(["before"]);
+  await network.advance(15_000);
+  const { queue } = replicas[2]!;
+  const voters = async () => (await network.until(queue.status())).voting.voters;
+  const before = await voters();
+  disk(`${hanging}`).volume.beforeCall = () => new Promise(() => {});
+  await add(["during"]);
+  await network.advance(90_000);
+  const { address } = replicas[hanging]!.peer;
+  expect(before.map((voter) => voter.address)).toContain(address);
+  expect(await voters()).toHaveLength(3);
+  expect((await voters()).map((voter) => voter.address)).not.toContain(address);
+  network.crash(replicas[1 - hanging]!.peer);
+  await network.until(queue.add("after"));
+  expect(await network.until(queue.count("waiting"))).toBe(3);
+});
+
+test("the copy of a running directory gives up its files, even if its clock is behind", async () => {
+  const { network, replica, disk, add } = await queueWorld();
+  const original = await replica({ dataDir: "a", copies: 1 });
+  await add(["before"]);
+  await network.advance(1_000);
+  const { processes: _processes, sockets: _sockets, ...stored } = disk("a").volume;
+  const image = structuredClone(stored);
+  await add(["after"]);
+  Object.assign(disk("b").volume, image);
+  const copy = await replica({ dataDir: "b", copies: 1 }, -2 * 86_400_000);
+  await network.advance(30_000);
+  for (const { queue } of [original, copy]) expect(await network.until(queue.count("waiting"))).toBe(2);
+});
