@@ -85,7 +85,7 @@ test("doctor and status report a damaged file, with and without the application,
   expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had damaged files"));
   const peer = closedAtEnd(await createPeer({ dataDir, network: await networkOfDirectory(dataDir) }));
   await openQueue(peer, "mail");
-  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had damaged files"));
+  expect(await hearsay(dataDir, ["doctor"])).toMatchObject(finding("has had a damaged file"));
   await peer.close();
   rmSync(join(dataDir, "hearsay.aside", "damaged-1"), { recursive: true });
   expect((await hearsay(dataDir, ["doctor"])).code).toBe(0);
