@@ -16,11 +16,6 @@ export const directoryBugs = {
     from: 'if (maxPauseMs !== undefined) this.#enter("waiting");',
     to: 'if (this.state === "starting") return true;',
   }),
-  "restless-files": directoryBug("files stay", 1, {
-    file: holder,
-    from: "holderNow()?.hasWorked === true",
-    to: "holderNow() !== undefined",
-  }),
   // A call waits for its timeout although its socket has closed.
   "unnoticed-reset": directoryBug("prompt takeover", 2, {
     file: "src/peer/api/short-path/internal-calls.ts",

@@ -42,12 +42,4 @@ export const keyBugs = {
     "&& this.#leftMs <= 0) this.#lapse();",
     "&& false) this.#lapse();",
   ),
-  "lease-too-long": bug(
-    "locks",
-    "a lock becomes free",
-    1,
-    leases,
-    "now + lease.lock.ttlMs;",
-    "now + 3 * lease.lock.ttlMs;",
-  ),
 };

@@ -80,7 +80,7 @@ test.each([
 /** A poison job crashes one replica, whose replacement is cut off. The other replica drains meanwhile. */
 function strandedPlan(...others): Plan {
   const poison = { kind: "add", crashes: true, waitMs: 1_500 };
-  const cut = { atMs: 5_000, slot: 0, do: "cut", others: [1], forMs: 25_000 };
+  const cut = { atMs: 6_300, slot: 0, do: "cut", others: [1], forMs: 25_000 };
   const drain = { atMs: 8_000, slot: 0, do: "drain", downMs: 1_500 };
   return { ...planOf("memory", calls(4_500, ...others, poison), cut, drain), seeds: 0, contacts: 1 };
 }
