@@ -166,7 +166,7 @@ test("the status names the services of the replicas, and of the voters that are 
 test("replicas in memory can drain without a loss once the network's first directory is ready", async () => {
   await using network = await createTestNetwork({ peers: 3, latencyMs: [20, 30] });
   const replicas = network.peers.slice(1);
-  const opened = replicas.map((peer) => openQueue(peer, "mail", { store: true, copies: 1 }));
+  const opened = replicas.map((peer) => openQueue(peer, "mail", { store: true }));
   const [mail] = await network.until(Promise.all(opened));
   await network.until(Promise.all(Array.from({ length: 400 }, () => mail!.add("x".repeat(10_000)))));
   const first = network.addPeer({ dataDir: "a" });
@@ -178,8 +178,8 @@ test("replicas in memory can drain without a loss once the network's first direc
   await network.advance(500);
   for (const peer of replicas) network.thaw(peer);
   await network.until(isReady);
-  const stored = await network.until(openQueue(first, "mail", { copies: 1 }));
   await network.until(Promise.all(replicas.map((peer) => peer.drain())));
+  const stored = await network.until(openQueue(first, "mail", { copies: 1 }));
   expect(await network.until(stored.count("waiting"))).toBe(400);
 });
 

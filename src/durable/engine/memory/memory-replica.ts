@@ -340,7 +340,7 @@ export class MemoryReplica implements HeldReplica {
   #considerMove(host: ReplicaHost, survey: Survey): void {
     const [group, announcements] = [this.#group, this.#announcements];
     if (this.#move !== undefined || survey.history === undefined || !knowsMost(survey, announcements.own)) return;
-    if (directoryLeaderOf(group) === undefined) return;
+    if (directoryLeaderOf(group, host) === undefined) return;
     const move = new Move({
       group,
       host,

@@ -10,6 +10,7 @@
  *
  * If the replica that copies fails, the one that knows most after it begins again. An import skips what is there already.
  */
+import { stays } from "../../deployment/survey.ts";
 import type { Group } from "../../queue/group/group.ts";
 import type { ReplicaMember } from "../../queue/group/members.ts";
 import { titleOf } from "../../queue/model/store-name.ts";
@@ -30,12 +31,16 @@ export function directoriesAmong(replicas: readonly ReplicaMember[]): ReplicaMem
   return replicas.filter(({ replica }) => replica.hasFile && (replica.startWait?.cause ?? "elsewhere") === "elsewhere");
 }
 
-/** The leader of the data directories that have a queue, if they can take its jobs now. */
-export function directoryLeaderOf(group: Group): ReplicaMember | undefined {
+/**
+ * The leader of the data directories that have a queue, if they can take its jobs now. While they lack copies, they would
+ * refuse the queue's calls, so it stays in memory. But if all its replicas there drain, too few disks are better than none.
+ */
+export function directoryLeaderOf(group: Group, { survey }: ReplicaHost): ReplicaMember | undefined {
   const directories = directoriesAmong(group.replicas);
   const [first] = directories;
   if (first === undefined || !first.replica.term || first.replica.shortage !== undefined) return undefined;
-  return directories.filter(({ replica }) => replica.isVoter).length >= first.replica.copies ? first : undefined;
+  const hasCopies = directories.filter(({ replica }) => replica.isVoter).length >= first.replica.copies;
+  return hasCopies || !survey.kin.some(stays) ? first : undefined;
 }
 
 /** What a move needs of its replica. */
@@ -86,7 +91,7 @@ export class Move {
       hooks.emit({ type: "storage", code: "jobs-at-risk", path: "", message });
     };
     const isPaused = (host.summaryOf(queue)?.status as QueueStatus | undefined)?.isPaused === true;
-    const leader = (): ReplicaMember | undefined => directoryLeaderOf(group);
+    const leader = (): ReplicaMember | undefined => directoryLeaderOf(group, host);
     const doubtful = await importInto(group, itemsAt(host, group, directoriesAmong(group.replicas)[0]), isPaused, {
       leader,
       onDelay,

@@ -43,6 +43,11 @@ function isLazy({ name, args }: Batch["commands"][number]): boolean {
   return name === "claim" || name === "renew" || name === "reclaim";
 }
 
+/** Whether a command brings jobs that were confirmed elsewhere. Their last copy may be about to end, so it waits for no others. */
+function isRescue({ name, args }: Batch["commands"][number]): boolean {
+  return name === "import" && (args as ArgsOf<"import">).isRestore === true;
+}
+
 /** The part of a server that needs the lead. */
 export class Leader {
   readonly workers: Workers;
@@ -162,8 +167,9 @@ export class Leader {
   change(encoded: Encoded<Batch>, reply: Reply): void {
     const { context, queue } = this.#host;
     const again = (): void => this.change(encoded, reply);
+    const lacksCopies = context.missingCopies > 0;
     if (isAddingBulk(queue.state)) this.#held.push(again);
-    else if (context.missingCopies > 0) {
+    else if (lacksCopies && !encoded.message.commands.every(isRescue)) {
       // A shortage can last long, and a change that waited here would take effect after its caller has given up.
       const isApplied = queue.state.bulks.some(
         ({ member, phase }) => member === encoded.message.member && phase === "added",
@@ -172,6 +178,7 @@ export class Leader {
     } else
       this.#run(encoded, false, (results) => {
         if (results.length === 0 && encoded.message.commands.length > 0) this.#held.push(again);
+        else if (lacksCopies) reply(encodeResults(results));
         else context.whenCopied(() => reply(encodeResults(results)));
       });
   }
