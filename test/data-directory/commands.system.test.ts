@@ -180,12 +180,17 @@ test("doctor reports one directory of three, whether or not an application runs 
     const network = await networkOfDirectory(dataDir);
     await openQueue(closedAtEnd(await createPeer({ dataDir, network })), "mail");
   }
-  expect(await Promise.all([standby, second].map(causesOf))).toEqual(expected);
-  expect((await hearsay(standby, ["queue", "export", "mail"])).code).toBe(1);
-  expect(await hearsay(second, ["queue", "export", "mail"])).toMatchObject({
-    code: 0,
-    stderr: expect.stringMatching(/warning:.*may be outdated/),
-  });
+  // The application has begun the upgrade, and the queue's calls wait for its import.
+  for (const dataDir of [standby, second]) {
+    expect(await hearsay(dataDir, ["doctor"])).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/problem +queues.*its import waits for its other replicas.*queue recover mail/),
+    });
+    expect(await hearsay(dataDir, ["queue", "export", "mail", "--timeout", "2s"])).toMatchObject({
+      code: 8,
+      stderr: expect.stringContaining("its import waits for its other replicas"),
+    });
+  }
 });
 
 /** A stopped application with one job in the queue `bull:mail`. */
