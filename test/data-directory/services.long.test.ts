@@ -148,7 +148,7 @@ test("a replica without a directory announces its peer's service, and no age", a
 
 test("an invalid age or name in an announcement is left out", () => {
   const traitsOf = (replica: object) => {
-    const value = { member: { name: "x", replica: { rank: 1, kind: "directory", ...replica } } };
+    const value = { member: { name: "x", replica: { rank: 1, hasFile: true, ...replica } } };
     const { createdAt, services } = memberOf({ map: "", peer: {}, json: () => value } as never)!.replica!;
     return { createdAt, services };
   };

@@ -10,6 +10,9 @@ export function missingCopiesOf(survey: Survey, copies: number): number {
   return Math.max(0, Math.max(copies, majorityOf(survey.voters)) - survey.healthyVoters.length);
 }
 
+/** A status numbers all formats in one series, and the files of single queues have had this many. */
+const queueFileFormats = 3;
+
 /** The voters, and which of them run. */
 export function votersOf(survey: Survey): VoterStatus[] {
   return survey.voters.map(({ id, address }) => {
@@ -78,7 +81,7 @@ export function replicationOf(survey: Survey, copies: number, own: OwnKnowledge)
   const voting = votingOf(survey, copies);
   return {
     leader: self.peer,
-    format: Math.min(...[self, ...others].map(({ version }) => version)),
+    format: queueFileFormats + Math.min(...[self, ...others].map(({ version }) => version)),
     copies,
     missingCopies: missingCopiesOf(survey, copies),
     replicas: [self, ...others].map(statusOf),
