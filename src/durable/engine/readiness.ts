@@ -31,9 +31,11 @@ export async function awaitVote(directory: DirectoryView): Promise<void> {
     const isAlone = survey.hosts.every((host) => host === replica);
     const isOpen = replica !== undefined && survey.hostOf(replica.id) !== undefined;
     const isOthersAll = survey.healthyVoters.length + (isOpen ? 0 : 1) > survey.voters.length / 2;
-    if (error !== undefined || survey.history === undefined || isAlone || !isOthersAll) return;
+    // A disk that is slow to take a snapshot may yet finish, and until then the next machine must not stop.
+    const isHanging = replica?.errorKind === "hanging";
+    if ((error !== undefined && !isHanging) || survey.history === undefined || isAlone || !isOthersAll) return;
     if (isOpen && survey.leader !== undefined) {
-      if (!wantedVoters(survey).includes(replica.id)) return;
+      if (!isHanging && !wantedVoters(survey).includes(replica.id)) return;
       // A leader that stalls keeps its announcement, so only an answer shows that the deployment works.
       const isSynced = await askIfSynced(directory);
       if (changes.isEnded || (isSynced && isAtRest(directory.survey))) return;
