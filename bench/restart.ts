@@ -193,8 +193,10 @@ class Run {
     progress(`${title}: filling ${build.system}`);
     const machines = await machinesIn(mkdtempSync(join(this.#folder, "stalls-")), 3);
     const [first, second] = [this.#spawn(heaps[build.system]), this.#spawn(heaps[build.system])];
-    await first.run("open", { build, options: machines[0] });
-    await second.run("start", { build, options: machines[1] });
+    // A first start waits for every machine that is listed.
+    const peers = machines.slice(0, 2).map(({ listen }) => listen);
+    await first.run("open", { build, options: { ...machines[0], peers } });
+    await second.run("start", { build, options: { ...machines[1], peers } });
     await first.run("watch");
     await first.run("fill", { count, bytes: smallJobBytes });
     await this.#recordStalls(build, `${title}, writing with a follower`, first);
