@@ -1,16 +1,10 @@
 /** The transactions of a database: the first write begins one, and nothing is ever written outside of one. */
-import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite";
+import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { DamageError, isDamage } from "./damage.ts";
-import type { DeferredStatement, Sql } from "./types.ts";
+import type { Sql } from "./types.ts";
 
 /** `node:sqlite` doesn't tell whether a statement writes. A false match only begins a transaction early. */
 const writes = /\b(?:insert|update|delete|replace|create|drop|alter|savepoint|reindex|analyze)\b/i;
-
-/**
- * A write that runs alone between two messages finds SQLite's code out of the processor's caches, and takes several times
- * as long as one in a series. So up to this many are collected.
- */
-const deferredMax = 256;
 
 /** What a connection asks of its owner. */
 export interface ConnectionOwner {
@@ -33,7 +27,6 @@ export class Connection implements Sql {
   readonly #database: DatabaseSync;
   readonly #owner: ConnectionOwner;
   readonly #statements = new Map<string, StatementSync>();
-  #deferred: (readonly [StatementSync, SQLInputValue[]])[] = [];
   #isInTransaction = false;
   #failure: unknown;
 
@@ -56,16 +49,6 @@ export class Connection implements Sql {
     return statement;
   }
 
-  prepareDeferred(text: string): DeferredStatement {
-    const statement = this.prepare(text);
-    return {
-      run: (...values) => {
-        if (!this.#isInTransaction || this.#failure !== undefined || this.#deferred.length >= deferredMax) this.begin();
-        this.#deferred.push([statement, values]);
-      },
-    };
-  }
-
   exec(text: string): void {
     this.#call(writes.test(text), () => this.#database.exec(text));
   }
@@ -80,7 +63,6 @@ export class Connection implements Sql {
   }
 
   rollback(): void {
-    this.#deferred = [];
     this.#end("rollback");
   }
 
@@ -116,7 +98,6 @@ export class Connection implements Sql {
 
   #call<Result>(isWrite: boolean, step: () => Result): Result {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#deferred.length > 0) this.#runDeferred();
     try {
       if (isWrite && !this.#isInTransaction) this.#begin();
       return step();
@@ -125,18 +106,6 @@ export class Connection implements Sql {
       // After some errors, SQLite rolls back by itself. Going on would commit the later changes without the earlier ones.
       if (this.#isInTransaction && !this.#database.isTransaction) this.fail(error);
       this.#owner.onError(cause);
-      throw error;
-    }
-  }
-
-  #runDeferred(): void {
-    const deferred = this.#deferred;
-    this.#deferred = [];
-    try {
-      for (const [statement, values] of deferred) statement.run(...values);
-    } catch (error) {
-      // The commands that have made these writes count as applied, so the transaction must not be committed without them.
-      this.fail(error);
       throw error;
     }
   }

@@ -1,5 +1,5 @@
 /** What a replica stores, and how it reaches it: a log, and the database to which the log's entries are applied. */
-import type { SQLInputValue, StatementSync } from "node:sqlite";
+import type { StatementSync } from "node:sqlite";
 import type { Base, RaftStorage } from "../raft/types.ts";
 import type { Source } from "./files.ts";
 
@@ -10,17 +10,7 @@ import type { Source } from "./files.ts";
 export interface Sql {
   /** Compiles a statement. Each text is compiled only once, so it must not contain values. */
   prepare(text: string): StatementSync;
-  /**
-   * Compiles a write that runs only before the connection is next used for something else. It must not depend on the
-   * rows for its success, and its values must not change afterwards.
-   */
-  prepareDeferred(text: string): DeferredStatement;
   exec(text: string): void;
-}
-
-/** See {@link Sql.prepareDeferred}. */
-export interface DeferredStatement {
-  run(...values: SQLInputValue[]): void;
 }
 
 /** The space that a replica has and uses. */

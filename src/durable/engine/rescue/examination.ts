@@ -118,7 +118,7 @@ function checkDatabase(path: string): Settings["voters"] {
   try {
     const connection = openUnchanged(path, cleanUps);
     const prepare = (text: string): StatementSync => connection.prepare(text);
-    const sql: Sql = { prepare, prepareDeferred: prepare, exec: (text) => connection.exec(text) };
+    const sql: Sql = { prepare, exec: (text) => connection.exec(text) };
     if (sql.prepare("pragma integrity_check(1)").get()!.integrity_check !== "ok")
       throw new DamageError("its pages don't fit together");
     // A database gets its tables with its first commit, and until then the log has everything.

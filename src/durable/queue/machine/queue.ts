@@ -13,7 +13,6 @@ import { Entries } from "./entries.ts";
 import { compareStarts, decodeJob, encodeJob, type Job, type List, lists } from "./job.ts";
 import { Parts } from "./parts.ts";
 import { emptyState, type QueueState } from "./queue-state.ts";
-import { ReadAhead } from "./read-ahead.ts";
 import { mustMatch, prepareStatements, type Statements, unbounded } from "./tables.ts";
 
 /** What the queues of one database share. */
@@ -69,7 +68,6 @@ export class Queue {
   readonly #unwritten = new Set<Job>();
   /** During a change: the jobs that it has read, so that it never has two objects for one job. */
   #read: Map<number, Job> | undefined;
-  readonly #ahead = new ReadAhead();
   /** By list: the result of {@link firstTime}, if it is known. */
   readonly #firstTimes: (number | undefined)[] = [];
 
@@ -160,7 +158,7 @@ export class Queue {
 
   /** Like {@link byRow}, but it also returns a job that the present change has deleted. */
   recall(id: number): Job | undefined {
-    const known = this.#known(id);
+    const known = this.running.get(id) ?? this.#read?.get(id);
     if (known !== undefined) return known;
     const row = this.tables.statements.job.get(id);
     return row && this.decode(id, row.data);
@@ -168,7 +166,7 @@ export class Queue {
 
   /** The job in a row that has just been read. */
   decode(id: number, data: unknown): Job {
-    const known = this.#known(id);
+    const known = this.running.get(id) ?? this.#read?.get(id);
     if (known !== undefined) return known;
     const block = this.tables.blocks.ofRow(id);
     if (block.queue !== this.id) throw new DamageError("the index of the jobs is damaged");
@@ -183,13 +181,7 @@ export class Queue {
     if (this.count(list) === 0 || limit <= 0) return [];
     if (list === lists.ready && this.#unwritten.size > 0)
       return [...this.#unwritten].sort(compareStarts).slice(0, limit);
-    const read = (rows: number): Job[] =>
-      this.#jobsIn(list, this.tables.statements.firstJobs.all(this.codeOf(list), rows));
-    // Only a change leads to a `save`, which frees what has been read ahead.
-    if (this.#read === undefined) return this.#ahead.first(list, limit) ?? read(limit);
-    const jobs = this.#ahead.first(list, Math.min(limit, this.count(list))) ?? this.#ahead.fill(list, limit, read);
-    for (const job of jobs) this.#read.set(job.id, job);
-    return jobs;
+    return this.#jobsIn(list, this.tables.statements.firstJobs.all(this.codeOf(list), limit));
   }
 
   /** The first jobs of a list whose {@link firstTime} would be no later than this. */
@@ -244,7 +236,6 @@ export class Queue {
 
   leave(job: Job): void {
     if (job.rowList === lists.gone) this.#unwritten.delete(job);
-    this.#ahead.leave(job);
     this.#count(job, -1);
     if (this.#firstTimes[job.list] === timeOf(job)) this.#firstTimes[job.list] = undefined;
   }
@@ -252,7 +243,6 @@ export class Queue {
   enter(job: Job, list: List): void {
     job.list = list;
     this.#read!.set(job.id, job);
-    this.#ahead.enter(job);
     this.#count(job, 1);
     const firstTime = this.#firstTimes[list];
     if (firstTime !== undefined) this.#firstTimes[list] = Math.min(firstTime, timeOf(job));
@@ -280,15 +270,8 @@ export class Queue {
   save(): void {
     for (const job of this.#unsaved) this.#write(job);
     this.#unsaved.clear();
-    this.#ahead.clear();
     const value = JSON.stringify(this.state);
     this.tables.statements.putQueue.run(this.id, value, checksumOf(this.id, value));
-  }
-
-  #known(id: number): Job | undefined {
-    const job = this.running.get(id) ?? this.#read?.get(id) ?? this.#ahead.get(id);
-    if (job !== undefined) this.#read?.set(id, job);
-    return job;
   }
 
   #jobsIn(list: List, rows: readonly Record<string, unknown>[]): Job[] {

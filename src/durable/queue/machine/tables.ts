@@ -5,7 +5,7 @@
  */
 import type { StatementSync } from "node:sqlite";
 import { checksumOf, DamageError } from "../../storage/damage.ts";
-import type { DeferredStatement, Sql } from "../../storage/types.ts";
+import type { Sql } from "../../storage/types.ts";
 
 /**
  * In `jobs`, `list` combines the queue with the job's list, and one index orders all lists. The columns besides `data`
@@ -100,22 +100,12 @@ export const statementTexts = {
   dropBulkPart: "delete from job_bulks where queue = ? and bulk = ? and name = ?",
 } as const;
 
-/** The writes that each job causes. */
-const deferred = ["putJob", "dropJob", "putEvents"] as const;
-
 /** The compiled statements of one connection. */
-export type Statements = {
-  readonly [Name in keyof typeof statementTexts]: Name extends (typeof deferred)[number]
-    ? DeferredStatement
-    : StatementSync;
-};
+export type Statements = { readonly [Name in keyof typeof statementTexts]: StatementSync };
 
 /** Compiles all statements. The tables must exist. */
 export function prepareStatements(sql: Sql): Statements {
-  const all = Object.entries(statementTexts).map(([name, text]) => [
-    name,
-    deferred.some((one) => one === name) ? sql.prepareDeferred(text) : sql.prepare(text),
-  ]);
+  const all = Object.entries(statementTexts).map(([name, text]) => [name, sql.prepare(text)]);
   return Object.fromEntries(all);
 }
 
