@@ -6,7 +6,8 @@ import type { Source } from "./files.ts";
 
 const magic = "HSAYRAFT";
 const version = 1;
-const prefixBytes = magic.length + 4;
+/** Where the first record of a segment begins. */
+export const prefixBytes: number = magic.length + 4;
 
 /** A record begins with its checksum, its length and its kind. */
 const frameBytes = 9;

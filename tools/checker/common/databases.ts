@@ -5,6 +5,7 @@ import { idOfHistory } from "../../../src/durable/deployment/history.ts";
 import type { Host } from "../../../src/durable/deployment/survey.ts";
 import { Directory } from "../../../src/durable/engine/directory.ts";
 import { databaseName, databasesAmong } from "../../../src/durable/storage/files.ts";
+import { prefixBytes } from "../../../src/durable/storage/log-format.ts";
 import { databaseOf } from "../../../src/durable/storage/memory-volume.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
@@ -117,8 +118,8 @@ export function* copiesAreEqual({ survivors, lines }: History): Iterable<Violati
 /** Whether a fault may have destroyed or changed the job or the value of a key. */
 export type Reach = (key: string) => boolean;
 
-/** How far from a damaged byte of the log the rest of its entry can be. The load's entries are shorter. */
-const entryMaxBytes = 2_048;
+/** The entries that were written together with a damaged one are lost with it. Those of the load are this near. */
+const nearBytes = 2_048;
 
 /** Flips a bit in the first half of the database, or of a segment of the log. Only bytes in use are hit. */
 export function damageReplica(disk: VirtualDisk, dice: Dice): Reach {
@@ -149,6 +150,10 @@ function rowsAround(image: Buffer, at: number): Buffer | undefined {
 
 /** The entries around a byte of the log, unless the segment's header or the creation of a queue or store is among them. */
 function entriesAround(segment: Buffer, at: number): Buffer | undefined {
-  const entries = segment.subarray(at - entryMaxBytes, at + entryMaxBytes);
-  return at < entryMaxBytes || entries.includes('"configure"') ? undefined : entries;
+  const endOf = (start: number): number => start + (segment.readUInt32LE(start + 4) || segment.length);
+  let start = endOf(prefixBytes);
+  if (at < start) return undefined;
+  while (endOf(start) <= at) start = endOf(start);
+  const entries = segment.subarray(Math.max(0, start - nearBytes), endOf(start) + nearBytes);
+  return start < nearBytes || entries.includes('"configure"') ? undefined : entries;
 }

@@ -79,7 +79,7 @@ export class Workers {
     const { queue, context } = this.#host;
     const links = [...this.links.values()];
     const busy = links.filter(({ name, awaited }) => awaited === undefined && queue.busyAt(name) > 0);
-    const { reserved } = reserveOf(this.#host);
+    const { reserved } = reserveOf(this.#host, this.#absent.keys());
     return {
       areAllVotersBusy: reserved !== undefined && queue.busyAt(reserved) > 0,
       awaitsResults: busy.some(({ client }) => client.worker === "stopped"),
@@ -113,7 +113,7 @@ export class Workers {
   takeList(): readonly Worker[] | undefined {
     if (!this.#mayHaveChanged) return undefined;
     const { missingCopies, isWindingDown } = this.#host.context;
-    const { reserved, lastCopy } = reserveOf(this.#host);
+    const { reserved, lastCopy } = reserveOf(this.#host, this.#absent.keys());
     const offerOf = (link: WorkerLink): Worker | undefined => {
       const offer = link.offer(isWindingDown || link.name === reserved);
       return offer && link.name === lastCopy ? { ...offer, hasLastCopy: true } : offer;
@@ -249,6 +249,11 @@ export class Workers {
       .map(({ id, version }) => [id, version]);
   }
 
+  #endAbsence(name: string): void {
+    this.#absent.delete(name);
+    this.#mayHaveChanged = true;
+  }
+
   #reviewAbsences(): void {
     const host = this.#host;
     const { queue, context } = host;
@@ -261,7 +266,7 @@ export class Workers {
       const status = context.statusOf(name);
       const isCertain = absence.wasSeen ? status !== "running" : status === "left" || status === "exited";
       if (isOver || isCertain) absence.cancel?.();
-      if (isOver) this.#absent.delete(name);
+      if (isOver) this.#endAbsence(name);
       if (isOver || absence.isProposed) continue;
       if (isCertain || absence.hasWaited) {
         const hasCrashed =
@@ -269,7 +274,7 @@ export class Workers {
         absence.isProposed = true;
         const done = (outcome: JobOutcome | Error): void => {
           if (outcome instanceof Error) context.after(unknownWorkerMs, () => this.#retry(name));
-          else this.#absent.delete(name);
+          else this.#endAbsence(name);
         };
         host.propose({ op: "upkeep", gone: [[name, hasCrashed]] }, { done });
       } else
