@@ -1,6 +1,7 @@
 /** The plain folders that BullMQ's factories wrote in releases 0.9 to 1.2 open whole as data directories. */
 import { cpSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { Directory } from "../../src/durable/engine/directory.ts";
 import { openQueue, recoverQueue } from "../../src/durable/queue/index.ts";
 import { json, type Peer, type PeerOptions } from "../../src/index.ts";
 import { startTestPeer } from "../support/api/loopback.ts";
@@ -73,14 +74,16 @@ describe.each([1, 2])(
       const peer = await start(tempFolder());
       const queue = await openQueue(peer, "bull:orders", { copies });
       await expect(queue.get("failed-job", { waitMs: 1_000 })).rejects.toThrow("an earlier release of Hearsay");
-      return { start, queue, stopOlder: () => announcements.untrack("queue/bull:orders") };
+      return { peer, start, queue, stopOlder: () => announcements.untrack("queue/bull:orders") };
     }
 
     test("and answers with its jobs", async () => {
-      const { start, queue, stopOlder } = await waiting();
+      const { peer, start, queue, stopOlder } = await waiting();
       const dataDir = tempFolder();
       cpSync(`test/released/1.2/folders/dormant-${copies}`, dataDir, { recursive: true });
-      await start(dataDir);
+      const { id } = await start(dataDir);
+      // With one copy, a directory waits only for the directories that it has heard of.
+      await expect.poll(() => Directory.of(peer)!.requests.processes.map((one) => one.id)).toContain(id);
       stopOlder();
       expect(await queue.get("failed-job")).toMatchObject({ state: "failed" });
     });

@@ -70,6 +70,8 @@ export class Directory implements DirectoryView {
   #firstVoter: string | undefined;
   #startWait: FoundingWait | undefined;
   #isAskingToStart = false;
+  /** See `ProcessTraits.hasUnlistedFiles`. */
+  #hasUnlistedFiles = false;
   /** The other deployments, as far as the wishes depend on them. */
   #neighbors = "";
   /** The error that this process has last reported, for each name. */
@@ -150,6 +152,7 @@ export class Directory implements DirectoryView {
       this.review(names);
     });
     this.announcements.onChange(hooks.schedule.once(() => this.review()));
+    this.announcements.onChange(hooks.schedule.once(() => this.#hasUnlistedFiles && publish()));
     this.#older.onChange(hooks.schedule.once(() => this.review()));
     if (hooks.peer(peer.id)!.isObserver) return;
     hooks.schedule.after(settledMs, () => {
@@ -478,7 +481,9 @@ export class Directory implements DirectoryView {
   }
 
   #processTraits(): ProcessTraits {
+    this.#hasUnlistedFiles = !this.#hasOptedOut && this.replica === undefined && this.hasDatabase && !this.#hasStored;
     return {
+      hasUnlistedFiles: this.#hasUnlistedFiles || undefined,
       hasWorked: registryOf(this.peer).hasWorked,
       isSettled: this.#isSettled,
       isLeaving: this.#hasOptedOut || this.hooks.hasDrainBegun,
@@ -507,6 +512,9 @@ export class Directory implements DirectoryView {
   async #askToStart(): Promise<void> {
     const { hooks, announcements, requests, peer } = this;
     const { process } = announcements.self;
+    // When the last process of an earlier release stops, all directories start at once. An empty one must not be the
+    // quickest, and answer as if there were no jobs.
+    const expectsFiles = (): boolean => requests.processes.some((one) => one.hasUnlistedFiles && !this.isLocal(one));
     this.#isAskingToStart = true;
     for (let round = 0; this.#emptyKin !== undefined && !this.changes.isEnded; round++) {
       const { others: seen, own } = announcements;
@@ -524,14 +532,19 @@ export class Directory implements DirectoryView {
       const isNamed = kin.every(({ firstVoter, error }) => firstVoter === process || error !== undefined);
       const mayCreateFiles =
         !hooks.peer(peer.id)!.isObserver || this.#isWanted() || (upgradesKey in peer && this.hasDatabase);
-      if (wait === undefined && isNamed && mayCreateFiles && !this.#awaitsUpgrade)
+      const wasExpecting = expectsFiles();
+      if (wait === undefined && isNamed && mayCreateFiles && !this.#awaitsUpgrade && !wasExpecting)
         this.#host?.send({ type: "bootstrap" });
       // An address that begins to answer changes no announcement, so that wait needs a timer.
       const pauseMs = wait?.cause === "unanswered" ? repeatDelayMs(round) : Number.POSITIVE_INFINITY;
       const { byQueue } = requests;
       const [size, mayStart] = [byQueue.size, needsNoConsent];
       await this.changes.until(
-        () => announcements.others !== seen || announcements.own !== own || (byQueue.size !== size && !mayStart),
+        () =>
+          announcements.others !== seen ||
+          announcements.own !== own ||
+          (byQueue.size !== size && !mayStart) ||
+          (wasExpecting && !expectsFiles()),
         pauseMs,
       );
     }

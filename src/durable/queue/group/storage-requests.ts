@@ -54,6 +54,8 @@ export interface ProcessTraits {
   readonly isLeaving: boolean;
   /** Whether the process has last seen its directory as retiring. */
   readonly isRetiring?: boolean | undefined;
+  /** Set while its directory has files that await their upgrade, and no replica announces them yet. */
+  readonly hasUnlistedFiles?: boolean | undefined;
   /** The holder from which the process has last taken the lock, because that holder had ended or stalled. */
   readonly replaced?: string | undefined;
   /** The services of its data directory, sorted. */
