@@ -42,6 +42,10 @@ test.each([
   ["the absence of a large value", "delete from key_values", "exportKeys", {}],
   ["a token", "update locks set token = 1", "renewLock", { name: "report", token: 1 }],
   ["the highest version", "update key_stores set highest = 1", "deleteKey", { key: "small" }],
+  ["a key", "update keys set key = x'736d616c6d' where value_id = 0", "getKey", { key: "small" }],
+  ["the store of a key", "update keys set store = 0 where value_id > 0", "deleteKey", { key: "large" }],
+  ["the name of a lock", "update locks set name = x'61'", "renewLock", { name: "report", token: 1 }],
+  ["the ID of a store", "update key_stores set store = 8", "deleteKey", { key: "small" }],
 ] as const)("damage to %s is never served", async (_what, damage, name, args) => {
   const store = await ServedStore.open();
   store.set("small", "1");

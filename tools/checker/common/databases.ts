@@ -23,6 +23,11 @@ export function noteDamage({ volume }: VirtualDisk): void {
   damaged.add(volume.replicaFiles);
 }
 
+/** A copy of a disk has its damage too. */
+export function noteCopy(from: VirtualDisk, to: VirtualDisk): void {
+  if (damaged.has(from.volume.replicaFiles)) noteDamage(to);
+}
+
 function directoryOf(peer: Peer): Directory | undefined {
   const directory: unknown = Directory.of(peer);
   return directory instanceof Directory ? directory : undefined;

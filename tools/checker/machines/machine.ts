@@ -6,7 +6,7 @@ import type { Address } from "../../../src/protocol/core/model/address.ts";
 import type { VirtualDirectory } from "../../../src/sim/data-directory/virtual-directory.ts";
 import { VirtualDisk } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.ts";
-import { damageReplica, type Reach } from "../common/databases.ts";
+import { damageReplica, noteCopy, type Reach } from "../common/databases.ts";
 import type { Dice } from "../common/dice.ts";
 import type { ProcessRecord } from "../common/history.ts";
 import { addressOf } from "../common/virtual-cluster.ts";
@@ -94,5 +94,6 @@ export class Machine {
     const { processes: _processes, sockets: _sockets, fileLocks: _fileLocks, ...stored } = other.volume;
     Object.assign(this.volume, structuredClone(stored));
     for (const file of this.volume.replicaFiles.values()) file.syncedSize = file.size;
+    noteCopy(new VirtualDisk(other.volume), new VirtualDisk(this.volume));
   }
 }

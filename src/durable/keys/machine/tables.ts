@@ -103,6 +103,7 @@ export interface LockRow {
 type Checked<Row> = Row & { readonly checksum: number };
 type StoredLock = Checked<Omit<LockRow, "name"> & { readonly name: Uint8Array }>;
 
+const storeColumns = "highest, keys, locks, bytes, is_erased as isErased, checksum";
 const headColumns = `version, expires_at as expiresAt, value_bytes as valueBytes, value_id as valueId,
   value_checksum as valueChecksum, checksum`;
 /** The columns of a {@link KeyRow} with its value. */
@@ -135,11 +136,34 @@ export function checkedKeyRow(store: number, row: unknown): KeyRow {
   return found;
 }
 
+function checkedStoreRow(store: number, row: unknown): StoreRow {
+  const found = row as Checked<StoreRow>;
+  if (found.checksum !== checksumOfStore(store, found)) throw damageIn("key_stores");
+  const { highest, keys, locks, bytes, isErased } = found;
+  return { highest, keys, locks, bytes, isErased: Boolean(isErased) };
+}
+
 function checkedLockRow(store: number, row: unknown): LockRow {
   const { name, token, claim, holder, directory, ttlMs, leftMs, checksum } = row as StoredLock;
+  if (!(name instanceof Uint8Array)) throw damageIn("locks");
   const lock = { name: keyOfBytes(name), token, claim, holder, directory, ttlMs, leftMs };
   if (checksum !== checksumOfLock(store, lock)) throw damageIn("locks");
   return lock;
+}
+
+/**
+ * A row whose key is damaged is not found, and misleads the search for other rows. Either way, the search ends next to
+ * it. So a row counts as absent only if the rows on both sides of its place pass their checksums.
+ */
+function confirmAbsence(
+  check: (store: number, row: unknown) => unknown,
+  neighbors: readonly StatementSync[],
+  ...place: readonly (number | Uint8Array)[]
+): undefined {
+  for (const statement of neighbors) {
+    const row = statement.get(...place);
+    if (row !== undefined) check(row.store as number, row);
+  }
 }
 
 /** Whether a value is kept in the row of its key. */
@@ -148,12 +172,17 @@ export function isInline(keyBytes: number, valueBytes: number): boolean {
 }
 
 const statements = {
-  store: "select highest, keys, locks, bytes, is_erased as isErased, checksum from key_stores where store = ?",
+  store: `select ${storeColumns} from key_stores where store = ?`,
+  storeBefore: `select store, ${storeColumns} from key_stores where store < ? order by store desc limit 1`,
+  storeAfter: `select store, ${storeColumns} from key_stores where store > ? order by store limit 1`,
   anyStore: "select min(store) from key_stores",
   putStore: "replace into key_stores values (?, ?, ?, ?, ?, ?, ?)",
   deleteStore: "delete from key_stores where store = ?",
   key: `select ${headColumns} from keys where store = ? and key = ?`,
   keyWithValue: `select ${headColumns}, value from keys where store = ? and key = ?`,
+  keyBefore: `select store, key, ${headColumns} from keys
+    where (store, key) < (?, ?) order by store desc, key desc limit 1`,
+  keyAfter: `select store, key, ${headColumns} from keys where (store, key) > (?, ?) order by store, key limit 1`,
   inlineValue: "select value from keys where store = ? and key = ?",
   keysFrom: `select ${keyColumns} from keys where store = ? and key >= ? order by key`,
   expired: `select key, ${headColumns} from keys indexed by keys_by_expiry
@@ -170,6 +199,9 @@ const statements = {
   updateValue: "update key_values set value = ? where id = ?",
   deleteValue: "delete from key_values where id = ?",
   lock: `select ${lockColumns} from locks where store = ? and name = ?`,
+  lockBefore: `select store, ${lockColumns} from locks
+    where (store, name) < (?, ?) order by store desc, name desc limit 1`,
+  lockAfter: `select store, ${lockColumns} from locks where (store, name) > (?, ?) order by store, name limit 1`,
   locks: `select ${lockColumns} from locks where store = ? order by name`,
   putLock: "replace into locks values (?, ?, ?, ?, ?, ?, ?, ?, ?)",
   deleteLock: "delete from locks where store = ? and name = ?",
@@ -199,11 +231,11 @@ export class Tables {
 
   /** A store that has never been written has no row, and is empty. */
   store(store: number): StoreRow {
-    const found = this.#run.store.get(store) as Checked<StoreRow> | undefined;
-    if (found === undefined) return { highest: 0, keys: 0, locks: 0, bytes: 0, isErased: false };
-    if (found.checksum !== checksumOfStore(store, found)) throw damageIn("key_stores");
-    const { highest, keys, locks, bytes, isErased } = found;
-    return { highest, keys, locks, bytes, isErased: Boolean(isErased) };
+    const run = this.#run;
+    const row = run.store.get(store);
+    if (row !== undefined) return checkedStoreRow(store, row);
+    confirmAbsence(checkedStoreRow, [run.storeBefore, run.storeAfter], store);
+    return { highest: 0, keys: 0, locks: 0, bytes: 0, isErased: false };
   }
 
   putStore(store: number, row: StoreRow): void {
@@ -217,8 +249,9 @@ export class Tables {
 
   /** @param needsValue - saves {@link valueIn} a second search. Loading a value costs half as much as finding its key */
   key(store: number, key: Uint8Array, needsValue = false): KeyRow | undefined {
-    const row = (needsValue ? this.#run.keyWithValue : this.#run.key).get(store, key);
-    if (row === undefined) return undefined;
+    const run = this.#run;
+    const row = (needsValue ? run.keyWithValue : run.key).get(store, key);
+    if (row === undefined) return confirmAbsence(checkedKeyRow, [run.keyBefore, run.keyAfter], store, key);
     row.key = key as Uint8Array<ArrayBuffer>;
     return checkedKeyRow(store, row);
   }
@@ -288,8 +321,10 @@ export class Tables {
   }
 
   lock(store: number, name: string): LockRow | undefined {
-    const row = this.#run.lock.get(store, bytesOfKey(name));
-    return row && checkedLockRow(store, row);
+    const [run, bytes] = [this.#run, bytesOfKey(name)];
+    const row = run.lock.get(store, bytes);
+    if (row === undefined) return confirmAbsence(checkedLockRow, [run.lockBefore, run.lockAfter], store, bytes);
+    return checkedLockRow(store, row);
   }
 
   locks(store: number): LockRow[] {
