@@ -1,7 +1,9 @@
 /** The checks of a finished run with a store. */
 import { type Violation, violation } from "../common/checks/violation.ts";
 import { databasesAreIdentical } from "../common/databases.ts";
-import { isBefore, type LineOf } from "../common/history.ts";
+import { type History, isBefore, type LineOf } from "../common/history.ts";
+import { checkIntervalMs, overlaps, type Span } from "../directories/conditions.ts";
+import { transitMs } from "../queues/conditions.ts";
 import type { Coverage } from "../queues/model/single-server.ts";
 import { callsOf, resultOf, type StoreRun } from "./conditions.ts";
 import { leasesHold, locksBecomeFree, oneHolderAtATime } from "./lock-checks.ts";
@@ -27,10 +29,21 @@ function* nothingIsSetAside({
       yield violation("keys are never merged", `a file is set aside without a split: ${line.text}`, line, line);
 }
 
-/** A call fails only with `timeout`, with `closed` as its process ends, or with `aborted` if its signal says so. */
+/** The times in which a disk is full, each until its replica has measured it again and the leader has stored that. */
+function shortagesOf(history: History): Span[] {
+  const full = history.outages.filter(({ outage }) => outage.do === "full-disk");
+  return full.map(({ at, outage }) => [at, at + outage.forMs + checkIntervalMs + transitMs(history)]);
+}
+
+/**
+ * A call fails only with `timeout`, with `closed` as its process ends, or with `aborted` if its signal says so. Capacity
+ * follows the disk, so a write that needs space may get `busy` while a disk is full.
+ */
 function* errorsAreStated({ history }: StoreRun): Iterable<Violation> {
   for (const { name, plan, caller, called, settled } of callsOf(history, ...keyKinds, "lock")) {
     if (settled === undefined || settled.code === "resolved" || settled.code === "timeout") continue;
+    const needsSpace = plan.kind === "set" || plan.kind === "increment";
+    if (settled.code === "busy" && needsSpace && overlaps(shortagesOf(history), [called.at, settled.at])) continue;
     const isEnding = isBefore(caller.ending, settled);
     const mayAbort = plan.kind === "lock" && (isEnding || plan.abortsAfterMs !== undefined);
     if (!(settled.code === "closed" ? isEnding : settled.code === "aborted" && mayAbort))
