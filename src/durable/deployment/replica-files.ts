@@ -147,8 +147,11 @@ export class ReplicaFiles {
     const earlierMs = label.doubt?.skewMs ?? label.skewMs;
     const hasChanged = Math.abs(skewMs - label.skewMs) >= skewToleranceMs;
     const doubt = isAlone && skewMs - earlierMs >= skewToleranceMs ? { skewMs: earlierMs, since: now } : undefined;
-    if (hasChanged) this.relabel({ skewMs, doubt });
-    else if (label.doubt !== undefined && now - label.doubt.since >= doubtMaxMs) this.relabel({ doubt: undefined });
+    if (hasChanged) {
+      this.relabel({ skewMs, doubt });
+      // An idle deployment has no other sync. If this one fails, then so does the driver's next.
+      running.storage.sync(() => {});
+    } else if (label.doubt !== undefined && now - label.doubt.since >= doubtMaxMs) this.relabel({ doubt: undefined });
   }
 
   /**

@@ -162,6 +162,8 @@ export class Replica {
     const { running } = this.#files;
     if (running?.clock.hasStepped) {
       running.clock.hasStepped = false;
+      // Only messages confirm a step, or pass it on, and an idle deployment sends none.
+      running.driver.raft.heartbeat();
       this.#files.storeSkew();
       this.#servers.changed();
     }

@@ -208,6 +208,12 @@ export class Raft {
       if (voter !== this.#leader && voter !== this.id) this.#outbox.send({ type: "Ping", ...this.#headerFor(voter) });
   }
 
+  /** Exchanges a message with the leader, or as the leader with each voter. The host may add news of its own to those. */
+  heartbeat(): void {
+    this.#pingLeader();
+    for (const voter of this.members.voters) if (voter !== this.id) this.#leadership?.contact(voter);
+  }
+
   /** The sync with this number has ended well, and so have all before it. */
   synced(number: number): void {
     this.#outbox.synced(number);

@@ -136,3 +136,19 @@ test.each([2, -2])(
     expect(runs).toEqual(["a"]);
   },
 );
+
+test("idle replicas that have slept keep the dates of their jobs through a crash", async () => {
+  const { network, replica, add, runs } = await worldWithClocks();
+  const options = [..."ab"].map((dataDir) => ({ copies: 2, dataDir }));
+  const all = [await replica(options[0]!), await replica(options[1]!)];
+  await add(["a"], { delayMs: 2 * hourMs + 60_000 });
+  await network.advance(5_000);
+  for (const { step } of all) step(2 * hourMs);
+  await network.advance(5_000);
+  for (const { peer } of all) network.crash(peer);
+  for (const one of options) await replica(one, 2 * hourMs);
+  await network.advance(40_000);
+  expect(runs).toEqual([]);
+  await network.advance(15_000);
+  expect(runs).toEqual(["a"]);
+});
