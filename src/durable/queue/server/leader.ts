@@ -43,7 +43,7 @@ function isLazy({ name, args }: Batch["commands"][number]): boolean {
   return name === "claim" || name === "renew" || name === "reclaim";
 }
 
-/** Whether a command brings jobs that were confirmed elsewhere. Their last copy may be about to end, so one disk is enough. */
+/** Whether a command brings jobs that were confirmed elsewhere. Their last copy may be about to end, so it waits for no others. */
 function isRescue({ name, args }: Batch["commands"][number]): boolean {
   return name === "import" && (args as ArgsOf<"import">).isRestore === true;
 }
@@ -169,7 +169,7 @@ export class Leader {
     const again = (): void => this.change(encoded, reply);
     const lacksCopies = context.missingCopies > 0;
     if (isAddingBulk(queue.state)) this.#held.push(again);
-    else if (lacksCopies && !(encoded.message.commands.every(isRescue) && context.replication().replicas[0]?.hasFile)) {
+    else if (lacksCopies && !encoded.message.commands.every(isRescue)) {
       // A shortage can last long, and a change that waited here would take effect after its caller has given up.
       const isApplied = queue.state.bulks.some(
         ({ member, phase }) => member === encoded.message.member && phase === "added",

@@ -252,20 +252,52 @@ describe("two groups of one queue", () => {
     expect((await network.until(listed(client, "waiting"))).sort()).toEqual(["1", "2"]);
   });
 
-  test("report the jobs of the loser as lost if its process closes before the winner has taken them", async () => {
+  /** The younger group has a job, and the older one wants more copies than there are replicas. */
+  async function apart() {
     const { network, events } = await queueWorld();
     const [older, younger] = [network.addPeer(), network.addPeer()];
     younger.on("storage", (event) => events.push(event));
     await network.advance(2_000);
     network.partition([younger]);
     await network.advance(30_000);
-    await openQueue(older, "mail", { store: true, copies: 3 });
+    const winner = await openQueue(older, "mail", { store: true, copies: 3 });
     await network.advance(100);
     const queue = await openQueue(younger, "mail", { store: true, copies: 1 });
-    const id = await network.until(queue.add("a"));
+    return { network, events, older, younger, winner, queue, id: await network.until(queue.add("a")) };
+  }
+
+  test("give the loser's jobs to a winner that lacks copies", async () => {
+    const { network, events, winner, queue } = await apart();
     network.heal();
     await network.advance(90_000);
+    await network.until(queue.close({ waitMs: 2_000 }));
+    expect(events).toEqual([]);
+    expect((await network.until(winner.status())).counts.waiting).toBe(1);
+  });
+
+  test("report the jobs of the loser as lost if its process closes before the winner has taken them", async () => {
+    const { network, events, older, younger, queue, id } = await apart();
+    network.heal();
+    await network.until(() => localQueues(younger)[0].leader === older.id, { limitMs: 90_000 });
+    network.freeze(older);
     await expect(network.until(queue.close({ waitMs: 2_000 }))).rejects.toMatchObject({ code: "storage" });
     expect(events.map(({ lost }) => lost?.keys)).toEqual([[id]]);
+  });
+
+  test("that have begun at the same moment let the loser drain at once", async () => {
+    for (let randomSeed = 51; randomSeed <= 60; randomSeed++) {
+      await using network = await createTestNetwork({
+        peers: 2,
+        randomSeed,
+        latencyMs: [1, 1 + (randomSeed % 4) * 10],
+      });
+      const [mail] = await network.until(
+        Promise.all(network.peers.map((peer) => openQueue(peer, "mail", { store: true }))),
+      );
+      mail.work(() => {});
+      await network.until(mail.add("a"));
+      await network.until(network.peers[1].drain(), { limitMs: 3_000 });
+      expect(localQueues(network.peers[0])).toMatchObject([{ role: "leader" }]);
+    }
   });
 });
