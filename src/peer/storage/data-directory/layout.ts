@@ -1,7 +1,7 @@
 /** Creates a data directory, and decides whether this process may use it. */
 
 import { randomUUID } from "node:crypto";
-import { existsSync, statSync, unlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { link } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { HearsayError } from "../../api/errors.ts";
@@ -61,6 +61,7 @@ function ownerAdvice(directory: string, { code }: NodeJS.ErrnoException): string
  *
  * @param network - the network of a new directory
  * @param warn - gets a problem that does not keep the directory from working
+ * @param isLocal - whether the peer joins no network, and so can meet no process of an earlier release
  * @returns the network of the directory
  * @throws Error as a rejection, which says what is wrong
  */
@@ -68,19 +69,22 @@ export async function prepareDirectory(
   directory: string,
   network: string,
   warn: (message: string) => void,
+  isLocal = false,
 ): Promise<string> {
   const { manifest, secret, processes } = layoutOf(directory);
   // Kubernetes and Docker give a volume to root, and let the application's user write in it.
   mustOwn(directory, "it", true);
   for (const path of [manifest, secret, processes]) mustOwn(path, path, false);
   await createFolder(directory, 0o700);
+  // Watchers such as nodemon restart an application whenever a JSON file changes, so this one gets its final format at once.
+  const needsNoUpgrade = isLocal && readdirSync(directory).length === 0;
   // The directory works without `.gitignore`. If the next writes fail too, their error is the one that matters.
   const ignorePath = join(directory, ".gitignore");
   const failure = await createOnce(ignorePath, gitIgnore)
     .then(() => updateGitIgnore(ignorePath))
     .catch((error: Error) => error);
   // A manifest that is written again must not let an older release back in.
-  const format = existsSync(layoutOf(directory).lock) ? fencedFormat : 1;
+  const format = needsNoUpgrade || existsSync(layoutOf(directory).lock) ? fencedFormat : 1;
   await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
   const stored = await networkOfDirectory(directory);
   await createFolder(processes, 0o700);

@@ -78,3 +78,13 @@ test("the .gitignore of release 2.0 gains every new pattern once", async () => {
   const lines = readFileSync(path, "utf8").split("\n");
   expect(lines.filter((line) => line !== "/holder/").sort()).toEqual(gitIgnore.split("\n").sort());
 });
+
+test("the fence of a new directory without a network leaves its manifest alone, so that no watcher restarts the application", async () => {
+  directory = tempFolder();
+  await prepareDirectory(directory, "shop", (message) => expect.fail(message), true);
+  const { ino } = statSync(layoutOf(directory).manifest);
+  passLock(directory, readLock(directory), holder);
+  fence(directory);
+  expect([statSync(layoutOf(directory).manifest).ino, manifest().format]).toEqual([ino, 2]);
+  expect(statSync(join(directory, "holder")).isFile()).toBe(true);
+});
