@@ -150,7 +150,7 @@ export class Holder {
         else if (!this.#parts.isWilling()) await this.#abstain(lock);
         else if (this.#awaitsRestore(lock)) await this.#waitForRestore(lock);
         else if (lock.holder === undefined || (await this.#outlasts(lock.holder))) await this.#take(lock);
-        else if (repeats > 0) await this.#pause(repeatDelayMs(repeats - 1));
+        else if (repeats > 0 && directory.readLock().holder === before) await this.#pause(repeatDelayMs(repeats - 1));
       } catch (error) {
         const message = `cannot use the data directory ${directory.path}: ${fileTrouble(error as Error)}`;
         if (message !== this.failure)

@@ -61,3 +61,24 @@ test("a wait gets its result although a merge has left the error of a crashed at
     Array(3).fill("resolved"),
   );
 });
+
+test("a takeover is prompt long after the directory has been deleted twice", async () => {
+  const { violations } = await simulateDirectories({
+    randomSeed: 1,
+    latencyMaxMs: 2,
+    pipeLatencyMaxMs: 2,
+    seeds: 0,
+    contacts: 0,
+    directories: [1],
+    slots: [
+      { directory: 0, concurrency: 4, queues: ["mail"] },
+      { directory: 0, concurrency: 0, queues: ["mail"] },
+    ],
+    steps: [
+      { atMs: 35_403, slot: 0, do: "delete", forMs: 1 },
+      { atMs: 78_350, slot: 0, do: "delete", forMs: 1 },
+      { atMs: 101_350, slot: 1, do: "close", downMs: 4_000 },
+    ],
+  });
+  expect(violations).toEqual([]);
+});
