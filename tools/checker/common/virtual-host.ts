@@ -20,6 +20,11 @@ export interface VirtualHostOptions
   readonly dataDirectory?: VirtualPeerOptions["dataDirectory"];
   readonly hasContacts?: boolean;
   readonly hasPauseOption?: boolean;
+  /**
+   * Whether what the process sends after `compute` leaves only when the network has caught up. A replica's messages carry
+   * its clock, so they would otherwise arrive from the future, and set the clocks of its followers forward.
+   */
+  readonly holdsOutput?: boolean;
   /** The address at which the process listens. Default: the one that it advertises. */
   readonly machine?: Address;
   readonly library: Library;
@@ -106,6 +111,7 @@ export class VirtualHost implements Host {
 
   compute(forMs: number): void {
     this.#busyUntil = this.#clockMs + forMs;
+    if (this.#options.holdsOutput && forMs > 0) this.virtual.process.block();
   }
 
   inUse(): Record<string, number> {
@@ -141,7 +147,10 @@ export class VirtualHost implements Host {
       this.#network.reportTurn(this.virtual.process, false);
     }
     if (this.#isBlocked) this.virtual.process.freeze();
-    else this.virtual.process.thaw();
+    else {
+      this.virtual.process.thaw();
+      this.virtual.process.unblock();
+    }
     this.#hasRead ||= !this.#isBlocked;
   }
 

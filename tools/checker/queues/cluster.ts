@@ -65,6 +65,7 @@ export class QueueCluster extends VirtualCluster {
     const options: VirtualHostOptions = {
       ...given,
       ...this.#contactsOf(slot, given),
+      holdsOutput: slot.store !== undefined,
       startApp(peer, host) {
         // Opening a queue starts microtasks, which must run before virtual time passes.
         given.onActivity();
