@@ -515,11 +515,14 @@ export class Directory implements DirectoryView {
     // When the last process of an earlier release stops, all directories start at once. An empty one must not be the
     // quickest, and answer as if there were no jobs.
     const expectsFiles = (): boolean => requests.processes.some((one) => one.hasUnlistedFiles && !this.isLocal(one));
+    const wishes = (): "one copy" | boolean =>
+      this.#isWanted((copies) => copies === 1) ? "one copy" : this.#isWanted();
     this.#isAskingToStart = true;
     for (let round = 0; this.#emptyKin !== undefined && !this.changes.isEnded; round++) {
       const { others: seen, own } = announcements;
       // An application that passes `copies: 1` has accepted that its machine works alone.
-      const needsNoConsent = this.#isWanted((copies) => copies === 1);
+      const wished = wishes();
+      const needsNoConsent = wished === "one copy";
       const peers = requests.processes.filter(({ id }) => id !== peer.id).map(({ id }) => id);
       const upgrade = own?.upgrade?.startWait;
       const firstStart =
@@ -537,13 +540,11 @@ export class Directory implements DirectoryView {
         this.#host?.send({ type: "bootstrap" });
       // An address that begins to answer changes no announcement, so that wait needs a timer.
       const pauseMs = wait?.cause === "unanswered" ? repeatDelayMs(round) : Number.POSITIVE_INFINITY;
-      const { byQueue } = requests;
-      const [size, mayStart] = [byQueue.size, needsNoConsent];
       await this.changes.until(
         () =>
           announcements.others !== seen ||
           announcements.own !== own ||
-          (byQueue.size !== size && !mayStart) ||
+          wishes() !== wished ||
           (wasExpecting && !expectsFiles()),
         pauseMs,
       );
