@@ -20,12 +20,14 @@ import { decodeCommand } from "../rescue/commands.ts";
 /** A smaller difference between two clocks is mostly latency, and would only blur the times of the jobs. */
 const skewMinMs = 1_000;
 
-function requestOf(lane: LaneName, member: string, command: Command): Request<"commands"> {
+/** A batch of one command. */
+export function requestOf(lane: LaneName, member: string, command: Command): Request<"commands"> {
   const [commands, records] = pack([command]);
   return { op: "commands", lane, member, commands, records };
 }
 
-function resultIn<Result extends object>(reply: Reply<"commands"> | undefined): Result | undefined {
+/** The result of a batch of one command. Undefined if the replica has refused the batch, or has not answered. */
+export function resultIn<Result extends object>(reply: Reply<"commands"> | undefined): Result | undefined {
   return reply?.ok ? (unpack(reply.results, reply.records)[0] as Result | undefined) : undefined;
 }
 

@@ -12,10 +12,12 @@ export interface MemoryOptions {
   readonly maxBytes?: number | undefined;
 }
 
-/** The pause and the settings of a queue. */
+/** The pause and the settings of a queue, and a sign of its schedules. */
 export interface QueueRules {
   readonly isPaused: boolean;
   readonly settings: object;
+  /** See `QueueState.scheduleSum`. */
+  readonly scheduleSum: number;
 }
 
 /** What a replica in memory announces besides the traits of all replicas. */

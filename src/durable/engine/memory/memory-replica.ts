@@ -22,6 +22,7 @@ import { Departure } from "./departure.ts";
 import { copiesIn, kinOf, knowsMost, type MemoryOptions, type MemoryTraits, memoryPrefix } from "./hosts.ts";
 import { directoriesAmong, directoryLeaderOf, Move } from "./move.ts";
 import { AutomaticRecovery } from "./recovery.ts";
+import { RetiredDirectories } from "./retired-directories.ts";
 import { QueueVolume, sharedMemoryOf } from "./shared-memory.ts";
 import { StandingRules } from "./standing-rules.ts";
 
@@ -46,17 +47,21 @@ interface Running {
   readonly volume: QueueVolume;
 }
 
-/** The replica of one queue in one process. Once it has stopped, its process is a client of the queue. */
+/**
+ * The replica of one queue in one process. Once it has stopped, its process is a client of the queue. It starts again only
+ * if all data directories have retired.
+ */
 export class MemoryReplica implements HeldReplica {
   readonly departure: Departure;
   readonly #peer: Peer;
   readonly #hooks: ExtensionHooks;
   readonly #endpoint: Endpoint;
   readonly #group: Group;
-  readonly #announcements: Announcements;
+  readonly #directories: RetiredDirectories;
   readonly #rules: StandingRules;
   readonly #createdAt: number;
   readonly #reviewSoon: () => void;
+  #announcements: Announcements;
   #use: MemoryUse;
   #running: Running | undefined;
   #stopping: Promise<void> | undefined;
@@ -65,6 +70,7 @@ export class MemoryReplica implements HeldReplica {
   #stopAwaitingOlder: (() => void) | undefined;
   #move: Move | undefined;
   #mayStart = false;
+  #hasFinishedStop = false;
   #isWatchingRisk = false;
   #hasMoved = false;
   #hasToldMoved = false;
@@ -102,8 +108,9 @@ export class MemoryReplica implements HeldReplica {
     this.#rules = new StandingRules(group);
     this.#createdAt = schedule.clockMs();
     this.#reviewSoon = schedule.once(() => schedule.runner.isolated(() => this.#review()));
-    this.#announcements = new Announcements(peer, hooks, memoryPrefix + group.queue);
-    this.#announcements.onChange(this.#reviewSoon);
+    this.#announcements = this.#watchGroup();
+    this.#directories = RetiredDirectories.of(peer, hooks);
+    this.#directories.listeners.add(this.#reviewSoon);
     this.departure = new Departure({
       group,
       host: () => this.#running?.host,
@@ -132,7 +139,7 @@ export class MemoryReplica implements HeldReplica {
     return this.#running?.host.survey;
   }
 
-  /** Whether the replica has left its queue to others for good. */
+  /** Whether the replica has left its queue to others. */
   get hasStopped(): boolean {
     return this.#stopping !== undefined;
   }
@@ -175,6 +182,7 @@ export class MemoryReplica implements HeldReplica {
   }
 
   async #end(): Promise<void> {
+    this.#directories.listeners.delete(this.#reviewSoon);
     const loss = this.#hooks.schedule.isEnded ? undefined : await this.departure.reportLoss(true);
     await this.#stop();
     if (this.#endpoint.memory === this) this.#endpoint.memory = undefined;
@@ -190,14 +198,33 @@ export class MemoryReplica implements HeldReplica {
     const { host, recovery, volume } = this.#running ?? {};
     this.#running = undefined;
     recovery?.end();
+    this.#rules.follow(undefined, false);
     await host?.stop();
     volume?.free();
     this.#announcements.end();
+    this.#hasFinishedStop = true;
+    this.#reviewSoon();
     this.#group.changes.notify();
     this.#use.onChange?.();
   }
 
+  #watchGroup(): Announcements {
+    const announcements = new Announcements(this.#peer, this.#hooks, memoryPrefix + this.#group.queue);
+    announcements.onChange(this.#reviewSoon);
+    return announcements;
+  }
+
+  /** Takes the queue back from data directories that will not return. If one does after all, the queue moves again. */
+  #considerRestart(): void {
+    const isWanted = this.#ending === undefined && !this.departure.isDraining && !this.givesWay;
+    if (!isWanted || !this.#directories.areAllGone || directoriesAmong(this.#group.replicas).length > 0) return;
+    this.#hasFinishedStop = this.#hasMoved = this.#hasToldMoved = false;
+    this.#stopping = this.#move = this.#firstVoter = undefined;
+    this.#announcements = this.#watchGroup();
+  }
+
   #review(): void {
+    if (this.#hasFinishedStop && !this.#group.changes.isEnded) this.#considerRestart();
     const announcements = this.#announcements;
     const group = this.#group;
     if (!this.#mayStart || this.hasStopped || group.changes.isEnded) return;
@@ -218,7 +245,10 @@ export class MemoryReplica implements HeldReplica {
       mayCreate: !isUnused,
       isUnused,
     });
-    this.#rules.follow(kinOf(survey).find((one) => one === survey.leader));
+    this.#rules.follow(
+      kinOf(survey).find((one) => one === survey.leader),
+      announcements.own?.hasData === false,
+    );
     this.#considerFirstStart(host, survey);
     this.#considerMove(host, survey);
     this.#watchRisk();

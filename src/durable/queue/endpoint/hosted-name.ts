@@ -35,6 +35,8 @@ export interface LeavingReplica {
 export interface HeldReplica extends LeavingReplica {
   /** Whether it has begun to hand over, and still runs. */
   readonly isLeaving: boolean;
+  /** Whether it has left its queue to others. */
+  readonly hasStopped: boolean;
   membersChanged(): void;
   /** @throws HearsayError `storage` as a rejection, if jobs end with it */
   end(): Promise<void>;

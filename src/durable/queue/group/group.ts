@@ -57,6 +57,8 @@ export interface GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply>;
   /** Set while the replica of this process has the queue. */
   readonly hosted: HostedName | undefined;
+  /** Set if this process has opened the queue with `store: true`, and has no data directory. */
+  readonly memory: { readonly hasStopped: boolean } | undefined;
   membersChanged(hasNewLeader: boolean): void;
 }
 
@@ -260,6 +262,8 @@ export class Group {
         : `no process has opened it in ${directory}. Check the storage events`;
     if (this.leader === undefined && directory !== undefined)
       return `no process has opened it in ${directory}. Check the storage events, and that store is not false`;
+    if (this.leader === undefined && this.#listener.memory?.hasStopped && !this.#peer.isDraining)
+      return "this process has left it to data directories, and none of them is running. Start them. If they are gone for good, restart this process, which begins an empty queue in memory";
     if (this.leader === undefined && this.hooks.isUnconfigured)
       return `it has no replica, because ${unconfiguredText}. To keep the jobs only in memory, pass store: true and copies: 1`;
     if (this.leader === undefined)

@@ -144,6 +144,10 @@ export class Entries {
     if (record.name.startsWith("setting:")) this.#settings = undefined;
     if (!record.name.startsWith("schedule:")) return;
     state.schedules += sign;
-    if (isCronSchedule(JSON.parse(record.value))) state.crons += sign;
+    const schedule: ScheduleEntry = JSON.parse(record.value);
+    if (isCronSchedule(schedule)) state.crons += sign;
+    // The template of a BullMQ schedule changes with each run.
+    const template = schedule.timing === undefined ? "" : JSON.stringify(schedule.template);
+    state.scheduleSum += sign * checksumOf(record.name, schedule.run.producer, template);
   }
 }

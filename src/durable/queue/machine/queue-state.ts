@@ -72,6 +72,8 @@ export interface QueueState {
   expiring: number;
   schedules: number;
   crons: number;
+  /** A sum over the schedules, which changes when one is set or removed, but not when one advances. */
+  scheduleSum: number;
   /** The skew for which the runs of cron schedules are timed. Null if some may be timed for another. */
   cronSkewMs: number | null;
   /** The cron schedules whose run has been taken, and for which the leader has yet to plan the next. */
@@ -113,6 +115,7 @@ export function emptyState(): QueueState {
     expiring: 0,
     schedules: 0,
     crons: 0,
+    scheduleSum: 0,
     cronSkewMs: null,
     unplanned: [],
     isListened: false,

@@ -14,7 +14,7 @@ import {
   runKeyOf,
   settingsOf,
 } from "../model/records.ts";
-import { isCronSchedule, type ScheduleEntry, type Timing, templateOf } from "../model/schedule-entry.ts";
+import { isCronSchedule, runRecordOf, type ScheduleEntry, type Timing, templateOf } from "../model/schedule-entry.ts";
 import type { ArgsOf, CommandContext, CommandResult, ResultOf } from "../protocol/commands.ts";
 import { evictForAdded, makeSpace, whyFull } from "./capacity.ts";
 import type { CronPlan } from "./changes.ts";
@@ -219,15 +219,9 @@ function advanceTo(step: Step, name: string, schedule: ScheduleEntry): void {
 }
 
 /** A full queue must not end a schedule, so its run may exceed the limits. */
-function addRun(
-  step: Step,
-  name: string,
-  { run, nextAt, template: { priority, settings, base64 } }: ScheduleEntry,
-): void {
-  const payload = Buffer.from(base64, "base64").toString("latin1");
-  const key = runKeyOf(name, nextAt);
-  const record: JobRecord = { type: "job", ...run, priority, dedupeKey: "", settings, payload, key };
-  const job = jobOf(record, run.addedAt, run.dueAt);
+function addRun(step: Step, name: string, schedule: ScheduleEntry): void {
+  const record = runRecordOf(name, schedule);
+  const job = jobOf(record, record.addedAt, record.dueAt);
   step.add(job, settingsOf(record));
   evictForAdded(step, job);
 }

@@ -2,7 +2,7 @@
  * A schedule as it is stored. Two leaders must not create two jobs for one time. So the entry describes its next run
  * completely, including the job's ID, and any leader creates the same job from it.
  */
-import type { JobKey, JobRecord } from "./records.ts";
+import { type JobKey, type JobRecord, runKeyOf } from "./records.ts";
 
 /** A cron expression names times of day, so it uses the clock of the leader's machine. */
 export interface CronTiming {
@@ -62,4 +62,11 @@ export function isCronSchedule(schedule: ScheduleEntry): schedule is CronSchedul
 /** Takes the parts of a job that a schedule repeats. The payload becomes base64, because an entry is JSON. */
 export function templateOf({ priority, settings, payload }: JobRecord): JobTemplate {
   return { priority, settings, base64: Buffer.from(payload, "latin1").toString("base64") };
+}
+
+/** The job that is a schedule's next run. */
+export function runRecordOf(name: string, { run, nextAt, template }: ScheduleEntry): JobRecord {
+  const { priority, settings, base64 } = template;
+  const payload = Buffer.from(base64, "base64").toString("latin1");
+  return { type: "job", ...run, priority, dedupeKey: "", settings, payload, key: runKeyOf(name, nextAt) };
 }

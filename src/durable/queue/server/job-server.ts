@@ -111,7 +111,7 @@ class JobServer implements Server, Host {
 
   summary(): Summary {
     const { state, entries } = this.queue;
-    const rules = { isPaused: state.isPaused, settings: entries.settings };
+    const rules = { isPaused: state.isPaused, settings: entries.settings, scheduleSum: state.scheduleSum };
     return { status: this.#status(), rules, ...this.#leader?.workers.summary };
   }
 

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../../src/index.ts";
+import { virtualWorld } from "../../../integrations/bullmq/virtual-world.ts";
 import { empty, listed, numbers, queueWorld } from "../../queue/support/world.ts";
 
 const later = { delayMs: 1e9 };
@@ -31,6 +32,43 @@ test("two standbys that continue alone keep the pause and the limits", async () 
   await network.until(queue.resume());
   await network.advance(5_000);
   expect(runs).toBe(5);
+});
+
+test("two standbys that continue alone keep the schedules, and repeat none of their runs", async () => {
+  const { network, all, client, runs } = await group(5);
+  await network.until(client.schedule("interval", "interval", { everyMs: 60_000 }));
+  await network.until(client.schedule("cron", "cron", { cron: "0 0 1 1 *" }));
+  await network.until(client.schedule("removed", "removed", { everyMs: 3_600_000 }));
+  all[4].work();
+  await network.advance(70_000);
+  await network.until(client.unschedule("removed"));
+  await network.advance(2_000);
+  for (const { peer } of all.slice(0, 3)) network.crash(peer);
+  await network.advance(20_000);
+  const names = (await network.until(client.schedules())).map(({ name }) => name);
+  expect([names, runs]).toEqual([["cron", "interval"], ["interval"]]);
+  await network.advance(60_000);
+  expect(runs).toEqual(["interval", "interval"]);
+});
+
+test("two standbys that continue alone keep a scheduler of BullMQ running", async () => {
+  const { network, until, start } = await virtualWorld();
+  const all = [];
+  while (all.length < 5) {
+    const factory = await start({ store: true });
+    all.push({ ...factory, opened: factory.queue() });
+    await network.advance(500);
+  }
+  await until(all[4].opened.upsertJobScheduler("tick", { every: 10_000 }));
+  await network.advance(2_000);
+  for (const { peer } of all.slice(0, 3)) network.crash(peer);
+  await network.advance(20_000);
+  const { run } = all[4].worker();
+  for (let round = 0; round < 3; round++) {
+    await run(1, "completed");
+    await network.advance(10_000);
+  }
+  expect(await until(all[4].opened.getJobScheduler("tick"))).toMatchObject({ iterationCount: 4 });
 });
 
 test("replaced voters drop their copies, so that their recovery brings back no job and loses no schedule", async () => {

@@ -1,6 +1,7 @@
 /** Queues in memory that meet a data directory. */
 import { expect, test } from "vitest";
-import { localQueues, openQueue } from "../../../../src/durable/queue/index.ts";
+import { localQueues, openQueue, reinstateDirectory, retireDirectory } from "../../../../src/durable/queue/index.ts";
+import type { Peer, TestNetwork } from "../../../../src/index.ts";
 import { virtualWorld } from "../../../integrations/bullmq/virtual-world.ts";
 import { empty, numbers, queueWorld, sleep } from "../../queue/support/world.ts";
 
@@ -139,4 +140,59 @@ test("factories of BullMQ and their volunteers move a queue too", async () => {
   await network.advance(10_000);
   expect(factories.flatMap(({ peer }) => localQueues(peer).map(({ role }) => role))).toEqual(["client"]);
   expect([await until(queue.count()), factories.flatMap(({ warnings }) => warnings)]).toEqual([1, []]);
+});
+
+test("a process that waits for the directories of its queue says so", async () => {
+  const { network, all, directories, haveMoved } = await inMemory();
+  const disks = await directories();
+  await network.until(haveMoved);
+  for (const { peer } of disks) network.crash(peer);
+  await expect(network.until(all[0]!.queue.add("a", { waitMs: 20_000 }))).rejects.toThrow(
+    /has left it to data directories.*restart this process/,
+  );
+});
+
+/** Marks a directory as retiring, although no other can take its vote. */
+const markRetiring = (network: TestNetwork, peer: Peer) =>
+  expect(network.until(retireDirectory(peer, { waitMs: 1_000 }))).rejects.toMatchObject({ code: "timeout" });
+
+test("replicas begin their queue again when all directories have retired, and move it if those return", async () => {
+  const { network, all, add, replica, directories, haveMoved, counts } = await inMemory();
+  await add(["on disk"], later);
+  const disks = await directories();
+  await network.until(haveMoved);
+  all.push(await replica());
+  for (const { peer } of disks) await markRetiring(network, peer);
+  for (const { peer } of disks) await network.until(peer.drain());
+  await add(["in memory"], later);
+  await network.advance(5_000);
+  expect(all.map(({ local }) => local().role).sort()).toEqual(["follower", "follower", "leader", "standby"]);
+  for (const { peer } of await directories()) await network.until(reinstateDirectory(peer));
+  await network.until(haveMoved);
+  expect(await counts()).toEqual({ ...empty, delayed: 2 });
+});
+
+test("replicas keep waiting for a voter that has not retired, although the last directory to stop has", async () => {
+  const { network, add, directories, haveMoved } = await inMemory();
+  const [staying, retiring] = await directories();
+  await network.until(haveMoved);
+  network.crash(staying!.peer);
+  await markRetiring(network, retiring!.peer);
+  await network.advance(20_000);
+  await network.until(retiring!.peer.drain());
+  await expect(add(["a"], { waitMs: 20_000 })).rejects.toMatchObject({ code: "timeout" });
+});
+
+test("a factory of BullMQ stores its queue again when the directory has retired", async () => {
+  const { network, until, start } = await virtualWorld();
+  const factory = await start({ store: true, copies: 1 });
+  const queue = factory.queue();
+  await until(queue.add("job", 1));
+  const { peer, queue: open } = await start({ dataDir: "a", copies: 1 });
+  await until(open().add("job", 2));
+  await network.until(() => localQueues(factory.peer)[0]!.role === "client");
+  await markRetiring(network, peer);
+  await network.until(peer.drain());
+  await until(queue.add("job", 3));
+  expect(await until(queue.count())).toBe(1);
 });
