@@ -241,10 +241,11 @@ export class Upkeep {
     const { clock, driver } = this.#parts;
     const stored = driver.state.resources.settings.voters;
     // A learner's address must be known before it votes, because the deployment may stop in the very next moment.
-    const learners = driver.raft.members.learners.flatMap((id) => survey.hostOf(id) ?? []);
+    const { voters, learners } = driver.raft.members;
+    const latest = [...voters, ...learners].flatMap((id) => survey.hostOf(id) ?? []);
     const recordOf = (id: string, address: string): VoterRecord =>
       survey.isHealthy(id) ? { address } : { address, absentSince: stored[id]?.absentSince ?? clock.now };
-    const members = [...survey.voters, ...learners].sort((one, other) => (one.id < other.id ? -1 : 1));
+    const members = [...latest, ...survey.voters].sort((one, other) => (one.id < other.id ? -1 : 1));
     return Object.fromEntries(members.map(({ id, address }) => [id, recordOf(id, address)]));
   }
 

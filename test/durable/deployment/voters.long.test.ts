@@ -1,8 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { Resources } from "../../../src/durable/deployment/resources.ts";
 import { localQueues, openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
 import { extensionKey } from "../../../src/peer/api/extension.ts";
 import { DirectoryWorld } from "../queue/support/directory-world.ts";
 import { machines } from "../queue/support/machines.ts";
+import { deployment } from "./support.ts";
 
 test("only the partition with a majority of voters continues, even if the other has more machines", async () => {
   const { network, start, peersOf, voters, add, count } = await machines("abc");
@@ -223,4 +225,18 @@ test("while two of three disks are full, nothing is confirmed, and a job that fi
   for (const repair of repairs) repair();
   await world.advance(15_000);
   expect([await world.until(mail.counts()), jobs.length]).toMatchObject([{ waiting: 0, running: 0 }, 1]);
+});
+
+test("the address of a learner stays stored while it becomes a voter", async () => {
+  const stored: number[] = [];
+  const { setSettings } = Resources.prototype;
+  using _spy = vi.spyOn(Resources.prototype, "setSettings").mockImplementation(function (this: Resources, settings) {
+    if (Object.keys(this.settings.voters).length === 3) stored.push(Object.keys(settings.voters).length);
+    setSettings.call(this, settings);
+  });
+  const { start, disk, open, until } = await deployment({ dataDir: ["a", "b", "c"], peers: 0 });
+  const peers = [..."abc"].map((dataDir) => start(dataDir));
+  for (const dataDir of "abc") disk(dataDir).volume.syncMs = 150;
+  await until((await open(peers[0]!)).set("key", 1));
+  expect(stored.filter((count) => count < 3)).toEqual([]);
 });
