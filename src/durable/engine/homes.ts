@@ -34,8 +34,10 @@ export class Homes {
   /** The names that this deployment may create, because it has claimed them. */
   readonly #claimed = new Set<string>();
   readonly #claiming = new Set<string>();
-  /** By name, the home that an operator has given up. */
-  readonly #givenUp = new Map<string, string>();
+  /** The deployments that an operator has given up, until they lead again. */
+  readonly #givenUp = new Set<string>();
+  /** The names that an operator has recovered, until their home is known. After a first start, only a claim tells it. */
+  readonly #recovered = new Set<string>();
   /** By name, since when its home has led without it. */
   readonly #absentSince = new Map<string, number>();
   #cancelReview: (() => void) | undefined;
@@ -78,13 +80,10 @@ export class Homes {
     return isMissing ? { cause: "elsewhere", addresses: [] } : undefined;
   }
 
-  /** Lets the deployment begin a name again, because an operator says that its home is gone for good. */
+  /** An operator says that the home of a name is gone for good. This deployment may then begin all names of that home. */
   async giveUp(name: string): Promise<void> {
-    const { host } = this.#directory;
-    const home = host?.homes.get(name);
-    if (home === undefined) return;
-    this.#givenUp.set(name, home);
-    await host!.locate(name, undefined, home);
+    this.#recovered.add(name);
+    await this.#forgetGivenUp();
   }
 
   /** Stores the homes that the announcements show, gives way to earlier names, and forgets the homes of deleted ones. */
@@ -92,6 +91,8 @@ export class Homes {
     const { host, peer, hooks } = this.#directory;
     if (host?.state?.leadership === undefined || hooks.isClosing || hooks.schedule.isEnded) return;
     const leaders = this.#strangers.filter((one) => this.#isLeading(one));
+    for (const { history } of leaders) this.#givenUp.delete(history!.deployment);
+    void this.#forgetGivenUp();
     if (leaders.length === 0) return void this.#absentSince.clear();
     this.#watch();
     const seen = new Map<string, string>();
@@ -116,6 +117,18 @@ export class Homes {
       if (now - this.#absentSince.getOrInsert(name, now) >= absentMs) void host.locate(name, undefined, home);
       else this.#reviewAfter(absentMs);
     }
+  }
+
+  async #forgetGivenUp(): Promise<void> {
+    const { host } = this.#directory;
+    if (host === undefined) return;
+    for (const name of this.#recovered) {
+      if (this.waitOf(name) !== undefined) this.#givenUp.add(host.homes.get(name)!);
+      if (host.homes.has(name) || host.names.has(name)) this.#recovered.delete(name);
+    }
+    if (this.#givenUp.size === 0) return;
+    const lost = [...host.homes].filter(([, home]) => this.#givenUp.has(home));
+    await Promise.all(lost.map(([name, home]) => host.locate(name, undefined, home)));
   }
 
   /** The replicas of other deployments, and the empty directories of other services. */
@@ -175,20 +188,21 @@ export class Homes {
       (history === undefined || history.startedAt > hooks.schedule.clockMs() - startingMs);
     this.#claiming.add(name);
     await changes.until(() => !this.#strangers.some(isStarting), startingMs);
+    let replaces: string | undefined;
     for (let failures = 0; !changes.isEnded && announcements.own?.leadership !== undefined; failures++) {
       const { own } = announcements;
       const leaders = [own, ...this.#strangers.filter((one) => this.#isLeading(one))];
       const [oldest] = leaders.sort((one, other) => compareHistories(one.history!, other.history!));
-      const claim: Claim = { name, home: own.history!.deployment, replaces: this.#givenUp.get(name) };
+      const claim: Claim = { name, home: own.history!.deployment, replaces };
       const payload = Buffer.from(JSON.stringify(claim));
       const answer = oldest === own ? undefined : await hooks.ask(oldest!.peer, claimTopic, payload, claimTimeoutMs);
       const home: string | undefined = oldest === own ? claim.home : answer && JSON.parse(answer.toString()).home;
       if (home === claim.home) this.#claimed.add(name);
-      if (home === claim.home || (home !== undefined && (await directory.host?.locate(name, home, undefined)))) break;
+      if (home !== undefined && this.#givenUp.has(home)) replaces = home;
+      else if (home === claim.home || (home && (await directory.host?.locate(name, home, undefined)))) break;
       await changes.until(() => false, repeatDelayMs(failures));
     }
     this.#claiming.delete(name);
-    this.#givenUp.delete(name);
     this.#changed([name]);
   }
 }

@@ -443,6 +443,8 @@ export class ReplicaHost {
         this.#owner.standing?.() ? Promise.resolve(encodeMessage(refusal)) : this.forward(name, bytes, from),
       recover: async ({ call, copies }) => {
         if (this.#wishes.get(name)?.wait !== undefined && this.survey.hasMajority) return await this.#beginAgain(name);
+        // New machines of a lost service learn only after their first start that the name had a home.
+        if (this.survey.history === undefined) await this.#owner.giveUpHome?.(name);
         const output = await this.#ask((id) => ({ type: "recover", id, call, copies, name }));
         if (output?.type !== "recovered" || output.result === "later") return refusal;
         return output.result === "needless" ? { ok: true } : { ok: true, result: output.result };

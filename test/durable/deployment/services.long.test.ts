@@ -55,6 +55,25 @@ test("a queue of a service that is down waits, until an operator begins it again
   expect(await votersOf(invoices)).toEqual(addressesOf(shop));
 });
 
+test.each([
+  ["another service", false],
+  ["new machines of that service, which wait for a first start", true],
+])("one recovery begins all names of a lost service again, on %s", async (_, isNew) => {
+  const { network, start, shop, billing, until } = await twoServices();
+  const openBoth = (peer) => until(Promise.all([openQueue(peer, "invoices"), openKeys(peer, "rates")]));
+  const write = ([invoices, rates]) => until(Promise.all([invoices.add("job"), rates.increment("count")]));
+  await write(await openBoth(billing[0]));
+  await network.advance(1_000);
+  for (const peer of billing) network.crash(peer);
+  await network.advance(15_000);
+  const [peer] = isNew ? start("billing", "gh") : shop;
+  const both = await openBoth(peer);
+  const wait = isNew ? "waits for" : "exists, but no running machine has it";
+  await expect(until(both[0].counts({ waitMs: 5_000 }))).rejects.toThrow(wait);
+  await until(recoverQueue(both[0]));
+  expect((await write(both))[1]).toBe(1);
+});
+
 test("a name that its service has deleted can be begun by another", async () => {
   const { shop, billing, until, votersOf } = await twoServices();
   const first = await until(openQueue(billing[0], "invoices"));
