@@ -234,7 +234,7 @@ test("the address of a learner stays stored while it becomes a voter", async () 
     if (Object.keys(this.settings.voters).length === 3) stored.push(Object.keys(settings.voters).length);
     setSettings.call(this, settings);
   });
-  const { start, disk, open, until } = await deployment({ dataDir: ["a", "b", "c"], peers: 0 });
+  const { start, disk, open, until } = await deployment({ dataDir: ["a", "b", "c"], peers: 0, latencyMs: [5, 10] });
   const peers = [..."abc"].map((dataDir) => start(dataDir));
   for (const dataDir of "abc") disk(dataDir).volume.syncMs = 150;
   await until((await open(peers[0]!)).set("key", 1));
