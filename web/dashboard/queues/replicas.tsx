@@ -4,12 +4,8 @@ import { keyOf } from "../../graph/picture.ts";
 import { counted } from "../format.ts";
 import { PeerLink } from "./peer-link.tsx";
 import { QueueVoters, servicesSuffix } from "./queue-voters.tsx";
-import { deploymentOf } from "./surveyed.ts";
 
-/**
- * The replicas of a queue or store, and its voters unless it shares them with a deployment. Without a current status,
- * there is no leader to list them.
- */
+/** The replicas and voters of a queue or store. Without a current status, there is no leader to list them. */
 export function Replicas({
   status,
   children,
@@ -37,9 +33,7 @@ export function Replicas({
         </ul>
         {children}
       </div>
-      {status.voting === undefined || deploymentOf(status) !== undefined ? null : (
-        <QueueVoters voting={status.voting} status={status} />
-      )}
+      {status.voting === undefined ? null : <QueueVoters voting={status.voting} status={status} />}
     </>
   );
 }
