@@ -13,7 +13,7 @@
  *   and otherwise only as far as another replica confirms it.
  *
  * A message may have waited for the end of a partition or a stall, and then shows an old time. So of one sender's readings,
- * the one that is furthest ahead counts.
+ * the one that is furthest ahead counts, and a new leader sets a final clock back only if it is still behind a second later.
  */
 import type { ReplicaId } from "../raft/types.ts";
 
@@ -76,6 +76,8 @@ export class DeploymentClock {
   #isLeading = false;
   /** The term of the leader that has last set this clock, and when it has. */
   #followed: { readonly term: number; readonly atMs: number } | undefined;
+  /** The term of the last leader that has been heard, and when that was first. */
+  #met: { readonly term: number; readonly atMs: number } | undefined;
   /** The voter whose final clock this one has taken, until a leader sets it. */
   #source: ReplicaId | undefined;
   /** Until the clock is final, the offsets of the other voters' clocks. */
@@ -119,11 +121,14 @@ export class DeploymentClock {
   /** Takes the reading in a message of the leader, whose clock never goes back during its term. */
   follow(term: number, { now, isFinal }: ClockReading): void {
     const atMs = this.#machine.monotonicMs();
-    const driftMs =
-      this.#followed?.term === term ? driftShare * (atMs - this.#followed.atMs) : Number.POSITIVE_INFINITY;
-    this.#followed = { term, atMs };
+    const followedAtMs = this.#followed?.term === term ? this.#followed.atMs : Number.NEGATIVE_INFINITY;
+    const driftMs = driftShare * (atMs - followedAtMs);
+    if (this.#met?.term !== term) this.#met = { term, atMs };
     this.#source = undefined;
     this.#isLeading = false;
+    const mayBeLate = this.#followed?.term !== term && this.now - now >= stepMinMs;
+    if (this.#isFinal && mayBeLate && atMs - this.#met.atMs < toleranceMs) return;
+    this.#followed = { term, atMs };
     this.#isFinal = isFinal;
     this.#set(Math.max(now, this.now - driftMs));
   }

@@ -33,3 +33,19 @@ test("a replica that has restarted corrects the time that it took from a message
   clock.hear("b", final(start + 9_000));
   expect(clock.now).toBe(start + 9_000);
 });
+
+test("a leader that has stalled does not set its clock back for the old messages of its successor", () => {
+  const { time, clock } = machine();
+  clock.lead(start, 2);
+  time.ms = 8_000;
+  clock.follow(2, final(start + 3_000));
+  clock.follow(2, final(start + 4_000));
+  expect(clock.now).toBe(start + 8_000);
+});
+
+test("a follower takes the clock of a new leader that stays behind", () => {
+  const { time, clock } = machine();
+  clock.follow(1, final(start));
+  for (time.ms of [1_000, 2_000]) clock.follow(2, final(start + time.ms - 5_000));
+  expect(clock.now).toBe(start - 3_000);
+});
