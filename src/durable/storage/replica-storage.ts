@@ -43,6 +43,8 @@ export class ReplicaStorage implements Storage {
   #database: DatabaseFile | undefined;
   #connection!: Connection;
   #appliedIndex = 0;
+  /** The version of the schema whose checksum this connection has stored. */
+  #summedSchema: number | undefined;
   /** How far the log and the database had grown at the last checkpoint. */
   #atCheckpoint = { logBytes: 0, databaseBytes: 0 };
   /** Whether pages were cut off since the last forced checkpoint, which returns the space of the WAL too. */
@@ -135,6 +137,7 @@ export class ReplicaStorage implements Storage {
     if (appliedIndex === this.#appliedIndex && !this.#connection.isInTransaction) return;
     if (!this.#log.isSynced(appliedIndex)) this.#log.syncNow();
     this.#connection.prepare(saveApplied).run(appliedIndex, term, checksumOf(appliedIndex, term));
+    this.#storeSchemaChecksum();
     this.#vacuum();
     // SQLite gives up a transaction that finds the disk full, so the reserve has to go before that.
     this.#files.adjustReserve(this.#databaseBytes);
@@ -297,6 +300,10 @@ export class ReplicaStorage implements Storage {
 
     const { id, firstBaseIndex } = this.#log.state;
     if (this.#pragma("user_version") !== id) throw new DamageError(`${path} does not belong to the log beside it`);
+    // The checksum is 0 until the first commit.
+    if (![0, this.#schemaChecksum].includes(this.#pragma("application_id")))
+      throw new DamageError(`${path} is damaged: its schema fails its checksum`);
+    this.#summedSchema = undefined;
     this.#atCheckpoint = { logBytes: this.#log.addedBytes, databaseBytes: this.#databaseBytes };
     const { index, term } = this.#readApplied();
     this.#appliedIndex = this.#log.durableIndex = Math.max(index, firstBaseIndex);
@@ -305,6 +312,18 @@ export class ReplicaStorage implements Storage {
       const range = `${this.#log.base.index} to ${this.#log.lastIndex}`;
       throw new DamageError(`${path} ends at entry ${index} of term ${term}, which is not in its log of ${range}`);
     }
+  }
+
+  /** SQLite keeps its schema as text, so a flipped bit can rename a column, or change which rows an index has. */
+  get #schemaChecksum(): number {
+    const rows = this.#connection.prepare("select sql from sqlite_schema order by name").all();
+    return checksumOf(...rows.map(({ sql }) => sql as string | null)) | 0;
+  }
+
+  #storeSchemaChecksum(): void {
+    const version = this.#pragma("schema_version");
+    if (version !== this.#summedSchema) this.#connection.exec(`pragma application_id = ${this.#schemaChecksum}`);
+    this.#summedSchema = version;
   }
 
   #readApplied(): { readonly index: number; readonly term: number } {

@@ -73,6 +73,7 @@ test("a lone directory loses only the damaged row, and lists the folder until it
 
 test.each([
   ["the header and the schema of its database", /db$/, (bytes: Buffer) => bytes.fill(0, 0, 4_096)],
+  ["the name of a column", /db$/, flipIn("token integer")],
   ["the headers of its log", /raft$/, (bytes: Buffer) => bytes.fill(0, 0, 40)],
 ])("a lone directory loses no key with %s", async (_what, pattern, change) => {
   const world = await stored(lone, true);
