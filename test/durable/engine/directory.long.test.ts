@@ -173,6 +173,17 @@ describe("a busy worker does not stall the API", () => {
     expect(world.holders()).toEqual(holders);
   });
 
+  test("the status counts the worker throughout that move, so its queue never looks unused", async () => {
+    const world = new DirectoryWorld();
+    const [, api] = [await worker(world), await producer(world)];
+    await world.advance(1_000);
+    const counts = new Set<number>();
+    const asking = async (): Promise<void> => void counts.add((await api.mail.status()).workers);
+    for (const endsAt = world.now + 6_000; world.now < endsAt; await world.advance(1)) void asking();
+    await world.until(asking());
+    expect([world.holders().at(-1), [...counts]]).toEqual([api.number, [1]]);
+  });
+
   test("the files also move to a process that has met the holder while the directory was deleted", async () => {
     const world = new DirectoryWorld();
     const first = await worker(world);

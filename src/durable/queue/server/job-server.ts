@@ -154,8 +154,8 @@ class JobServer implements Server, Host {
   }
 
   #status(): QueueStatus {
-    const workers =
-      this.#leader?.workers.count ?? this.context.clients.filter(({ worker }) => worker === "active").length;
+    // A new leader has no sessions yet, so counting those would make a queue in use look unused, and allow its deletion.
+    const workers = this.context.clients.filter(({ worker }) => worker === "active").length;
     return statusOf(this, this.#memory.totals, workers);
   }
 

@@ -66,14 +66,6 @@ export class Workers {
     this.#proposed = JSON.stringify(host.queue.state.workers);
   }
 
-  /** The number of processes that can be given jobs. */
-  get count(): number {
-    return this.links
-      .values()
-      .filter((link) => link.isActive)
-      .toArray().length;
-  }
-
   /** What a draining leader waits for. A worker that runs awaited jobs may keep getting more, so it counts apart. */
   get summary(): Omit<Summary, "status"> {
     const { queue, context } = this.#host;
