@@ -8,7 +8,9 @@ test("one machine grows to three and five, shrinks to three, and is replaced twi
   const fleet = await Fleet.create({ usesBullmq: true });
   await fleet.start("a", { isAlone: true });
   await fleet.works();
-  await fleet.start("bc");
+  // These two don't know of A, so they begin a deployment of their own, which is imported when A joins them. A job
+  // that ended there during the import would run again.
+  await fleet.start("bc", { works: false });
   await fleet.works();
   await fleet.end("a");
   await fleet.start("a");
