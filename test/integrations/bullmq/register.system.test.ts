@@ -417,7 +417,7 @@ test("the shutdown hooks of NestJS finish the running job and release the direct
       })(App);
       const app = await NestFactory.createApplicationContext(App, { logger: false });
       app.enableShutdownHooks();
-      const isLocked = () => readdirSync("data").some((name) => name.endsWith(".lock"));
+      const isLocked = () => !readdirSync("data/hearsay.lock")[0].endsWith(".free");
       // NestJS raises the signal again after its hooks.
       const { kill } = process;
       process.kill = (pid, signal) => {
