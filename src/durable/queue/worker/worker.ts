@@ -6,7 +6,7 @@ import type { Address } from "../../../protocol/core/model/address.ts";
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
 import type { Client } from "../client/client.ts";
 import type { Group } from "../group/group.ts";
-import { warnOfUnheardAttempt } from "../group/unheard-failures.ts";
+import { repeatedCrashes, warnOfUnheardAttempt } from "../group/unheard-failures.ts";
 import { failureEventOf } from "../model/failure-event.ts";
 import { jobNamesText } from "../model/job-names.ts";
 import { takePage } from "../model/pages.ts";
@@ -409,6 +409,8 @@ export class Worker {
   async #run(attempt: Attempt, handler: JobHandler, timeoutMs: number | undefined): Promise<void> {
     const { schedule, hooks } = this.#group;
     const { job } = attempt;
+    // Node.js prints the warning about such a job in the next tick, and the job may end the process before that.
+    if (attempt.state.crashes >= repeatedCrashes) await schedule.runner.nextTurn();
     if (this.#attempts.get(job.id) !== attempt) return;
     if (timeoutMs !== undefined) {
       attempt.cancelTimeout = schedule.after(timeoutMs, () => {

@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { openQueue } from "../../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../../src/index.ts";
+import { linkedPeers } from "../../../support/api/loopback.ts";
 import { closedAtEnd } from "../../../support/cleanup.ts";
 import { hooksOf } from "../support/world.ts";
 
@@ -137,4 +138,24 @@ test("the leader warns at a job's second crash and at its last", async () => {
     expect.stringContaining("has lost 2 workers"),
     expect.stringContaining("last attempt (3)"),
   ]);
+});
+
+test("Node.js has time to print that warning before the job starts in the leader's process, which it may end", async () => {
+  const [peer, ...victims] = await linkedPeers(3);
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  await queue.add("poison", { maxCrashes: 3, backoff: { initialMs: 0 } });
+  const steps: string[] = [];
+  for (const victim of victims) {
+    const handler = vi.fn(() => new Promise(() => {}));
+    (await openQueue(victim, "mail")).work(handler);
+    await expect.poll(() => handler).toHaveBeenCalled();
+    if (victim === victims.at(-1)) {
+      peer.on("attempt-failed", () => process.nextTick(() => steps.push("printed")));
+      queue.work(() => void steps.push("started"));
+      await expect.poll(async () => (await queue.status()).workers).toBe(2);
+    }
+    await victim.close();
+  }
+  await expect.poll(() => steps.length).toBe(2);
+  expect(steps).toEqual(["printed", "started"]);
 });
