@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { Directory } from "../../../src/durable/engine/directory.ts";
 import { listQueues } from "../../../src/durable/queue/entry/open-queue.ts";
+import { visitQueue } from "../../../src/durable/queue/entry/visit-queue.ts";
 import { type DirectoryProcess, DirectoryWorld } from "../queue/support/directory-world.ts";
 import { listed } from "../queue/support/world.ts";
 
@@ -351,4 +352,14 @@ test("calls move on to the next holder while the close of the last one waits for
   const answeredMs = world.now - now;
   await world.until(closing);
   expect([answeredMs < 5_000, world.now - now > 10_000]).toEqual([true, true]);
+});
+
+test("a command waits for a queue that is still being created, and refuses a mistyped name at once", async () => {
+  const world = new DirectoryWorld(3, { syncMs: 200 });
+  const [first, second] = [await world.start(0), await world.start(1), await world.start(2)];
+  await first.open();
+  await world.advance(50);
+  const pause = (name: string) => world.until(visitQueue(second.peer, name, {}, (queue) => queue.pause()));
+  await expect(pause("male")).rejects.toMatchObject({ code: "no-responder" });
+  await pause("mail");
 });

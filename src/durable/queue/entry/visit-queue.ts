@@ -4,6 +4,7 @@ import { type ExtensionHooks, extensionKey } from "../../../peer/api/extension.t
 import type { Peer } from "../../../peer/api/peer.ts";
 import { abortable } from "../../../peer/api/scheduling/waiting.ts";
 import { Directory } from "../../engine/directory.ts";
+import { Requests } from "../group/storage-requests.ts";
 import { isStore, titleOf } from "../model/store-name.ts";
 import { waitMsOf } from "../options.ts";
 import type { Queue, QueueCallOptions, QueueListing } from "../types.ts";
@@ -54,10 +55,15 @@ export async function visitQueue<Result>(
 
 /** @throws HearsayError as a rejection: `no-responder` if a queue or store has no replica; `storage` if the files are unusable */
 export async function checkHasReplica(peer: Peer, name: string, options: QueueCallOptions): Promise<void> {
+  const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
+  // A peer without a directory begins to follow the requests only now, and has them by the time of the listing.
+  const requests = hooks?.schedule.isEnded === false ? Requests.of(peer, hooks) : undefined;
   if ((await listQueuesAndStoresWithin(peer, options)).find((known) => known.name === name)?.replicas) return;
   const directory = Directory.of(peer);
   const error = directory?.errorOf(name);
   if (error !== undefined) throw new HearsayError("storage", error);
+  // An application that has just started may be ahead of its replica, which has yet to create the queue.
+  if (requests?.isOpening(name)) return;
   // The queue is stored, but has no replica while the directory's holder changes.
   if (!directory?.hasFile(name)) throw new HearsayError("no-responder", `no replica of ${titleOf(name)} is running`);
 }
