@@ -7,7 +7,7 @@
  *   include the jobs that the new machines have accepted.
  * - The order is excused if voters return after a recovery.
  * - The restore of all disks excuses the calls since their backup.
- * - Damage to the only disk is excused until its report, if that names a loss. A job may be lost, or a key of a store be
+ * - Damage to the only disk is excused until its report, if that names a loss. A job or a schedule may be lost, or a key be
  *   wrong, only if the damaged page or entry has its key, or serves all keys. The order of a queue's calls is excused
  *   for all its jobs, because a lost entry changes when the others start.
  * - The order is excused if new machines are given only each other's addresses, and so found a second deployment.
@@ -40,6 +40,11 @@ export class Excuses {
   /** Excuses all earlier calls whose keys the damage may have hit. */
   addDamage(toMs: number, reach: Reach): void {
     for (const what of ["order", "loss", "repeats"] as const) this.#all.push({ what, fromMs: 0, toMs, reach });
+  }
+
+  /** Whether damage may have hit a key, and has been reported as a loss. */
+  isDamaged(key: string): boolean {
+    return this.#all.some(({ reach }) => reach?.(key));
   }
 
   /** The excuses that apply to the calls on these keys. */

@@ -80,6 +80,8 @@ const operations: { readonly [Kind in Operation["do"]]: readonly [machinesMin: n
   fill: [1, fill],
 };
 
+const tick = { kind: "schedule", key: "tick", everyMs: 10_000, ...sturdy } satisfies Call;
+
 /** Runs a plan in the simulator. */
 export async function simulateMachines(
   plan: MachinePlan,
@@ -89,7 +91,7 @@ export async function simulateMachines(
   const { history } = deployment.cluster;
   try {
     await found(deployment, plan);
-    const weeklyAt = await nextWeeklyRun(deployment);
+    const weeklyAt = await nextRunOf(deployment, weekly.name);
     for (const operation of plan.operations) await perform(deployment, operation);
     await finish(deployment, weeklyAt);
   } catch (error) {
@@ -117,7 +119,6 @@ async function found(deployment: Deployment, { machines: count, neighbors = 0 }:
     await deployment.wait(50);
   }
   await deployment.boot(machines, dice.pick([0, 0, 50, 2_000]));
-  const tick: Call = { kind: "schedule", key: "tick", everyMs: 10_000, ...sturdy };
   deployment.send(deployment.machines[0]!, [tick, load.uncontended(monthMs)]);
   await expectHealth(deployment);
 }
@@ -133,16 +134,19 @@ export async function perform(deployment: Deployment, operation: Operation): Pro
   recordDatabases(deployment);
 }
 
-async function nextWeeklyRun(deployment: Deployment): Promise<number> {
+async function nextRunOf(deployment: Deployment, schedule: string): Promise<number> {
   const schedules = await deployment.ask(deployment.machines[0]!, (queue) => queue.schedules());
-  return schedules?.find(({ name }) => name === weekly.name)?.nextAt ?? Number.NaN;
+  return schedules?.find(({ name }) => name === schedule)?.nextAt ?? Number.NaN;
 }
 
 /** Waits for the remaining jobs and for a run of the schedule, reads every key, and drains all machines. */
 async function finish(deployment: Deployment, weeklyAt: number): Promise<void> {
-  const { cluster, machines, load } = deployment;
+  const { cluster, machines, load, excuses } = deployment;
   const { history, now } = cluster;
   deployment.hasLoad = false;
+  // The report of a loss tells the operator to add again what is missing.
+  if (excuses.isDamaged(tick.key) && Number.isNaN(await nextRunOf(deployment, tick.key)))
+    deployment.send(machines[0]!, [tick]);
   await deployment.expect("no run skipped", () =>
     [...history.runs.values()].some(({ began }) => began.due && began.at > now) ? false : "the schedule has stopped",
   );
@@ -153,9 +157,9 @@ async function finish(deployment: Deployment, weeklyAt: number): Promise<void> {
   });
   cluster.record(0, { event: "phase", phase: "probe" });
   deployment.send(machines[0]!, [{ kind: "schedules" }, ...load.keys.map((key): Call => ({ kind: "get", key }))]);
-  const movedMs = (await nextWeeklyRun(deployment)) - weeklyAt;
+  const movedMs = (await nextRunOf(deployment, weekly.name)) - weeklyAt;
   if (Number.isNaN(movedMs)) deployment.report("no run skipped", "the weekly schedule is not listed");
-  else if (Math.abs(movedMs) > transitMs(history))
+  else if (Math.abs(movedMs) > transitMs(history) && !excuses.isDamaged(weekly.name))
     deployment.report("dates are kept", `the weekly schedule has moved by ${movedMs} ms`);
   await deployment.expect("calls settle", () => [...callsSettle(history)][0]?.message);
   await expectQuiet(deployment);

@@ -74,8 +74,11 @@ export class Queue {
   /** @param onDamage - for an export of what can be read. It gets the damage, and the queue then lacks its counts */
   constructor(tables: Tables, id: number, onDamage?: (error: DamageError) => void) {
     const readState = (): QueueState | undefined => {
-      const row = tables.statements.queue.get(id);
-      if (row !== undefined) mustMatch("the state of a queue", row.checksum, id, row.value as string);
+      const { queue, queueBefore, queueAfter } = tables.statements;
+      const row = queue.get(id);
+      // A search does not find a row whose ID is damaged, but ends next to it. The queue must not count as empty then.
+      for (const one of row === undefined ? [queueBefore.get(id), queueAfter.get(id)] : [row])
+        if (one) mustMatch("the state of a queue", one.checksum, one.queue as number, one.value as string);
       return row && JSON.parse(row.value as string);
     };
     this.id = id;

@@ -40,7 +40,9 @@ const blocks = "select id, queue, producer, number, jobs, idle_at, used, checksu
 
 /** A bare `limit ?` would make SQLite compile the statement again at each call. */
 export const statementTexts = {
-  queue: "select value, checksum from job_queues where queue = ?",
+  queue: "select queue, value, checksum from job_queues where queue = ?",
+  queueBefore: "select queue, value, checksum from job_queues where queue < ? order by queue desc limit 1",
+  queueAfter: "select queue, value, checksum from job_queues where queue > ? order by queue limit 1",
   putQueue: "insert or replace into job_queues values (?, ?, ?)",
   dropQueue: "delete from job_queues where queue = ?",
 

@@ -99,6 +99,14 @@ test("a damaged job is never served, and an export can leave it out", async () =
   expect(errors).toHaveLength(1);
 });
 
+test("a queue whose state has a damaged ID does not count as empty", async () => {
+  const { replica, restore, exported } = await openQueue();
+  restore([job(1)]);
+  replica.save();
+  replica.storage.sql.exec("update job_queues set queue = 9");
+  expect(() => exported()).toThrow(DamageError);
+});
+
 test("many jobs that are due at once become waiting in bounded steps, and the queue then needs no timer", async () => {
   const { restore, keepUp, queue } = await openQueue();
   restore(Array.from({ length: stepRows + 5 }, (_, at) => job(at + 1, { dueAt: start + 1_000 })));
