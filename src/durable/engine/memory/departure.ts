@@ -79,7 +79,8 @@ export class Departure {
         !leader.leadership!.learners.includes(own.id)
       );
     // Without a majority, a voter may yet be needed to make one up, or to recover with the replica that knows more.
-    const mayBeNeeded = survey.isVoter(own.id) && this.#mayLinger;
+    // With one, a leader is about to be elected, and only that can tell whether the copy is still needed.
+    const mayBeNeeded = (survey.isVoter(own.id) || (survey.hasMajority && own.hasData)) && this.#mayLinger;
     return !mayBeNeeded && survey.hosts.every(({ position }) => position !== undefined);
   }
 
