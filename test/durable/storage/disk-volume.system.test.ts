@@ -156,7 +156,8 @@ describe.runIf(mayMount)("a full disk", () => {
 
 test.each(Object.entries({ "Node.js": [process.execPath], ...others }))("a thread of %s stores", (name, runtime) => {
   const folder = tempFolder();
-  const narrow = ["run", "--no-prompt", "--no-config", `--allow-read=${folder},.`, `--allow-write=${folder}`];
+  // The sources import a package that the build inlines, so Deno must read package.json.
+  const narrow = ["run", "--no-prompt", "--no-lock", `--allow-read=${folder},.`, `--allow-write=${folder}`];
   const args = name === "Deno" ? narrow : runtime.slice(1);
   expect(JSON.parse(run(runtime[0], ...args, join(import.meta.dirname, "runtime-program.ts"), folder))).toEqual({
     fenced: "FencedError",
