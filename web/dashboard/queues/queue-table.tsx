@@ -137,7 +137,7 @@ function Row({ queue }: { readonly queue: QueueAnswer }) {
   return (
     <tr>
       <th scope="row">
-        <a href={queueLink({ queue: name })}>{printableText(name)}</a> <QueueWarnings queue={queue} />
+        <a href={queueLink({ queue: name })}>{printableText(name)}</a> <QueueWarnings queue={queue} isInTable />
       </th>
       <td>{count("waiting")}</td>
       <td class="wide">{status?.counts.waiting ? formatDuration(status.oldestWaitingMs) : "–"}</td>

@@ -10,10 +10,12 @@ const almostFull = 0.8;
 /** What is wrong with a queue or store at this moment, in a few words each. */
 export function QueueWarnings({
   queue: { status, error },
+  isInTable = false,
 }: {
   readonly queue: Surveyed<QueueStatusAnswer | StoreStatusAnswer>;
+  readonly isInTable?: boolean;
 }) {
-  const warnings = status === null ? [`Unavailable: ${printableText(error ?? "")}`] : warningsOf(status);
+  const warnings = status === null ? [`Unavailable: ${printableText(error ?? "")}`] : warningsOf(status, isInTable);
   return (
     <>
       {warnings.map((warning) => (
@@ -25,11 +27,11 @@ export function QueueWarnings({
   );
 }
 
-function warningsOf(status: QueueStatusAnswer | StoreStatusAnswer): string[] {
+function warningsOf(status: QueueStatusAnswer | StoreStatusAnswer, isInTable: boolean): string[] {
   const { missingCopies, usage, voting } = status;
   const { isPaused, workers, doubtfulJobs }: Partial<QueueStatusAnswer> = status;
-  // The voters of a deployment are shown once for all its queues.
-  const missingVoters = deploymentOf(status) === undefined ? missingVoterCount(status) : 0;
+  // Above a table, the voters of a deployment are shown once for all its queues.
+  const missingVoters = isInTable && deploymentOf(status) !== undefined ? 0 : missingVoterCount(status);
   const warnings: string[] = [];
   if (voting?.needsMajority && !voting.hasMajority) warnings.push("Unavailable: no majority");
   else if (missingCopies > 0) warnings.push(`Unavailable: needs ${counted(missingCopies, "more replica")}`);

@@ -59,7 +59,7 @@ function Row({ store }: { readonly store: StoreAnswer }) {
   return (
     <tr>
       <th scope="row">
-        <a href={storeLink({ store: name })}>{printableText(name)}</a> <QueueWarnings queue={store} />
+        <a href={storeLink({ store: name })}>{printableText(name)}</a> <QueueWarnings queue={store} isInTable />
       </th>
       <td>{status && formatNumber(status.keys)}</td>
       <td>{status && formatBytes(status.bytes)}</td>
