@@ -62,7 +62,7 @@ export interface MachineClocks {
 export class DeploymentClock {
   /** Set by a step of the machine's clock, or of this one. Whoever reacts to that clears it. */
   hasStepped = false;
-  /** Whether this is the only voter, whose machine has the last word. */
+  /** Whether this is the only voter and has no learner, so that its machine has the last word. */
   isAlone = true;
   readonly #machine: MachineClocks;
   /** This clock minus the monotonic one. */

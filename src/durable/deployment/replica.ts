@@ -439,7 +439,7 @@ export class Replica {
     // A leader that has restarted, or stalls, may get no call that would reveal it. Its delayed jobs must still start.
     if (leading !== undefined && (view.suspects.includes(leading.process) || leading.leadership === undefined))
       raft.doubt();
-    clock.isAlone = raft.members.voters.every((voter) => voter === id);
+    clock.isAlone = [...raft.members.voters, ...raft.members.learners].every((member) => member === id);
     links.review();
   }
 
