@@ -45,10 +45,10 @@ test("doctor warns two machines that one crash stops their queue, and exits with
 });
 
 test("doctor names the queue of a small service, and does not advise another service to recover it", async () => {
-  const { machines, doctor } = await deployment("shop", "shop", "shop", "billing");
+  const { machines, doctor } = await deployment("shop", "shop", "shop", "billing", "billing");
   const text = expect.stringContaining('the queue "billing" has fewer than three voters');
   expect(await doctor()).toEqual({ exitCode: 0, causes: ["warning queues few-voters"], text });
-  await machines[3]!.peer.drain();
+  await machines[3]!.peer.close();
   const stopped = await doctor();
   expect(stopped.text).toContain('it belongs to another service ("billing")');
   expect(stopped.text).not.toContain("recover");
