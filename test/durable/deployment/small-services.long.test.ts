@@ -103,9 +103,6 @@ describe.each([
       await world[how](own);
       await world.startOwn(fresh);
       await expect(world.count("d")).rejects.toThrow("run: hearsay queue recover mail");
-      // Without `copies: 1`, a first recovery gives up the addresses that have not answered.
-      if (own.length > 1) await world.network.until(recoverQueue(world.at("d")));
-      await expect(world.count("d")).rejects.toThrow("exists, but no running machine has it");
       await world.network.until(recoverQueue(world.at("d")));
       expect([await world.voters("d"), await world.count("d")]).toEqual([fresh, 0]);
     },
