@@ -512,9 +512,6 @@ export class Directory implements DirectoryView {
   async #askToStart(): Promise<void> {
     const { hooks, announcements, requests, peer } = this;
     const { process } = announcements.self;
-    // When the last process of an earlier release stops, all directories start at once. An empty one must not be the
-    // quickest, and answer as if there were no jobs.
-    const expectsFiles = (): boolean => requests.processes.some((one) => one.hasUnlistedFiles && !this.isLocal(one));
     const wishes = (): "one copy" | boolean =>
       this.#isWanted((copies) => copies === 1) ? "one copy" : this.#isWanted();
     this.#isAskingToStart = true;
@@ -527,7 +524,7 @@ export class Directory implements DirectoryView {
       const upgrade = own?.upgrade?.startWait;
       const firstStart =
         needsNoConsent || upgrade ? undefined : await firstStartWait(hooks, () => announcements.all, peers);
-      const wait = typeof upgrade === "object" ? upgrade : firstStart;
+      const wait = typeof upgrade === "object" ? upgrade : (firstStart ?? this.#waitForUnlistedFiles());
       const kin = this.#emptyKin;
       if (kin === undefined || this.changes.isEnded) break;
       this.#startWait = wait;
@@ -535,21 +532,26 @@ export class Directory implements DirectoryView {
       const isNamed = kin.every(({ firstVoter, error }) => firstVoter === process || error !== undefined);
       const mayCreateFiles =
         !hooks.peer(peer.id)!.isObserver || this.#isWanted() || (upgradesKey in peer && this.hasDatabase);
-      const wasExpecting = expectsFiles();
-      if (wait === undefined && isNamed && mayCreateFiles && !this.#awaitsUpgrade && !wasExpecting)
+      if (wait === undefined && isNamed && mayCreateFiles && !this.#awaitsUpgrade)
         this.#host?.send({ type: "bootstrap" });
       // An address that begins to answer changes no announcement, so that wait needs a timer.
       const pauseMs = wait?.cause === "unanswered" ? repeatDelayMs(round) : Number.POSITIVE_INFINITY;
       await this.changes.until(
-        () =>
-          announcements.others !== seen ||
-          announcements.own !== own ||
-          wishes() !== wished ||
-          (wasExpecting && !expectsFiles()),
+        () => announcements.others !== seen || announcements.own !== own || wishes() !== wished,
         pauseMs,
       );
     }
     this.#isAskingToStart = false;
+  }
+
+  /**
+   * When the last process of an earlier release stops, all directories start at once. If an empty directory began the
+   * deployment before the others had announced their old files, it would answer as if there were no jobs.
+   */
+  #waitForUnlistedFiles(): FoundingWait | undefined {
+    const others = this.requests.processes.filter((one) => one.hasUnlistedFiles && !this.isLocal(one));
+    const addresses = others.flatMap(({ id }) => this.hooks.peer(id)?.address ?? []).sort();
+    return addresses.length === 0 ? undefined : { cause: "unanswered", addresses };
   }
 
   #explainFirstStart(): string | undefined {

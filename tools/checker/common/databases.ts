@@ -123,7 +123,7 @@ export function* copiesAreEqual({ survivors, lines }: History): Iterable<Violati
 /** Whether a fault may have destroyed or changed the job or the value of a key. */
 export type Reach = (key: string) => boolean;
 
-/** The entries that were written together with a damaged one are lost with it. Those of the load are this near. */
+/** The keys within this many bytes of a damaged entry are excused too. */
 const nearBytes = 2_048;
 
 /** Flips a bit in the first half of the database, or of a segment of the log. Only bytes in use are hit. */

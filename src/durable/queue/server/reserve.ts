@@ -17,8 +17,8 @@ export interface Reserve {
 /**
  * Chooses an idle voter, and of those the leader, whose copy is the most recent.
  *
- * @param vanished - the workers that have just left with unfinished jobs. The news that a crashed one no longer votes comes a moment
- *   later, and until then it must not pass for a voter that runs no jobs
+ * @param vanished - the workers that have just left with unfinished jobs. A crashed process stays among the voters for a
+ *   moment after its worker has gone, and must not be taken for a voter that runs no jobs
  */
 export function reserveOf({ context, queue }: Pick<Host, "context" | "queue">, vanished: Iterable<string>): Reserve {
   const { copies, replicas, voting } = context.replication();
@@ -32,7 +32,7 @@ export function reserveOf({ context, queue }: Pick<Host, "context" | "queue">, v
   const workerAt = (peer: string): Client | undefined =>
     context.clients.find(({ id, worker }) => id === peer && worker === "active");
   const workers = voters.flatMap(({ id }) => workerAt(id)?.name ?? []);
-  const hasKeeper = voters.some(({ id }) => workerAt(id) === undefined && !gone.includes(id));
-  if (copies === 1 || hasKeeper) return {};
+  const hasVoterWithoutWorker = voters.some(({ id }) => workerAt(id) === undefined && !gone.includes(id));
+  if (copies === 1 || hasVoterWithoutWorker) return {};
   return { reserved: workers.find((name) => queue.busyAt(name) === 0) ?? workers[0] };
 }
