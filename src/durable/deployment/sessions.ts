@@ -26,11 +26,10 @@ export class Sessions {
   get(client: string): Session | undefined {
     const cached = this.#cache.get(client);
     if (cached !== undefined) return cached;
-    const row = this.#sql.prepare("select last, results, at, checksum from sessions where client = ?").get(client) as
-      | (Row & { checksum: number })
-      | undefined;
-    if (row !== undefined && row.checksum !== checksumOf(client, row.last, row.results, row.at))
-      throw new DamageError("a client session has a wrong checksum");
+    const row = this.#read("= ?", client);
+    // A search does not find a row whose name is damaged, but ends next to it. A resend must not run again then.
+    if (row === undefined)
+      for (const side of ["< ? order by client desc", "> ? order by client"]) this.#read(side, client);
     return row;
   }
 
@@ -64,5 +63,13 @@ export class Sessions {
   reload(): void {
     this.#cache.clear();
     this.#unsaved.clear();
+  }
+
+  #read(condition: string, client: string): Row | undefined {
+    const text = `select client, last, results, at, checksum from sessions where client ${condition} limit 1`;
+    const row = this.#sql.prepare(text).get(client) as (Row & { client: string; checksum: number }) | undefined;
+    if (row !== undefined && row.checksum !== checksumOf(row.client, row.last, row.results, row.at))
+      throw new DamageError("a client session has a wrong checksum");
+    return row;
   }
 }

@@ -33,6 +33,12 @@ const vacuumStepPages = 64;
 /** Free pages that stay in the file. A queue would otherwise shrink and grow its file all the time. */
 const sparePages = (pages: number): number => Math.max(256, Math.floor(pages / 8));
 
+/**
+ * SQLite checks 100 to 200 MiB per second, and can't do so in steps. The start of a larger database must not wait for
+ * that, so only `hearsay doctor` checks its structure.
+ */
+const checkedMaxBytes = 32 * 2 ** 20;
+
 const createApplied = "create table if not exists applied_entry (id integer primary key, entry_index, term, checksum)";
 const saveApplied = "insert or replace into applied_entry values (1, ?, ?, ?)";
 
@@ -188,6 +194,7 @@ export class ReplicaStorage implements Storage {
   openSnapshot(): Snapshot {
     if (this.#connection.isInTransaction) throw new Error("a snapshot needs a commit or a rollback first");
     this.#mustHold();
+    this.#checkStructure();
     const id = this.#files.newId();
     const encoded = encodeSnapshot(
       this.#onDatabase((database) => database.openImage()),
@@ -303,6 +310,7 @@ export class ReplicaStorage implements Storage {
     // The checksum is 0 until the first commit.
     if (![0, this.#schemaChecksum].includes(this.#pragma("application_id")))
       throw new DamageError(`${path} is damaged: its schema fails its checksum`);
+    this.#checkStructure();
     this.#summedSchema = undefined;
     this.#atCheckpoint = { logBytes: this.#log.addedBytes, databaseBytes: this.#databaseBytes };
     const { index, term } = this.#readApplied();
@@ -312,6 +320,14 @@ export class ReplicaStorage implements Storage {
       const range = `${this.#log.base.index} to ${this.#log.lastIndex}`;
       throw new DamageError(`${path} ends at entry ${index} of term ${term}, which is not in its log of ${range}`);
     }
+  }
+
+  #checkStructure(): void {
+    if (this.#databaseBytes > checkedMaxBytes) return;
+    // The cache may still have an intact copy of a page that is damaged on the disk.
+    this.#connection.exec("pragma shrink_memory");
+    if (!isSound(this.#connection))
+      throw new DamageError(`${this.#databasePath} is damaged: its pages don't fit together`);
   }
 
   /** SQLite keeps its schema as text, so a flipped bit can rename a column, or change which rows an index has. */
@@ -407,6 +423,14 @@ export function scratchOf(connection: DatabaseSync, path: string, close: () => v
   connection.exec(`pragma page_size = ${pageBytes}; pragma auto_vacuum = incremental; pragma journal_mode = off;
     pragma synchronous = off; pragma temp_store = memory; ${createApplied}`);
   return Object.assign(new Connection(connection, { path, mustHold() {}, onError() {} }), { [Symbol.dispose]: close });
+}
+
+/**
+ * A row's checksum is checked only when a search finds the row. Damage to the header of a page, or to an index, hides
+ * rows instead. So this compares all pages and indexes with each other.
+ */
+export function isSound(sql: Sql): boolean {
+  return sql.prepare("pragma integrity_check(1)").get()!.integrity_check === "ok";
 }
 
 /** The index up to which a database says that it is applied. Undefined if that is damaged. */

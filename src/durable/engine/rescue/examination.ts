@@ -13,7 +13,7 @@ import { DiskVolume } from "../../storage/disk-volume.ts";
 import { databaseName, databasesAmong } from "../../storage/files.ts";
 import { type RecoveredLog, recoverLog } from "../../storage/log-recovery.ts";
 import { openSource } from "../../storage/open-files.ts";
-import { appliedIndexIn } from "../../storage/replica-storage.ts";
+import { appliedIndexIn, isSound } from "../../storage/replica-storage.ts";
 import type { Sql } from "../../storage/types.ts";
 import { services } from "../services.ts";
 
@@ -119,8 +119,7 @@ function checkDatabase(path: string): Settings["voters"] {
     const connection = openUnchanged(path, cleanUps);
     const prepare = (text: string): StatementSync => connection.prepare(text);
     const sql: Sql = { prepare, exec: (text) => connection.exec(text) };
-    if (sql.prepare("pragma integrity_check(1)").get()!.integrity_check !== "ok")
-      throw new DamageError("its pages don't fit together");
+    if (!isSound(sql)) throw new DamageError("its pages don't fit together");
     // A database gets its tables with its first commit, and until then the log has everything.
     if (sql.prepare("select 1 from sqlite_schema where name = 'resources'").get() === undefined) return {};
     if (sql.prepare("select 1 from applied_entry").get() !== undefined && appliedIndexIn(sql) === undefined)

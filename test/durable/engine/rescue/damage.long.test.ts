@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { listStores } from "../../../../src/durable/keys/index.ts";
+import { databaseOf } from "../../../../src/durable/storage/memory-volume.ts";
 import { seededRandom } from "../../../../src/protocol/core/random.ts";
 import { threeMachines } from "../../keys/support.ts";
 import { directoryOf, machines, type World } from "./support.ts";
@@ -82,6 +83,42 @@ test.each([
   expect((await restart(world)).content).toEqual(world.values);
 });
 
+/** Makes the page that has this text forget its last row, which no row's checksum shows. */
+const hideLastRowBeside = (text: string) => (bytes: Buffer) => {
+  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1)) bytes[at - (at % 4_096) + 4]!--;
+};
+
+test("a lone directory reports a row that a damaged page header hides", async () => {
+  const world = await stored(lone, true);
+  stop(world);
+  edit(world, /db$/, hideLastRowBeside("value 17 "));
+  await restart(world);
+  expect(world.messagesOf("file-damaged")).toEqual([expect.stringContaining("its pages don't fit together")]);
+});
+
+test("a leader passes no damaged page header on to a new voter", async () => {
+  const world = await stored(threeMachines, true);
+  await world.network.advance(2_000);
+  const [follower, , leader] = world.peers.toSorted(
+    (one, other) => Number(!!directoryOf(one).replica!.leadership) - Number(!!directoryOf(other).replica!.leadership),
+  );
+  const [lost, damaged] = [follower!, leader!].map((peer) => directoryOf(peer).hooks.dataDirectory!.path);
+  const [, file] = world
+    .disk(damaged!)
+    .volume.replicaFiles.entries()
+    .find(([name]) => name.endsWith("db"))!;
+  const bytes = Buffer.from(databaseOf(file).serialize());
+  hideLastRowBeside("value 17 ")(bytes);
+  databaseOf(file).deserialize(bytes);
+  stop(world, lost);
+  world.start("d");
+  await world.network.advance(30_000);
+  world.start(lost!);
+  await world.network.advance(30_000);
+  expect(world.messagesOf("file-damaged")).toEqual([expect.stringContaining(`${damaged}/hearsay.aside/damaged-1`)]);
+  expect(await world.contentOf(await world.open(world.running().at(-1)!))).toEqual(world.values);
+});
+
 test("the keys of a store whose name is lost are kept under another name", async () => {
   const world = await stored(lone, true);
   stop(world);
@@ -132,8 +169,10 @@ test("wherever bytes are flipped, a lone directory goes on, keeps nearly all key
         bytes[round % 2 === 0 ? at : at - (at % 4_096) + random.below(16)]! ^= 1 << random.below(8);
       }
     });
+    const reports = world.messagesOf("file-damaged").length;
     const { content } = await restart(world);
     Object.assign(content, await world.contentOf(await world.open(world.running()[0]!, "lost+found/1")));
+    if (world.messagesOf("file-damaged").length === reports) expect(content, `round ${round}`).toEqual(world.values);
     expect(world.values, `round ${round}`).toMatchObject(content);
     expect(Object.keys(content).length, `round ${round}`).toBeGreaterThan(500);
     stop(world);
