@@ -89,11 +89,12 @@ export interface Client {
  * What is known of a process.
  *
  * - `running`: it is a member of the network, though perhaps a suspect.
+ * - `stalled`: it uses this data directory, and has not answered since this replica began, but within its `maxPauseMs`.
  * - `left`: it has said goodbye.
  * - `exited`: it has provably ended without a goodbye.
  * - `silent`: it was declared dead or is unknown, but may be frozen or cut off.
  */
-export type ProcessStatus = "running" | "left" | "exited" | "silent";
+export type ProcessStatus = "running" | "stalled" | "left" | "exited" | "silent";
 
 /** How a change is confirmed. */
 export interface Proposal<Change> {

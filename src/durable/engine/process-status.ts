@@ -19,6 +19,8 @@ const endedMax = 4_096;
 /** A connection to a stalled process closes without a verdict when that process is killed, and is made again. */
 const reconnectMs = 100;
 
+type Verdict = Exclude<ProcessStatus, "stalled">;
+
 /** The process of a client's name, or of any name that begins with the ID and the epoch of a peer. */
 export function processOfName(name: string): string {
   return name.split("-", 2).join("-");
@@ -29,6 +31,8 @@ export class ProcessStatuses {
   readonly #hooks: ExtensionHooks;
   readonly #listener: (process: string, status: ProcessStatus) => void;
   readonly #running = new Set<string>();
+  /** For each stalled process, the function that cancels the end of its `maxPauseMs`. */
+  readonly #stalled = new Map<string, () => void>();
   /** Oldest first. */
   readonly #ended = new Map<string, "left" | "exited">();
   /** The processes that the operating system has confirmed to have ended. A member list that lags can't undo that. */
@@ -50,18 +54,41 @@ export class ProcessStatuses {
       peer.on(type, ({ peer: state }) => this.#follow(type === "dead" ? { ...state, status: "dead" } : state)),
     );
     for (const state of peer.peers()) this.#follow(state);
+    for (const { name, maxPauseMs } of hooks.dataDirectory?.listed() ?? []) this.#expect(name, maxPauseMs);
   }
 
   /** @param name - that of a process, or of one of its clients */
   statusOf(name: string): ProcessStatus {
     const process = processOfName(name);
+    if (this.#stalled.has(process)) return "stalled";
     return this.#running.has(process) ? "running" : (this.#ended.get(process) ?? "silent");
   }
 
   end(): void {
     this.#isEnded = true;
-    for (const cleanUp of [...this.#cleanUps, ...this.#probes.values()]) cleanUp();
+    for (const cleanUp of [...this.#cleanUps, ...this.#probes.values(), ...this.#stalled.values()]) cleanUp();
     this.#probes.clear();
+  }
+
+  /**
+   * Say that a worker computes for 20 s, and the only other process restarts meanwhile. The new one can't meet the worker,
+   * so only the directory shows that it still runs, and that its job must not start again.
+   */
+  #expect(process: string, maxPauseMs: number): void {
+    const { dataDirectory, schedule } = this.#hooks;
+    const id = process.split("-")[0]!;
+    const listed = this.#hooks.peer(id);
+    if (process === dataDirectory!.self || (listed !== undefined && processName(listed) === process)) return;
+    this.#stalled.set(
+      process,
+      schedule.after(maxPauseMs, () => this.#endStall(process)),
+    );
+    this.#listener(process, "stalled");
+    this.#probe(id, process);
+  }
+
+  #endStall(process: string): void {
+    if (this.#stalled.has(process)) this.#set(process, "silent");
   }
 
   /** @param state - as of its event. The member list may have moved on since, and then has the last word */
@@ -80,7 +107,7 @@ export class ProcessStatuses {
     } else this.#afterLastCalls(state.id, judge);
   }
 
-  #verdictOn({ id, status, isDialable }: PeerState): ProcessStatus {
+  #verdictOn({ id, status, isDialable }: PeerState): Verdict {
     if (status !== "dead") return status === "left" ? "left" : "running";
     const accusations = this.#hooks.schedule.runner.call(({ inspection }) => inspection.accusationsOf(id!));
     const isRefusing = accusations.every(({ evidence }) => evidence === "refused" || evidence === "replaced");
@@ -112,7 +139,11 @@ export class ProcessStatuses {
           schedule.after(reconnectMs, () => this.#connect(id, process)),
         );
     };
-    this.#probes.set(process, dataDirectory!.connect(process, { onAnswer: stop, onClose }));
+    const onAnswer = (): void => {
+      stop();
+      this.#endStall(process);
+    };
+    this.#probes.set(process, dataDirectory!.connect(process, { onAnswer, onClose }));
   }
 
   /** The news of an end must not overtake what the process has sent last, such as the result of a job. */
@@ -125,10 +156,12 @@ export class ProcessStatuses {
     else void lastCalls.then(run);
   }
 
-  #set(process: string, status: ProcessStatus): void {
+  #set(process: string, status: Verdict): void {
     const before = this.statusOf(process);
     // Only a sign of life takes a verdict back, and the first word about an end stays.
     if (status === before || this.#confirmed.has(process) || (this.#ended.has(process) && status !== "running")) return;
+    this.#stalled.get(process)?.();
+    this.#stalled.delete(process);
     this.#running.delete(process);
     this.#ended.delete(process);
     if (status === "running") this.#running.add(process);
@@ -143,7 +176,7 @@ export class ProcessStatuses {
 }
 
 /** @param listed - what the member list has under the same ID, which is not this process */
-function verdictOnEarlier(state: PeerState, listed: PeerState | undefined): ProcessStatus {
+function verdictOnEarlier(state: PeerState, listed: PeerState | undefined): Verdict {
   if (state.status === "left") return "left";
   const hasTakenAddress = listed !== undefined && listed.epoch > state.epoch && listed.address === state.address;
   return hasTakenAddress && state.isDialable && listed.isDialable ? "exited" : "silent";

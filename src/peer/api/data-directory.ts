@@ -85,6 +85,8 @@ export interface DataDirectory {
   readId(): string;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;
+  /** The listed processes, some of which may have ended. Never throws. */
+  listed(): readonly { readonly name: string; readonly maxPauseMs: number }[];
   /** How long a process of this directory may stall. Undefined if it is not listed there. */
   maxPauseMsOf(process: string): number | undefined;
   /**

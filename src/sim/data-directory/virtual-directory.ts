@@ -142,6 +142,10 @@ export class VirtualDirectory implements DataDirectory, PortChooser {
     return hasPassed;
   }
 
+  listed(): { name: string; maxPauseMs: number }[] {
+    return Array.from(this.#volume.processes, ([name, { maxPauseMs }]) => ({ name, maxPauseMs }));
+  }
+
   maxPauseMsOf(process: string): number | undefined {
     return this.#volume.processes.get(process)?.maxPauseMs;
   }

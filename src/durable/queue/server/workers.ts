@@ -259,7 +259,7 @@ export class Workers {
       const isCertain = absence.wasSeen ? status !== "running" : status === "left" || status === "exited";
       if (isOver || isCertain) absence.cancel?.();
       if (isOver) this.#endAbsence(name);
-      if (isOver || absence.isProposed) continue;
+      if (isOver || absence.isProposed || status === "stalled") continue;
       if (isCertain || absence.hasWaited) {
         const hasCrashed =
           (status === "exited" || status === "silent") && (absence.wasSeen || !detached.includes(name));

@@ -155,8 +155,12 @@ export class DiskDirectory implements DataDirectory {
   }
 
   olderProcesses(): number[] {
+    return this.listed().flatMap((entry) => (isOfOlderRelease(entry) ? entry.pid : []));
+  }
+
+  listed(): ProcessEntry[] {
     try {
-      return this.#list.entries().flatMap((entry) => (isOfOlderRelease(entry) ? entry.pid : []));
+      return this.#list.entries();
     } catch {
       // The next check reports a directory that can't be read, and the fence looks again.
       return [];
