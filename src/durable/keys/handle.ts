@@ -7,6 +7,7 @@ import type { Peer } from "../../peer/api/peer.ts";
 import { Locks } from "./locks.ts";
 import type { StoreClient } from "./store-client.ts";
 import type {
+  Counter,
   DeleteOptions,
   IncrementOptions,
   KeyCallOptions,
@@ -68,6 +69,20 @@ export class KeysHandle<Value> implements Keys<Value> {
     checkNames(options, optionsOf.increment);
     checkNarrowing(options, versionCheck);
     return await this.#client.increment(key, options);
+  }
+
+  incrementAndGet(key: string, options?: IncrementOptions & { readonly ifVersion?: never }): Promise<Counter>;
+  incrementAndGet(key: string, options: IncrementOptions): Promise<Counter | undefined>;
+  async incrementAndGet(key: string, options: IncrementOptions = {}): Promise<Counter | undefined> {
+    checkNames(options, optionsOf.increment);
+    checkNarrowing(options, versionCheck);
+    return await this.#client.incrementAndGet(key, options);
+  }
+
+  async expire(key: string, ttlMs: number, options: DeleteOptions = {}): Promise<number | undefined> {
+    checkNames(options, optionsOf.delete);
+    checkNarrowing(options, versionCheck);
+    return await this.#client.expire(key, ttlMs, options);
   }
 
   async *list<Read extends Value = Value>(

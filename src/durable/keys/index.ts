@@ -19,6 +19,7 @@ export { deleteStore, listStores, recoverStore } from "./operations.ts";
 export type { LocalStore, StoreListing, StoreStatus } from "./store-status.ts";
 export { localStores } from "./store-status.ts";
 export type {
+  Counter,
   Defined,
   DeleteOptions,
   IncrementOptions,

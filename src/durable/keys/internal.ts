@@ -5,4 +5,4 @@ export { checkCanStore, checkStoreName, openStore } from "./open-store.ts";
 export { listStoresWithin, visitStore } from "./operations.ts";
 export type { KeyText, ListedText, StoreClient } from "./store-client.ts";
 export { checkedStoreKey } from "./store-client.ts";
-export { localStores, storeStatusOf } from "./store-status.ts";
+export { type LockProcess, type LockStatus, localStores, storeStatusOf } from "./store-status.ts";

@@ -187,7 +187,8 @@ export class Locks implements LockUser {
     const { client, group } = this.#client.endpoint;
     const { name, claim, ttlMs, exited, signal, waitMs } = attempt;
     this.#directoryId ??= this.#readDirectoryId();
-    const args = { name, claim, ttlMs, waits: waitMs > 0, directory: this.#directoryId, exited };
+    const callers = this.#lines.get(name)?.size;
+    const args = { name, claim, ttlMs, waits: waitMs > 0, callers, directory: this.#directoryId, exited };
     const limitMs = waitMs === 0 ? requestMaxMs : Math.min(requestMaxMs, Math.max(requestMinMs, this.#leftMs(attempt)));
     attempt.hasNews = false;
     attempt.hasAsked = true;

@@ -2,7 +2,7 @@
 
 import { closedError, HearsayError } from "../../peer/api/errors.ts";
 import { type ExtensionHooks, extensionKey } from "../../peer/api/extension.ts";
-import { checkNames } from "../../peer/api/options/option-names.ts";
+import { checkNames, choice } from "../../peer/api/options/option-names.ts";
 import type { Peer } from "../../peer/api/peer.ts";
 import {
   checkName,
@@ -46,7 +46,9 @@ export async function openStore(
   // A visitor may be a command that reads a copied file, with neither a data directory nor peers.
   if (role !== "visitor") checkCanStore(peer);
   checkStoreName(name);
-  checkNames(options, { maxBytes: true, adoptFrom: true });
-  const queue = await openOnDisk(peer, queueOfStore(name), options, role);
-  return new StoreClient(queue, registryOf<Endpoint>(peer).byName.get(queue.name)!);
+  checkNames(options, { maxBytes: true, evict: true, adoptFrom: true });
+  const { evict = false, ...forQueue } = options;
+  choice("evict", evict, [true, false]);
+  const queue = await openOnDisk(peer, queueOfStore(name), forQueue, role);
+  return new StoreClient(queue, registryOf<Endpoint>(peer).byName.get(queue.name)!, evict);
 }

@@ -12,7 +12,9 @@ import {
   durationMaxMs,
   type Endpoint,
   integer,
+  keyMaxBytes,
   lockPrefix,
+  processOf,
   queueClosedError,
   type ResultOf,
   storeOfQueue,
@@ -21,12 +23,15 @@ import {
 } from "../queue/internal.ts";
 import type { Queue } from "../queue/types.ts";
 import { OpenCalls } from "./open-calls.ts";
-import type { DeleteOptions, IncrementOptions, KeyCallOptions, ListOptions, SetOptions } from "./types.ts";
+import type { LockProcess, LockStatus } from "./store-status.ts";
+import type { Counter, DeleteOptions, IncrementOptions, KeyCallOptions, ListOptions, SetOptions } from "./types.ts";
 
 /** The part of a message that a value leaves for its key, and for the rest of its call. */
 const callBytes = 2_048;
 /** Upper bound for the JSON of a command's arguments besides a key, in which a character takes at most six bytes. */
-const argsBytes = 128;
+const argsBytes = 192;
+/** A reply to `clearKeys` has a key. Counting that with the command keeps the replies to a batch within their limit. */
+const clearBytes = argsBytes + 12 * keyMaxBytes;
 
 /** The commands and routes of operators forward what was left out, so here `undefined` stands for the default. */
 type Forwarded<Options> = { readonly [Name in keyof Options]?: Options[Name] | undefined };
@@ -58,7 +63,10 @@ function checkedVersion({ ifVersion }: Forwarded<DeleteOptions>): number | undef
 }
 
 function checkedTtl({ ttlMs }: Forwarded<SetOptions>): number | undefined {
-  if (ttlMs === undefined) return undefined;
+  return ttlMs === undefined ? undefined : checkedDuration(ttlMs);
+}
+
+function checkedDuration(ttlMs: number): number {
   if (typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= durationMaxMs) return Math.ceil(ttlMs);
   throw badOption("ttlMs", "a number of milliseconds above 0, and up to 100 years", ttlMs);
 }
@@ -70,9 +78,13 @@ export class StoreClient {
   readonly queue: Queue;
   readonly endpoint: Endpoint;
   readonly openCalls: OpenCalls;
+  /** Undefined instead of false, so that commands leave it out. */
+  readonly #evicts: true | undefined;
   #isClosed = false;
 
-  constructor(queue: Queue, endpoint: Endpoint) {
+  /** @param evicts - whether its writes make room in a full store */
+  constructor(queue: Queue, endpoint: Endpoint, evicts = false) {
+    this.#evicts = evicts || undefined;
     this.name = storeOfQueue(queue.name)!;
     this.queue = queue;
     this.endpoint = endpoint;
@@ -105,7 +117,7 @@ export class StoreClient {
   async write(key: string, text: string | undefined, options: Forwarded<SetOptions> = {}): Promise<number | undefined> {
     if (text === undefined) return (await this.delete(key, options)) === undefined ? undefined : 0;
     const record: ValueRecord = { type: "value", key: checkedStoreKey(key), version: 0, expiresAt: 0, value: text };
-    const args = { ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
+    const args = { ifVersion: checkedVersion(options), ttlMs: checkedTtl(options), evicts: this.#evicts };
     this.checkSize(record);
     const send = () => this.send("setKey", args, options, { boundBytes: argsBytes, records: [record] });
     return this.#valueOf(await this.openCalls.run(key.length + text.length, send, key));
@@ -117,10 +129,57 @@ export class StoreClient {
     return this.#valueOf(await this.#sendKey("deleteKey", args, options));
   }
 
-  async increment(key: string, options: Forwarded<IncrementOptions> = {}): Promise<number | undefined> {
-    const by = integer("by", options.by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER) ?? 1;
-    const args = { key: checkedStoreKey(key), by, ifVersion: checkedVersion(options), ttlMs: checkedTtl(options) };
-    return this.#valueOf(await this.#sendKey("incrementKey", args, options));
+  /** @param options - `ifPositive`: a counter that is absent or not above 0 stays as it is, and the result is undefined */
+  async increment(
+    key: string,
+    options: Forwarded<IncrementOptions & { ifPositive: boolean }> = {},
+  ): Promise<number | undefined> {
+    const args = { ...this.#incrementOf(key, options), ifPositive: options.ifPositive };
+    return this.#valueOf(await this.#sendKey("incrementKey", args, options)) as number | undefined;
+  }
+
+  async incrementAndGet(key: string, options: Forwarded<IncrementOptions> = {}): Promise<Counter | undefined> {
+    const args = { ...this.#incrementOf(key, options), withState: true };
+    const state = this.#valueOf(await this.#sendKey("incrementKey", args, options));
+    if (state === undefined) return undefined;
+    const [value, version, ttlMs] = state as Exclude<typeof state, number>;
+    return ttlMs === 0 ? { value, version } : { value, version, ttlMs };
+  }
+
+  /** @param ttlMs - infinity for never. @returns the new version. Undefined if the key is absent, or `ifVersion` did not match */
+  async expire(key: string, ttlMs: number, options: Forwarded<DeleteOptions> = {}): Promise<number | undefined> {
+    // A missing argument must not keep the key for ever.
+    const checked = ttlMs === Number.POSITIVE_INFINITY ? undefined : checkedDuration(ttlMs);
+    const args = { key: checkedStoreKey(key), ifVersion: checkedVersion(options), ttlMs: checked };
+    return this.#valueOf(await this.#sendKey("expireKey", args, options));
+  }
+
+  /** Deletes the keys with a prefix, in steps. A key that is written meanwhile may stay. `waitMs` applies to each step. */
+  async clear(prefix: string, options: KeyCallOptions = {}): Promise<void> {
+    if (prefix !== "") checkedKey("prefix", prefix);
+    let after: string | undefined;
+    do {
+      const send = () => this.send("clearKeys", { prefix, after }, options, { boundBytes: clearBytes });
+      after = this.#valueOf(await this.openCalls.run(prefix.length, send));
+    } while (after !== undefined);
+  }
+
+  /** The held locks in ascending order of their names, read in pages. `waitMs` applies to each page. */
+  async *locks(options: Forwarded<KeyCallOptions & { after: string }> = {}): AsyncGenerator<LockStatus, void, void> {
+    const named = (member: string): LockProcess => {
+      const { id } = processOf(member);
+      return { id, address: this.endpoint.group.hooks.peer(id)?.address };
+    };
+    let { after } = options;
+    if (after !== undefined && after !== "") checkedKey("after", after);
+    do {
+      const page = (await this.send("listLocks", { after }, options)).value!;
+      for (const lock of page.locks) {
+        const waiters = lock.waiters.map(({ member, ...place }) => ({ ...named(member), ...place }));
+        yield { ...lock, holder: named(lock.holder), waiters };
+      }
+      after = page.after;
+    } while (after !== undefined);
   }
 
   async *list(options: Forwarded<ListOptions> = {}): AsyncGenerator<ListedText, void, void> {
@@ -160,7 +219,18 @@ export class StoreClient {
     await this.queue.close();
   }
 
-  #sendKey<Name extends "getKey" | "deleteKey" | "incrementKey">(
+  #incrementOf(key: string, options: Forwarded<IncrementOptions>): ArgsOf<"incrementKey"> {
+    const by = integer("by", options.by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER) ?? 1;
+    return {
+      key: checkedStoreKey(key),
+      by,
+      ifVersion: checkedVersion(options),
+      ttlMs: checkedTtl(options),
+      evicts: this.#evicts,
+    };
+  }
+
+  #sendKey<Name extends "getKey" | "deleteKey" | "incrementKey" | "expireKey">(
     name: Name,
     args: ArgsOf<Name>,
     options: KeyCallOptions,

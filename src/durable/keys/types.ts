@@ -4,11 +4,20 @@
 export interface KeysOptions {
   /**
    * The store's budget: its keys and the JSON of their values, plus 160 bytes for each key. A write beyond it fails with
-   * `busy`. It applies while a process that passes it runs, and the largest value wins.
+   * `busy`, unless it may {@link evict}. It applies while a process that passes it runs, and the largest value wins.
    *
    * Default: a part of the space that the other stores and queues leave on the smallest disk among the voters.
    */
   readonly maxBytes?: number | undefined;
+  /**
+   * Makes the store a cache: if it is full, a write through this handle deletes the least recently written keys until it
+   * fits. Reading does not protect a key, but `expire` counts as a write. Locks and other stores are never touched. A
+   * value that would not fit into the empty store fails with `busy`, and evicts nothing.
+   *
+   * Any key of the store can be evicted, whoever has written it. A handle without the option evicts nothing, and gets
+   * `busy` from a full store. Default false.
+   */
+  readonly evict?: boolean | undefined;
   /** The name of another network whose whole database the data directory accepts, after a renaming. Default: none. */
   readonly adoptFrom?: string | undefined;
 }
@@ -24,7 +33,7 @@ export interface KeyCallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options of {@link Keys.delete}. */
+/** Options of {@link Keys.delete} and {@link Keys.expire}. */
 export interface DeleteOptions extends KeyCallOptions {
   /**
    * Writes only if the key has this version. 0 stands for an absent key. An explicit `undefined` is refused, because it
@@ -39,7 +48,7 @@ export interface SetOptions extends DeleteOptions {
   readonly ttlMs?: number | undefined;
 }
 
-/** Options of {@link Keys.increment}. */
+/** Options of {@link Keys.increment} and {@link Keys.incrementAndGet}. */
 export interface IncrementOptions extends DeleteOptions {
   /** An integer, which may be negative. Default 1. */
   readonly by?: number | undefined;
@@ -94,6 +103,12 @@ export interface KeyState<Value = unknown> {
   readonly version: number;
   /** The time that the key has left. Undefined if it never expires. */
   readonly ttlMs?: number | undefined;
+}
+
+/** What {@link Keys.incrementAndGet} has left in a key. */
+export interface Counter extends KeyState<number> {
+  /** The sum. */
+  readonly value: number;
 }
 
 /** A key of {@link Keys.list}. */
@@ -167,6 +182,31 @@ export interface Keys<Value = unknown> extends AsyncDisposable {
   increment<Options extends IncrementOptions>(
     key: string,
     options: Defined<Options, IncrementOptions>,
+  ): Promise<number | undefined>;
+  /**
+   * Like {@link increment}, but returns the counter as {@link get} would. Its `ttlMs` tells when the window of a rate
+   * limit ends.
+   *
+   * @returns undefined if `ifVersion` did not match
+   */
+  incrementAndGet<
+    Options extends IncrementOptions & { readonly ifVersion?: never } = Omit<IncrementOptions, "ifVersion">,
+  >(key: string, options?: Defined<Options, IncrementOptions>): Promise<Counter>;
+  incrementAndGet<Options extends IncrementOptions>(
+    key: string,
+    options: Defined<Options, IncrementOptions>,
+  ): Promise<Counter | undefined>;
+  /**
+   * Changes when a key expires, without sending or rewriting its value. Like any write, it gives the key a new version. A
+   * full store takes it too.
+   *
+   * @param ttlMs - the key expires this long after the call. With `Infinity`, it never does
+   * @returns its new version, or undefined if the key is absent or `ifVersion` did not match
+   */
+  expire<Options extends DeleteOptions = DeleteOptions>(
+    key: string,
+    ttlMs: number,
+    options?: Defined<Options, DeleteOptions>,
   ): Promise<number | undefined>;
   /**
    * The keys in ascending order, read in pages. Each page is linearizable, and a key that exists all the while is

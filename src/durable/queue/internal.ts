@@ -116,6 +116,7 @@ export {
   checkName,
   integer,
   jobOf,
+  keyMaxBytes,
   optionsOf,
   replicaSettingsOf,
   waitMsOf,

@@ -12,7 +12,8 @@ import { asBuffer } from "./protocol/codec.ts";
 import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOptions } from "./types.ts";
 
 const nameMaxBytes = 200;
-const keyMaxBytes = 1_024;
+/** The limit for a key, in bytes of UTF-8. */
+export const keyMaxBytes = 1_024;
 const attemptsMax = 1_000_000;
 /** The upper bounds for `maxJobs` and `maxBytes`. Without the options, only the disk limits a data directory. */
 const jobsMax = 5_000_000;

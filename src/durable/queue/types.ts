@@ -472,6 +472,8 @@ export interface QueueStatus {
   readonly keys?: number;
   /** The number of held locks, in the same case. */
   readonly locks?: number;
+  /** The number of keys that the store has evicted, if it has ever been written with `evict`. */
+  readonly evictedKeys?: number;
 }
 
 /** A queue that has a replica or a worker, with the number of each. */

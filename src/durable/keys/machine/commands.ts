@@ -3,20 +3,27 @@ import type { RawValueRecord } from "../../queue/model/key-records.ts";
 import { asBuffer } from "../../queue/protocol/codec.ts";
 import type { CommandResult, Handlers, KeyImportCounts, ResultOf } from "../../queue/protocol/commands.ts";
 import type { Restore, Upkeep } from "./changes.ts";
-import { budgetBytesOf, diskBytesOf, type Shape, type StoreWriter } from "./store-writer.ts";
-import { bytesOfKey, checkedKeyRow, hasExpired, type KeyRow } from "./tables.ts";
+import { budgetBytesOf, deletionsMax, diskBytesOf, type Shape, type StoreWriter } from "./store-writer.ts";
+import { bytesOfKey, hasExpired, type KeyRow, keyOfBytes } from "./tables.ts";
 
 /** A full store must not stop elections, so locks have this limit instead of the store's capacity. */
 const locksMax = 50_000;
-/** More keys than one change deletes. */
-const erasePageMax = 1_024;
 
 /** The result of a write whose `ifVersion` does not match. */
 const unchanged = { value: null } as const;
-/** The sender repeats the command in its next request, and that entry deletes more expired keys. */
+/** The sender repeats the command in its next request, and that entry deletes more keys. */
 const deferred = { refusal: "deferred" } as const;
 
-type Names = "setKey" | "deleteKey" | "incrementKey" | "importKeys" | "takeLock" | "releaseLock" | "erase";
+type Names =
+  | "setKey"
+  | "deleteKey"
+  | "incrementKey"
+  | "expireKey"
+  | "clearKeys"
+  | "importKeys"
+  | "takeLock"
+  | "releaseLock"
+  | "erase";
 
 function matches(old: KeyRow | undefined, ifVersion: number | undefined): boolean {
   return ifVersion === undefined || ifVersion === (old?.version ?? 0);
@@ -30,12 +37,44 @@ function fits(store: StoreWriter, shape: Shape, old: KeyRow | undefined): boolea
   return store.fits(budgetBytesOf(shape) - budgetBytesOf(old), diskBytesOf(shape) - diskBytesOf(old));
 }
 
-/** Expired keys give up their space before a write is refused. @returns undefined if the key may be written */
-function refusalOf(store: StoreWriter, shape: Shape, old: KeyRow | undefined): CommandResult<never> | undefined {
+/**
+ * Expired keys give up their space before a write evicts others, or is refused.
+ *
+ * @returns undefined if the key may be written
+ */
+function refusalOf(
+  store: StoreWriter,
+  shape: Shape,
+  old: KeyRow | undefined,
+  evicts = false,
+): CommandResult<never> | undefined {
+  if (evicts) store.prepareEviction();
   if (fits(store, shape, old)) return undefined;
   const isSwept = store.deleteExpired();
   if (fits(store, shape, old)) return undefined;
-  return isSwept ? { refusal: "busy", reason: store.whyFull } : deferred;
+  if (!isSwept) return deferred;
+  if (!evicts) {
+    store.noteRefusal();
+    return { refusal: "busy", reason: store.whyFull };
+  }
+  const bytes = budgetBytesOf(shape);
+  const hasRoom = store.evict(bytes - budgetBytesOf(old), diskBytesOf(shape) - diskBytesOf(old), old ? [old] : []);
+  if (hasRoom === undefined) return deferred;
+  return hasRoom
+    ? undefined
+    : { refusal: "busy", reason: `no eviction makes room for ${bytes} bytes: ${store.whyFull}` };
+}
+
+/** Deletes as many keys with a prefix as one change may. @returns where to go on, or null after the last key */
+function clear(store: StoreWriter, prefix: string, after?: string): string | null {
+  for (const row of store.tables
+    .keysUnder(store.id, prefix, after)
+    .take(deletionsMax + 1)
+    .toArray()) {
+    if (!store.deleteSome([row])) return after ?? "";
+    after = keyOfBytes(row.key);
+  }
+  return null;
 }
 
 /** @param records - each has its old version, and in `expiresAt` the time that it has left */
@@ -75,13 +114,13 @@ function importKeys(
 export function commandsOf(store: StoreWriter, behind: readonly number[] = []): Handlers<Names> {
   const { tables, id, state } = store;
   return {
-    setKey({ ifVersion, ttlMs }, { records }) {
+    setKey({ ifVersion, ttlMs, evicts }, { records }) {
       const { key: text, value } = records[0] as RawValueRecord;
       const key = bytesOfKey(text);
       const old = store.read(key);
       if (!matches(old, ifVersion)) return unchanged;
       const expiresAt = expiryIn(store, ttlMs);
-      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old);
+      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old, evicts);
       return refusal ?? { value: store.write(key, value, expiresAt, old) };
     },
 
@@ -92,11 +131,12 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       return { value: old !== undefined };
     },
 
-    incrementKey({ key: text, by, ifVersion, ttlMs }) {
+    incrementKey({ key: text, by, ifVersion, ttlMs, evicts, withState, ifPositive }) {
       const key = bytesOfKey(text);
       const old = store.read(key, true);
       if (!matches(old, ifVersion)) return unchanged;
       const before = old === undefined ? 0 : Number(asBuffer(tables.valueIn(id, old)).toString());
+      if (ifPositive && before <= 0) return unchanged;
       const sum = before + by;
       if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) {
         const what = Number.isSafeInteger(before) ? "sum for" : "value of";
@@ -104,10 +144,19 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       }
       const value = Buffer.from(String(sum));
       const expiresAt = old?.expiresAt ?? expiryIn(store, ttlMs);
-      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old);
-      if (refusal === undefined) store.write(key, value, expiresAt, old);
-      return refusal ?? { value: sum };
+      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old, evicts);
+      if (refusal !== undefined) return refusal;
+      const version = store.write(key, value, expiresAt, old);
+      return { value: withState ? [sum, version, expiresAt && expiresAt - store.now] : sum };
     },
+
+    expireKey({ key, ifVersion, ttlMs }) {
+      const old = store.read(bytesOfKey(key));
+      if (old === undefined || !matches(old, ifVersion)) return unchanged;
+      return { value: store.setExpiry(old, expiryIn(store, ttlMs)) };
+    },
+
+    clearKeys: ({ prefix, after }) => ({ value: clear(store, prefix, after) }),
 
     importKeys: ({ floor, overwrites }, { records }) =>
       importKeys(store, floor, overwrites, records as RawValueRecord[]),
@@ -135,8 +184,7 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
     erase() {
       // A lock that vanished could be granted again while its holder still runs.
       if (state.locks > 0) return { refusal: "claimed" };
-      const rows = Iterator.from(tables.uncheckedKeysFrom(id, bytesOfKey(""))).take(erasePageMax);
-      store.deleteSome(Array.from(rows, (row) => checkedKeyRow(id, row)));
+      clear(store, "");
       state.isErased = state.keys === 0;
       return { value: !state.isErased };
     },

@@ -9,6 +9,7 @@ import { commandsOf, keepUp, restore } from "./commands.ts";
 import { StoreWriter } from "./store-writer.ts";
 import { createTables, type StoreRow, Tables } from "./tables.ts";
 import { Views } from "./views.ts";
+import { WriteOrder } from "./write-order.ts";
 
 /**
  * A change carries no limits for its reply. A batch takes at most half of what its sender can receive, and no result of
@@ -20,6 +21,7 @@ const replyLimits: ReplyLimits = { jobMaxBytes: Number.POSITIVE_INFINITY, pageBy
 export class KeyMachine implements StateMachine<KeyChange, KeyOutcome> {
   readonly tables: Tables;
   readonly views: Views;
+  readonly order: WriteOrder;
   /** The stores that have had a change since the last save, by the IDs of their resources. */
   readonly #changed = new Map<number, StoreRow>();
 
@@ -27,6 +29,7 @@ export class KeyMachine implements StateMachine<KeyChange, KeyOutcome> {
     createTables(sql);
     this.tables = new Tables(sql);
     this.views = new Views(sql, this.tables);
+    this.order = new WriteOrder(sql);
   }
 
   stateOf(store: number): Readonly<StoreRow> {
@@ -41,7 +44,7 @@ export class KeyMachine implements StateMachine<KeyChange, KeyOutcome> {
 
   apply(resource: Resource, change: KeyChange, context: EntryContext): KeyOutcome {
     const state = this.#changed.getOrInsertComputed(resource.id, (id) => this.tables.store(id));
-    const store = new StoreWriter(this.tables, this.views, resource, state, context.now);
+    const store = new StoreWriter(this, resource, state, context.now);
     let results: readonly CommandResult[] = [];
     switch (change.op) {
       case "commands":
@@ -67,15 +70,18 @@ export class KeyMachine implements StateMachine<KeyChange, KeyOutcome> {
   drop({ id }: Resource): void {
     this.#changed.delete(id);
     this.tables.deleteStore(id);
+    this.order.drop(id);
   }
 
   save(): void {
     for (const [store, state] of this.#changed) this.tables.putStore(store, state);
+    for (const store of this.#changed.keys()) this.order.save(store);
     this.#changed.clear();
     this.views.tidy();
   }
 
   reload(): void {
     this.#changed.clear();
+    this.order.reload();
   }
 }

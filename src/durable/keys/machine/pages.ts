@@ -16,11 +16,6 @@ export interface Page {
   readonly after: string | undefined;
 }
 
-/** The lowest bytes that sort after a key. */
-export function bytesAfter(key: string): Buffer {
-  return bytesOfKey(`${key}\0`);
-}
-
 /** A key as it is sent. */
 export function recordOf(key: string, { version, expiresAt }: KeyRow, value: Uint8Array): RawValueRecord {
   return { type: "rawValue", key, version, expiresAt, value };

@@ -1,19 +1,29 @@
 /** Changes one store within one entry, and keeps its versions, counts and used space in step with its rows. */
 import type { Resource } from "../../deployment/service.ts";
 import { storeOfQueue } from "../../queue/model/store-name.ts";
-import { hasExpired, isInline, type KeyRow, type LockRow, type StoreRow, type Tables } from "./tables.ts";
+import {
+  checkedKeyRow,
+  damageIn,
+  hasExpired,
+  isInline,
+  type KeyRow,
+  type LockRow,
+  type StoreRow,
+  type Tables,
+} from "./tables.ts";
 import type { Views } from "./views.ts";
+import type { EvictionRow, Place, WriteOrder } from "./write-order.ts";
 
 /**
  * A version is at least the time in microseconds. So versions keep rising even where no floor has survived, as after a
  * store was deleted or lost. The cap keeps a wrong clock from using up the safe integers.
  */
-const versionsPerMs = 1_000;
+export const versionsPerMs = 1_000;
 const clockVersionMax = 2 ** 52;
 /** What a key takes of `maxBytes` besides its name and value. */
 const keyOverheadBytes = 160;
 /** One change deletes at most this many keys unasked, or as many as have this many bytes, which takes a few milliseconds. */
-const deletionsMax = 512;
+export const deletionsMax = 512;
 const deletionsMaxBytes = 8_388_608;
 /** What a row takes of the database besides its texts, and what the half-empty pages of a B-tree add. */
 const rowOverheadBytes = 40;
@@ -45,8 +55,19 @@ function diskBytesOfLock({ name, claim, holder, directory }: LockRow): number {
   return Math.ceil(treeSlack * (rowOverheadBytes + Buffer.byteLength(name + claim + holder + directory)));
 }
 
+function diskBytesOfPlace({ key }: Pick<Place, "key">): number {
+  return Math.ceil(treeSlack * (rowOverheadBytes + key.length));
+}
+
 function holdsLeaders({ name }: Resource): boolean {
   return /^hearsay\/leaders(?:\/|$)/.test(storeOfQueue(name) ?? "");
+}
+
+/** What the stores of a deployment share. */
+interface Parts {
+  readonly tables: Tables;
+  readonly views: Views;
+  readonly order: WriteOrder;
 }
 
 /** All writes to a store pass through here. */
@@ -60,16 +81,19 @@ export class StoreWriter {
   firstExpiry: number = Number.POSITIVE_INFINITY;
   readonly #resource: Resource;
   readonly #views: Views;
+  readonly #order: WriteOrder;
+  #hasListed = false;
   #deleted = 0;
   #deletedBytes = 0;
 
-  constructor(tables: Tables, views: Views, resource: Resource, state: StoreRow, now: number) {
+  constructor({ tables, views, order }: Parts, resource: Resource, state: StoreRow, now: number) {
     this.now = Math.floor(now);
     this.id = resource.id;
     this.tables = tables;
     this.state = state;
     this.#resource = resource;
     this.#views = views;
+    this.#order = order;
   }
 
   /** Whether this change may delete one more key that no command has named. */
@@ -119,8 +143,16 @@ export class StoreWriter {
     if (old !== undefined) this.#views.preserve(this.id, old, this.state.highest);
     this.#count(this.tables.putKey(this.id, { key, version, expiresAt }, value, old), old);
     this.state.isErased = false;
-    if (expiresAt !== 0) this.firstExpiry = Math.min(this.firstExpiry, expiresAt);
     return version;
+  }
+
+  /** Gives a key another expiry. That counts as a write. @returns the version */
+  setExpiry(old: KeyRow, expiresAt: number): number {
+    const row = { ...old, version: this.nextVersion(), expiresAt };
+    this.#views.preserve(this.id, old, row.version);
+    this.tables.putExpiry(this.id, row);
+    this.#count(row, old);
+    return row.version;
   }
 
   delete(row: KeyRow): void {
@@ -155,6 +187,54 @@ export class StoreWriter {
     return total <= leadersReserveBytes && holdsLeaders(resource);
   }
 
+  /**
+   * Call it for each write with `evict`, whether the store is full or not. It makes the store keep the order of its writes,
+   * and once in a change adds as many of the earlier keys to it as a change can evict.
+   */
+  prepareEviction(): EvictionRow {
+    const { id } = this;
+    const eviction = this.#order.of(id) ?? this.#order.begin(id);
+    eviction.isRefusing = false;
+    if (eviction.unlistedFrom === null || this.#hasListed) return eviction;
+    this.#hasListed = true;
+    const found = Iterator.from(this.tables.uncheckedKeysFrom(id, eviction.unlistedFrom)).take(deletionsMax + 1);
+    const rows = Array.from(found, (row) => checkedKeyRow(id, row));
+    for (const row of rows.slice(0, deletionsMax)) this.#list(row);
+    eviction.unlistedFrom = rows[deletionsMax]?.key ?? null;
+    return eviction;
+  }
+
+  /**
+   * Deletes the least recently written keys until the store may grow by this much. It deletes nothing for a write that
+   * would not fit even then.
+   *
+   * @param spared - the keys that the write replaces or depends on
+   * @returns whether the write fits. Undefined if it needs more deletions than one change may make
+   */
+  evict(bytes: number, diskBytes: number, spared: readonly KeyRow[]): boolean | undefined {
+    const eviction = this.prepareEviction();
+    const { limits, capacityBytes } = this.#resource;
+    const leastBytes = spared.reduce((sum, row) => sum + budgetBytesOf(row), bytes);
+    const leastDiskBytes = spared.reduce((sum, row) => sum + diskBytesOf(row) + diskBytesOfPlace(row), diskBytes);
+    if (leastBytes > (limits.maxBytes ?? Number.POSITIVE_INFINITY) || leastDiskBytes > capacityBytes) return false;
+    const sparedKeys = spared.map(({ key }) => key);
+    while (!this.fits(bytes, diskBytes)) {
+      const oldest = this.#order.oldest(this.id, sparedKeys);
+      if (oldest === undefined) return eviction.unlistedFrom === null ? false : undefined;
+      const row = this.tables.key(this.id, oldest.key);
+      if (row?.version !== oldest.version) throw damageIn("key_order");
+      if (!this.deleteSome([row])) return undefined;
+      eviction.evicted++;
+    }
+    return true;
+  }
+
+  /** Notes that the store has refused a write without `evict`, so that operators are told that it is full. */
+  noteRefusal(): void {
+    const eviction = this.#order.of(this.id);
+    if (eviction !== undefined) eviction.isRefusing = true;
+  }
+
   /** @param old - the row that the lock has now */
   putLock(lock: LockRow, old: LockRow | undefined): void {
     this.tables.putLock(this.id, lock);
@@ -174,5 +254,13 @@ export class StoreWriter {
     this.state.keys += Number(row !== undefined) - Number(old !== undefined);
     this.state.bytes += budgetBytesOf(row) - budgetBytesOf(old);
     this.#resource.grow(diskBytesOf(row) - diskBytesOf(old));
+    if (row?.expiresAt) this.firstExpiry = Math.min(this.firstExpiry, row.expiresAt);
+    if (this.#order.of(this.id) === undefined) return;
+    if (old !== undefined && this.#order.remove(this.id, old)) this.#resource.grow(-diskBytesOfPlace(old));
+    if (row !== undefined) this.#list(row);
+  }
+
+  #list(row: KeyRow): void {
+    if (this.#order.add(this.id, row)) this.#resource.grow(diskBytesOfPlace(row));
   }
 }

@@ -46,6 +46,11 @@ export function bytesOfKey(key: string): Buffer {
   return bytes;
 }
 
+/** The lowest bytes that sort after a key. */
+export function bytesAfter(key: string): Buffer {
+  return bytesOfKey(`${key}\0`);
+}
+
 /** The reverse of {@link bytesOfKey}. */
 export function keyOfBytes(bytes: Uint8Array): string {
   const isMoved = (byte: number): boolean => byte >= 0xfe;
@@ -127,7 +132,9 @@ const checksumOfStore = (store: number, { highest, keys, locks, bytes, isErased 
   checksumOf(store, highest, keys, locks, bytes, Number(isErased));
 const checksumOfLock = (store: number, { name, token, claim, holder, directory, ttlMs, leftMs }: LockRow): number =>
   checksumOf(store, name, token, claim, holder, directory, ttlMs, leftMs);
-const damageIn = (table: string): DamageError => new DamageError(`a row of the table ${table} is damaged`);
+
+/** The error for a row that fails its checksum. */
+export const damageIn = (table: string): DamageError => new DamageError(`a row of the table ${table} is damaged`);
 
 /** @throws DamageError */
 export function checkedKeyRow(store: number, row: unknown): KeyRow {
@@ -155,7 +162,7 @@ function checkedLockRow(store: number, row: unknown): LockRow {
  * A row whose key is damaged is not found, and misleads the search for other rows. Either way, the search ends next to
  * it. So a row counts as absent only if the rows on both sides of its place pass their checksums.
  */
-function confirmAbsence(
+export function confirmAbsence(
   check: (store: number, row: unknown) => unknown,
   neighbors: readonly StatementSync[],
   ...place: readonly (number | Uint8Array)[]
@@ -192,6 +199,7 @@ const statements = {
     values (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
   updateKey: `update keys set version = ?, expires_at = ?, value_bytes = ?, value_id = ?, value_checksum = ?,
     checksum = ?, value = ? where store = ? and key = ?`,
+  updateExpiry: "update keys set version = ?, expires_at = ?, checksum = ? where store = ? and key = ?",
   deleteKey: "delete from keys where store = ? and key = ?",
   value: "select value from key_values where id = ?",
   lastValueId: "select max(id) as id from key_values",
@@ -203,6 +211,7 @@ const statements = {
     where (store, name) < (?, ?) order by store desc, name desc limit 1`,
   lockAfter: `select store, ${lockColumns} from locks where (store, name) > (?, ?) order by store, name limit 1`,
   locks: `select ${lockColumns} from locks where store = ? order by name`,
+  locksFrom: `select ${lockColumns} from locks where store = ? and name >= ? order by name`,
   putLock: "replace into locks values (?, ?, ?, ?, ?, ?, ?, ?, ?)",
   deleteLock: "delete from locks where store = ? and name = ?",
 } as const;
@@ -266,6 +275,16 @@ export class Tables {
     return this.#run.keysFrom.iterate(store, key.length === 0 ? Uint8Array.of(0) : key);
   }
 
+  /** The keys with a prefix that sort after `after`, in order. The table must not change during the iteration. */
+  *keysUnder(store: number, prefix: string, after = ""): Generator<KeyRow, void, void> {
+    const start = bytesOfKey(prefix);
+    for (const found of this.uncheckedKeysFrom(store, after < prefix ? start : bytesAfter(after))) {
+      const row = checkedKeyRow(store, found);
+      if (Buffer.compare(row.key.subarray(0, start.length), start) !== 0) return;
+      yield row;
+    }
+  }
+
   /** The keys that have expired by this time, earliest first. */
   expired(store: number, now: number, limit: number): KeyRow[] {
     return this.#run.expired.all(store, now, limit).map((row) => checkedKeyRow(store, row));
@@ -315,6 +334,11 @@ export class Tables {
     return row;
   }
 
+  /** Stores the version and the expiry of a key that exists, and leaves its value alone. */
+  putExpiry(store: number, row: KeyRow): void {
+    this.#run.updateExpiry.run(row.version, row.expiresAt, checksumOfKey(store, row), store, row.key);
+  }
+
   deleteKey(store: number, { key, valueId }: KeyRow): void {
     if (valueId !== 0) this.#run.deleteValue.run(valueId);
     this.#run.deleteKey.run(store, key);
@@ -329,6 +353,11 @@ export class Tables {
 
   locks(store: number): LockRow[] {
     return this.#run.locks.all(store).map((row) => checkedLockRow(store, row));
+  }
+
+  /** The locks whose names sort after this one, in order. The table must not change during the iteration. */
+  *locksAfter(store: number, name = ""): Generator<LockRow, void, void> {
+    for (const row of this.#run.locksFrom.iterate(store, bytesAfter(name))) yield checkedLockRow(store, row);
   }
 
   putLock(store: number, lock: LockRow): void {

@@ -8,8 +8,16 @@
  */
 import type { StatementSync } from "node:sqlite";
 import type { Sql } from "../../storage/types.ts";
-import { bytesAfter, type Page, pageOf } from "./pages.ts";
-import { checkedKeyRow, checksumOfKey, hasExpired, type KeyRow, keyColumns, type Tables } from "./tables.ts";
+import { type Page, pageOf } from "./pages.ts";
+import {
+  bytesAfter,
+  checkedKeyRow,
+  checksumOfKey,
+  hasExpired,
+  type KeyRow,
+  keyColumns,
+  type Tables,
+} from "./tables.ts";
 
 /** Temporary tables are in memory, so a view ends when writes have made it keep this much. Its export then fails. */
 export const preservedMaxBytes = 268_435_456;

@@ -15,7 +15,7 @@ import { KeyMachine } from "../machine/key-machine.ts";
 import { hasExpired, type KeyRow } from "../machine/tables.ts";
 import { Leases } from "./leases.ts";
 import { Lines } from "./lines.ts";
-import { activityOf, Exports, keyReads, statusOf } from "./reads.ts";
+import { activityOf, Exports, keyReads, listLocks, statusOf } from "./reads.ts";
 
 /** Expired keys are deleted this long after the first of them, so that one entry deletes many. */
 const sweepDelayMs = 250;
@@ -123,6 +123,8 @@ class KeyServer implements Server {
     const results = this.#run(batch, {
       getKey,
       listKeys,
+      listLocks: (args) =>
+        listLocks(this.#machine, context, { leases: this.#leases, lines: this.#lines, pageBytes }, args),
       exportKeys: (args) => this.#exports.page(args, pageBytes),
       renewLock: ({ name, token }) => {
         const isHeld = this.#leases.renew(name, token);
@@ -210,9 +212,9 @@ class KeyServer implements Server {
     return (results as ResultOf<"takeLock">[]).map((result, at) => {
       const command = commands[at]!;
       if (!isAboutLock(command)) return result;
-      const { name, claim, waits, directory } = lockArgsOf(command);
+      const { name, claim, waits, callers, directory } = lockArgsOf(command);
       const isRefused = result.value !== undefined && result.value.token === undefined;
-      if (isRefused && waits) this.#lines.enter(name, claim, member);
+      if (isRefused && waits) this.#lines.enter(name, claim, member, callers);
       else this.#lines.leave(name, claim);
       if (result.value?.token !== undefined) this.#leases.granted(name);
       if (!isRefused) return result;

@@ -14,6 +14,7 @@ import type { ContextOf } from "../../deployment/service.ts";
 import { processOf } from "../../queue/model/records.ts";
 import type { LeaseChange } from "../machine/changes.ts";
 import type { KeyMachine } from "../machine/key-machine.ts";
+import { versionsPerMs } from "../machine/store-writer.ts";
 import type { LockRow } from "../machine/tables.ts";
 
 /** A holder renews eight times in a lease, so one that has been silent for this part of it has missed a renewal. */
@@ -26,6 +27,8 @@ const changesMax = 256;
 /** The leader's knowledge of a held lock. Times are on the monotonic clock. */
 interface Lease {
   readonly lock: LockRow;
+  /** When this leader first saw the lock. */
+  readonly seenAt: number;
   /** The last renewal, or else when this leader first saw the lock. */
   heardAt: number;
   endsAt: number;
@@ -91,6 +94,20 @@ export class Leases {
     return this.#context.statusOf(lock.holder) === "silent" ? processName(processOf(lock.holder)) : undefined;
   }
 
+  /**
+   * How long a lock has been held, and what its lease has left. A token is the time of its grant, unless the store's
+   * versions were ahead of the clock, as after an import. The age then counts from when this leader first saw the lock.
+   */
+  timesOf({ name, token, leftMs }: LockRow): { ageMs: number; leftMs: number } {
+    const { now, monotonicMs } = this.#context;
+    const known = this.#byName.get(name);
+    const { seenAt = monotonicMs, endsAt = monotonicMs + leftMs } = known?.lock.token === token ? known : {};
+    return {
+      ageMs: Math.round(Math.max(now - token / versionsPerMs, monotonicMs - seenAt)),
+      leftMs: Math.round(Math.max(0, endsAt - monotonicMs)),
+    };
+  }
+
   /** Ends the locks of a process that a caller has found to have exited. */
   endThoseOf(process: string, directory: string | undefined): void {
     for (const [name, lease] of this.#byName) if (this.silentHolderOf(name, directory) === process) this.#end(lease);
@@ -153,6 +170,7 @@ export class Leases {
     const now = this.#context.monotonicMs;
     const lease: Lease = {
       lock,
+      seenAt: now,
       heardAt: now,
       endsAt: now + leftMs,
       checkpointAt: now + inheritedSilenceMs,

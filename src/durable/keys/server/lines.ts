@@ -1,6 +1,6 @@
 /** The callers that wait for each lock, so that processes take turns. A new leader learns of them from their polls. */
 import type { ServerContext } from "../../deployment/service.ts";
-import { lockPollMs } from "../../queue/protocol/commands.ts";
+import { type ListedLock, lockPollMs } from "../../queue/protocol/commands.ts";
 import { encodeMessage, type Request } from "../../queue/protocol/messages.ts";
 
 /** A waiter that has missed three polls loses its place. */
@@ -11,6 +11,9 @@ const sweepMs = 10_000;
 interface Waiter {
   readonly claim: string;
   readonly member: string;
+  /** The calls of its process that wait behind it, and itself. */
+  readonly callers: number;
+  readonly enteredAt: number;
   readonly heardAt: number;
 }
 
@@ -28,9 +31,10 @@ export class Lines {
   }
 
   /** Gives a caller the last place, or keeps the one that it has. */
-  enter(name: string, claim: string, member: string): void {
-    const waiter = { claim, member, heardAt: this.#context.monotonicMs };
-    this.#byName.getOrInsertComputed(name, () => new Map()).set(claim, waiter);
+  enter(name: string, claim: string, member: string, callers = 1): void {
+    const heardAt = this.#context.monotonicMs;
+    const line = this.#byName.getOrInsertComputed(name, () => new Map());
+    line.set(claim, { claim, member, callers, enteredAt: line.get(claim)?.enteredAt ?? heardAt, heardAt });
     this.#sweepLater();
   }
 
@@ -50,13 +54,24 @@ export class Lines {
     if (waiter !== undefined) this.#context.call(waiter.member, encodeMessage(request), () => {});
   }
 
+  /** A lock's line, for operators. */
+  waitersOf(name: string): ListedLock["waiters"] {
+    const now = this.#context.monotonicMs;
+    return [...(this.#byName.get(name)?.values() ?? [])]
+      .filter((waiter) => this.#isWaiting(waiter))
+      .map(({ member, callers, enteredAt }) => ({ member, callers, waitedMs: Math.round(now - enteredAt) }));
+  }
+
+  #isWaiting({ member, heardAt }: Waiter): boolean {
+    const status = this.#context.statusOf(member);
+    return status !== "exited" && status !== "left" && this.#context.monotonicMs - heardAt < silenceMaxMs;
+  }
+
   #first(name: string): Waiter | undefined {
     const line = this.#byName.get(name);
     if (line === undefined) return undefined;
     for (const waiter of line.values()) {
-      const status = this.#context.statusOf(waiter.member);
-      const isGone = status === "exited" || status === "left";
-      if (!isGone && this.#context.monotonicMs - waiter.heardAt < silenceMaxMs) return waiter;
+      if (this.#isWaiting(waiter)) return waiter;
       line.delete(waiter.claim);
     }
     this.#byName.delete(name);

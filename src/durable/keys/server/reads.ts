@@ -2,18 +2,22 @@
 import type { ContextOf } from "../../deployment/service.ts";
 import type { Activity } from "../../queue/model/activity.ts";
 import { gapOf } from "../../queue/model/missing-jobs.ts";
-import type { ArgsOf, Handlers, ResultOf } from "../../queue/protocol/commands.ts";
+import type { ArgsOf, Handlers, ListedLock, ResultOf } from "../../queue/protocol/commands.ts";
 import type { QueueStatus } from "../../queue/types.ts";
 import type { KeyMachine } from "../machine/key-machine.ts";
-import { bytesAfter, pageOf, recordOf } from "../machine/pages.ts";
-import { bytesOfKey, checkedKeyRow, type KeyRow } from "../machine/tables.ts";
+import { pageOf, recordOf } from "../machine/pages.ts";
+import { bytesOfKey, type KeyRow } from "../machine/tables.ts";
 import { preservedMaxBytes, type View } from "../machine/views.ts";
+import type { Leases } from "./leases.ts";
+import type { Lines } from "./lines.ts";
 
 /** Each view makes writes copy the values that they replace, so few are kept, and none for long without a request. */
 const viewsMax = 4;
 const unusedMs = 60_000;
 /** Stands for no limit, because JSON has no infinity. */
 const unlimited = Number.MAX_SAFE_INTEGER;
+/** A lock is listed with this many places of its line, so that it always fits into a page. */
+const listedWaitersMax = 10;
 
 type Context = ContextOf<KeyMachine>;
 
@@ -24,13 +28,6 @@ export function keyReads(
   reading: { readonly now: number; readonly pageBytes: number; isGone(row: KeyRow): boolean },
 ): Handlers<"getKey" | "listKeys"> {
   const { now, pageBytes, isGone } = reading;
-  function* rowsOf(prefix: Buffer, from: Buffer): Iterable<KeyRow> {
-    for (const found of tables.uncheckedKeysFrom(resource.id, from)) {
-      const row = checkedKeyRow(resource.id, found);
-      if (Buffer.compare(row.key.subarray(0, prefix.length), prefix) !== 0) return;
-      yield row;
-    }
-  }
   return {
     getKey({ key, isBare }) {
       const row = tables.key(resource.id, bytesOfKey(key), !isBare);
@@ -40,12 +37,34 @@ export function keyReads(
       return { value: ttlMs, records: [recordOf(key, row, tables.valueIn(resource.id, row))] };
     },
 
-    listKeys({ prefix, after = "" }) {
-      const rows = rowsOf(bytesOfKey(prefix), after < prefix ? bytesOfKey(prefix) : bytesAfter(after));
+    listKeys({ prefix, after }) {
+      const rows = tables.keysUnder(resource.id, prefix, after);
       const page = pageOf(rows, pageBytes, (row) => (isGone(row) ? undefined : tables.valueIn(resource.id, row)));
       return { value: { now, after: page.after }, records: page.records };
     },
   };
+}
+
+/** The handler of `listLocks`. */
+export function listLocks(
+  { tables }: KeyMachine,
+  context: Context,
+  { leases, lines, pageBytes }: { readonly leases: Leases; readonly lines: Lines; readonly pageBytes: number },
+  { after }: ArgsOf<"listLocks">,
+): ResultOf<"listLocks"> {
+  const locks: ListedLock[] = [];
+  let bytes = 0;
+  for (const lock of tables.locksAfter(context.resource.id, after)) {
+    const { name, token, holder, ttlMs } = lock;
+    const line = lines.waitersOf(name);
+    const waiting = line.reduce((sum, { callers }) => sum + callers, 0);
+    const waiters = line.slice(0, listedWaitersMax);
+    const listed = { name, token, holder, ttlMs, ...leases.timesOf(lock), waiting, waiters };
+    bytes += Buffer.byteLength(JSON.stringify(listed));
+    if (bytes > pageBytes && locks.length > 0) return { value: { locks, after: locks.at(-1)!.name } };
+    locks.push(listed);
+  }
+  return { value: { locks, after: undefined } };
 }
 
 /** The status of a store, in the form of a queue's. */
@@ -55,7 +74,10 @@ export function statusOf(machine: KeyMachine, context: Context): QueueStatus {
   const ownMaxBytes = limits.maxBytes ?? unlimited;
   // This many bytes fit if the keys to come are like those that are there.
   const fitting = keys === 0 || diskBytes <= 0 ? capacityBytes : (bytes * capacityBytes) / diskBytes;
-  const ownUsage = Math.max(limits.maxBytes === undefined ? 0 : bytes / ownMaxBytes, diskBytes / (capacityBytes || 1));
+  const filled = Math.max(limits.maxBytes === undefined ? 0 : bytes / ownMaxBytes, diskBytes / (capacityBytes || 1));
+  const eviction = machine.order.of(id);
+  // A cache is full by design, and must raise no alert as long as it takes every write.
+  const ownUsage = eviction?.isRefusing === false ? 0 : filled;
   return {
     name,
     isPaused: false,
@@ -75,6 +97,7 @@ export function statusOf(machine: KeyMachine, context: Context): QueueStatus {
     workers: 0,
     keys,
     locks,
+    ...(eviction && { evictedKeys: eviction.evicted }),
   };
 }
 

@@ -367,7 +367,18 @@ interface Signatures {
   setKey: [KeyWrite, number | null];
   /** The value says whether the key existed. */
   deleteKey: [KeyWrite & { key: string }, boolean | null];
-  incrementKey: [KeyWrite & { key: string; by: number }, number | null];
+  /**
+   * - `withState`: the value also has the version, and the time that the key has left, which is 0 if it never expires.
+   * - `ifPositive`: a counter that is absent or not above 0 stays as it is, and the value is null.
+   */
+  incrementKey: [
+    KeyWrite & { key: string; by: number; withState?: boolean | undefined; ifPositive?: boolean | undefined },
+    number | [sum: number, version: number, leftMs: number] | null,
+  ];
+  /** The value is the new version. It is also null if the key is absent. */
+  expireKey: [KeyWrite & { key: string }, number | null];
+  /** Deletes some keys. The value is the next command's `after`, or null if none is left. */
+  clearKeys: [{ prefix: string; after: string | undefined }, string | null];
   /** Replies with a page of the keys as they were at `now`. `floor` is the highest version at that time. */
   exportKeys: [
     { cursor: KeyCursor | undefined },
@@ -377,6 +388,7 @@ interface Signatures {
   importKeys: [{ floor: number; overwrites: boolean }, { imported: KeyImportCounts; whyFull: string | undefined }];
   /**
    * - `waits`: the caller takes a place in the line if it does not get the lock.
+   * - `callers`: how many calls wait in the sender's own line for this lock, with this one.
    * - `directory`: the ID of the caller's data directory.
    * - `silentHolder`: the holder's process, if it has had the same directory, and the leader does not know what has
    *   become of it. The caller can ask the operating system, and name the process in `exited` if it has ended.
@@ -387,6 +399,7 @@ interface Signatures {
       claim: string;
       ttlMs: number;
       waits: boolean;
+      callers?: number | undefined;
       directory?: string | undefined;
       exited?: string | undefined;
     },
@@ -396,6 +409,22 @@ interface Signatures {
   renewLock: [{ name: string; token: number }, boolean];
   /** Frees the lock, or gives up the place in its line. */
   releaseLock: [{ name: string; claim: string }, never];
+  /** Replies with a page of the held locks. `after` is set if more follow. */
+  listLocks: [{ after: string | undefined }, { locks: ListedLock[]; after: string | undefined }];
+}
+
+/** A lock of `listLocks`. Processes have the names under which they send commands. */
+export interface ListedLock {
+  name: string;
+  token: number;
+  holder: string;
+  ageMs: number;
+  ttlMs: number;
+  leftMs: number;
+  /** The number of calls that wait for it. */
+  waiting: number;
+  /** The first places in its line. */
+  waiters: { member: string; callers: number; waitedMs: number }[];
 }
 
 /** Where an export of keys continues: in which of the leader's views, and after which key. */
@@ -416,6 +445,8 @@ export interface KeyImportCounts {
 interface KeyWrite {
   ifVersion?: number | undefined;
   ttlMs?: number | undefined;
+  /** Whether the store's oldest keys give way if it is full. */
+  evicts?: boolean | undefined;
 }
 
 /** The interval at which a process that waits for a lock sends `takeLock`, which keeps its place in the line. */
@@ -550,9 +581,12 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   setKey: "change",
   deleteKey: "change",
   incrementKey: "change",
+  expireKey: "change",
+  clearKeys: "change",
   exportKeys: "read",
   importKeys: "change",
   takeLock: "change",
   renewLock: "read",
   releaseLock: "change",
+  listLocks: "read",
 };
