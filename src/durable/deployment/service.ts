@@ -63,6 +63,11 @@ export interface StateMachine<Change = unknown, Outcome = unknown> {
   decode(bytes: Uint8Array): Change;
   /** @returns what the proposer's server needs to know. It must not call the server, since entries may be replayed */
   apply(resource: Resource, change: Change, context: EntryContext): Outcome;
+  /**
+   * Why a resource can't take part in the change of another. It changes nothing. If it returns undefined, {@link apply}
+   * must take the whole of `change`.
+   */
+  refusalOf?(resource: Resource, change: Change, context: EntryContext): unknown;
   /** Whether a resource has been obliterated and holds nothing, so that its name may be forgotten once it is unused. */
   isErased(resource: Resource): boolean;
   /** Deletes what is left of an erased resource. */
@@ -184,6 +189,8 @@ export interface Server {
    * or the difference between the clocks.
    */
   changed(): void;
+  /** The resource has taken part in the change of another, with this outcome. */
+  participated?(outcome: unknown): void;
   summary(): Summary;
   /** Frees what the server holds. Its timers and callbacks have been canceled. */
   end(): void;

@@ -67,6 +67,7 @@ export const optionsOf = {
     key: true,
     replace: true,
     dedupeKey: true,
+    group: true,
     ...jobOptions,
     waitMs: true,
     signal: true,
@@ -142,6 +143,7 @@ function settingsTextOf(options: AddOptions, more: JobSettings | undefined): str
     timeoutMs: Number.isFinite(timeout("timeoutMs", timeoutMs)) ? timeoutMs : undefined,
     headers: noteOf({ headers }, () => 0)?.headers,
     keepResultMs: integer("keepResultMs", options.keepResultMs, 0, durationMaxMs) || undefined,
+    group: options.group === undefined ? undefined : checkedKey("group", options.group),
     replace: options.replace || undefined,
   };
   const text = JSON.stringify(more === undefined ? settings : Object.assign(settings, more));

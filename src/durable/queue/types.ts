@@ -51,7 +51,7 @@ export interface QueueOptions {
 }
 
 /** The options of `add` that can have a default. */
-export type AddDefaults = Omit<AddOptions, "key" | "replace" | "dedupeKey" | keyof QueueCallOptions>;
+export type AddDefaults = Omit<AddOptions, "key" | "replace" | "dedupeKey" | "group" | keyof QueueCallOptions>;
 
 /**
  * {@link AddDefaults} without `keepResultMs`. Programs list all of these in a `Required<JobDefaults>`, so this type never
@@ -98,6 +98,12 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   /** While a job with this key is waiting, delayed or running, `add` returns its ID and adds nothing. Default: none. */
   readonly dedupeKey?: string | undefined;
   /**
+   * The jobs of a group run one at a time, in the order in which they were added, whatever their delays and priorities.
+   * A job keeps its turn through retries, crashes and failovers, until it is completed, has failed for good, or is
+   * removed. Other jobs never wait for the group. A name has up to 1,024 bytes. Default: none.
+   */
+  readonly group?: string | undefined;
+  /**
    * The job fails after this many failed attempts, including crashes. An attempt that a drain has interrupted does not
    * count. Default: 20.
    */
@@ -130,6 +136,8 @@ type JobData<Value> = unknown extends Value ? any : Value;
 export interface Job<Value = unknown> extends ReceivedMessage<Value> {
   /** The `key` that was passed to `add`. The run of a schedule has `repeat:<name>:<due time>`. */
   readonly key?: string | undefined;
+  /** The `group` that was passed to `add`. */
+  readonly group?: string | undefined;
   /** The id that `add` has returned. It is the same in every attempt. */
   readonly id: string;
   /**
@@ -166,6 +174,8 @@ export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly id: string;
   /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
+  /** The option `group`, if the job has one. */
+  readonly group?: string | undefined;
   /** The headers that `add` was given. Empty if there were none. */
   readonly headers: MessageHeaders;
   /** Number of attempts that were made. */
@@ -197,6 +207,8 @@ export interface JobInfo<Value = unknown, Result = unknown> extends WithPayload<
   readonly key: string | undefined;
   /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
+  /** The option `group`, if the job has one. */
+  readonly group?: string | undefined;
   /** The job's state when it was read. */
   readonly state: JobListState;
   /** The headers that `add` was given. Empty if there were none. */
@@ -380,7 +392,7 @@ export type QueueEvent<Result = unknown> =
 
 /** The number of stored jobs in each state. */
 export interface QueueCounts {
-  /** Due, and waiting for a worker. */
+  /** Due, and waiting for a worker or for another job of its group. */
   readonly waiting: number;
   /** Not due yet, because of `delayMs` or backoff. */
   readonly delayed: number;
@@ -431,6 +443,10 @@ export interface QueueStatus {
   readonly isPaused: boolean;
   /** The numbers of waiting, delayed, running and failed jobs. */
   readonly counts: QueueCounts;
+  /** The number of groups that have an unfinished job. A store has no such number. */
+  readonly groups?: number;
+  /** The part of `counts.waiting` that waits for another job of its group, so that more workers would not help it. */
+  readonly blockedJobs?: number;
   /** The number of doubtful jobs: see {@link JobListState}. `counts` omits them. */
   readonly doubtfulJobs: number;
   /** Retained completed jobs. `counts` omits them. */
@@ -556,7 +572,7 @@ export interface Queue<Value = unknown, Result = any> extends AsyncDisposable {
   failed(options?: FailedOptions): AsyncGenerator<FailedJob<JobData<Value>>, void, void>;
   /**
    * Gives a failed or doubtful job all its attempts again. A failed job is due at once, and a doubtful one keeps its
-   * due time.
+   * due time. In a group, it has its old place, so it is ahead of all later jobs apart from one that is running.
    *
    * @returns false if there is no such job, or if it is in another state
    */
@@ -613,7 +629,8 @@ export interface Queue<Value = unknown, Result = any> extends AsyncDisposable {
    */
   update(job: JobName, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
   /**
-   * Makes a delayed or waiting job the next of its priority to start. A pause and the queue's limits still apply.
+   * Makes a delayed or waiting job the next of its priority to start. A pause, the queue's limits and the order of its
+   * group still apply.
    *
    * @returns false if there is no such job, or if it is in another state
    */

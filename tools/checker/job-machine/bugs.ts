@@ -44,7 +44,7 @@ export const jobMachineBugs: Readonly<Record<string, JobMachineBug>> = {
     /more jobs than it has slots/,
     1,
     "step",
-    "else this.state.strays.push({ producer, seq, version, worker });",
+    "else this.state.strays.push({ producer, seq, version, worker, group });",
     "",
   ),
   "suspect-jumps-the-line": bug(

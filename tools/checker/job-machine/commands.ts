@@ -27,10 +27,12 @@ const call = <Name extends CommandName>(name: Name, args: ArgsOf<Name>, records?
 export class Commands {
   readonly name: string;
   readonly #dice: Dice;
+  readonly #hasGroups: boolean;
   #lastSeq: number;
 
   /** @param firstSeq - lets the numbers of its jobs cross from one block into the next */
-  constructor(dice: Dice, name: string, firstSeq: number) {
+  constructor(dice: Dice, name: string, firstSeq: number, hasGroups: boolean) {
+    this.#hasGroups = hasGroups;
     this.#dice = dice;
     this.name = name;
     this.#lastSeq = firstSeq - 1;
@@ -72,6 +74,8 @@ export class Commands {
     } as const;
     const content = { priority: maybe(3, dice.between(-1, 2)) ?? 0, dedupeKey, payload: maybe(10, "") ?? this.text() };
     if (dice.oneIn(3)) return { ...head, ...content, settings: "" };
+    if (this.#hasGroups && !dice.oneIn(4))
+      Object.assign(settings, { group: dice.pick(keys), dedupe: undefined, adapter: undefined });
     return { ...head, ...content, settings: JSON.stringify(settings), key: maybe(3, dice.pick(keys)) ?? "" };
   }
 

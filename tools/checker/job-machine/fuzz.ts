@@ -61,17 +61,19 @@ class Run {
   readonly #others: readonly Replica<JobMachine>[];
   readonly #log: Uint8Array[] = [];
   readonly #users: readonly Users[];
+  /** The group of each assigned attempt, unless its worker has been taken for dead. */
+  readonly #groups = new WeakMap<Order, string | undefined>();
   #now = 1_800_000_000_000;
   #skewMs = 0;
   #lastNumber = 0;
   #faults = 0;
 
-  constructor(dice: Dice, [first, ...others]: readonly Replica<JobMachine>[]) {
+  constructor(dice: Dice, [first, ...others]: readonly Replica<JobMachine>[], hasGroups: boolean) {
     this.#dice = dice;
     this.#first = first!;
     this.#others = others;
     this.#users = queueNames.map((name) => {
-      const senders = [1, 4_080].map((firstSeq, at) => new Commands(dice, `${name}-1-${at}`, firstSeq));
+      const senders = [1, 4_080].map((firstSeq, at) => new Commands(dice, `${name}-1-${at}`, firstSeq, hasGroups));
       return { name, senders, attempts: [], reported: [], lastBatch: undefined };
     });
     for (const name of queueNames) this.#configure(name);
@@ -147,6 +149,13 @@ class Run {
       assert(job.at <= this.#now, "a job starts before it is due");
       const isOvertaken = (other: Job): boolean => compareStarts(other, job) < 0;
       assert(awaited !== undefined || !queue.first(lists.ready, 1).some(isOvertaken), "a job starts out of order");
+      if (job.group !== undefined) {
+        const isAhead = (other: Job): boolean =>
+          other.group === job.group && !other.hasEnded && other.place < job.place;
+        assert(!this.#jobsOf(users.name).some(isAhead), "a job overtakes another of its group");
+        assert(!users.attempts.some((other) => this.#groups.get(other) === job.group), "two jobs of a group overlap");
+        this.#groups.set(start, job.group);
+      }
       users.attempts.push(start);
     }
     const { concurrency = Number.POSITIVE_INFINITY } = queue.entries.settings;
@@ -273,7 +282,10 @@ class Run {
     const own = users.attempts.filter((attempt) => attempt.worker === worker);
     const kept = own.filter(() => !dice.oneIn(3));
     users.attempts = users.attempts.filter((attempt) => attempt.worker !== worker);
-    if (dice.oneIn(2)) this.#propose(users, { op: "upkeep", gone: [[worker, !dice.oneIn(3)]] });
+    if (dice.oneIn(2)) {
+      for (const attempt of kept) this.#groups.delete(attempt);
+      this.#propose(users, { op: "upkeep", gone: [[worker, !dice.oneIn(3)]] });
+    }
     users.attempts.push(...kept);
     const held = kept.map(({ producer, seq, version }) => ({ producer, seq, version, attempts: 1, isClaim: false }));
     this.#propose(users, { op: "results", worker, held });
@@ -368,6 +380,11 @@ class Run {
     // Retention may delete a finished job at once, and a schedule replaces a run that it can't tell from a leftover.
     for (const job of storedJobsOf(sql, queue).filter((one) => !one.hasEnded && one.schedule === undefined))
       assert.deepEqual(contentOf(copy, copy.get(job)), contentOf(queue, job), "an export loses something");
+    const orderIn = (one: Queue): string[] => {
+      const jobs = storedJobsOf(sql, queue).flatMap((job) => (job.group && !job.hasEnded && one.get(job)) || []);
+      return jobs.sort((a, b) => Buffer.from(a.group!).compare(Buffer.from(b.group!)) || a.place - b.place).map(idOf);
+    };
+    assert.deepEqual(orderIn(copy), orderIn(queue), "an export changes the order of a group");
   }
 
   #check(): void {
@@ -382,10 +399,10 @@ class Run {
 }
 
 /** Plays one run. @throws AssertionError as a rejection, if the replicas differ or break a rule */
-export async function fuzz(randomSeed: number): Promise<void> {
+export async function fuzz(randomSeed: number, hasGroups = false): Promise<void> {
   const replicas = await Promise.all([0, 1, 2].map(() => Replica.open(jobService)));
   try {
-    await new Run(new Dice(randomSeed), replicas).play();
+    await new Run(new Dice(randomSeed), replicas, hasGroups).play();
   } finally {
     for (const replica of replicas) replica.close();
   }

@@ -32,6 +32,7 @@ export function checkQueues(sql: Sql, resources: readonly Resource[]): void {
     const jobs = storedJobsOf(sql, queue);
     checkCounts(queue, resource, jobs);
     checkEntries(queue);
+    checkGroups(queue, jobs);
     parts += sum(jobs.map((job) => checkParts(queue, job)));
     const names = sum(jobs.map(({ nameKinds }) => nameKinds.toString(2).replaceAll("0", "").length));
     assert.equal(
@@ -96,13 +97,25 @@ function checkCounts(queue: Queue, resource: Resource, jobs: readonly Job[]): vo
     [-1, 1],
   ] as const) {
     const expected = jobs.filter(
-      (job) => job.isWaiting && job.priority >= priorities[0] && job.priority <= priorities[1],
+      (job) => job.state === "waiting" && job.priority >= priorities[0] && job.priority <= priorities[1],
     );
     assert.equal(
       countOf(view, { state: "waiting", priorities }),
       expected.length,
       "the counts of priorities are wrong",
     );
+  }
+}
+
+function checkGroups({ state }: Queue, jobs: readonly Job[]): void {
+  const unfinished = jobs.filter((job) => job.group !== undefined && !job.hasEnded);
+  const groups = Map.groupBy(unfinished, ({ group }) => group);
+  assert.equal(state.groups, groups.size, "the count of groups is wrong");
+  for (const [group, members] of groups) {
+    const running = members.filter((job) => job.isRunning).length;
+    const first = members.reduce((one, other) => (one.place < other.place ? one : other));
+    assert(running <= 1, "two jobs of a group overlap");
+    assert(!first.isBlocked || running > 0 || state.strays.some((stray) => stray.group === group), "a group is stuck");
   }
 }
 

@@ -90,14 +90,28 @@ export function addAll(step: Step, records: readonly JobRecord[], silent: number
   return duplicates;
 }
 
-/** An upper bound for the capacity that some jobs of a bulk need. Their keys are added to `seen`. */
-export function demandOf(step: Step, records: readonly JobRecord[], seen: SeenKeys): Demand {
+/** Adds the jobs of a transaction, whether or not they fit. @returns the ID of each job, or of its duplicate */
+export function addEach(step: Step, records: readonly JobRecord[]): string[] {
+  return records.map((record) => {
+    const verdict = step.queue.knows(record) ? "added" : admit(step, record, true, true);
+    return typeof verdict === "object" ? verdict.duplicateOf.id : idOf(record);
+  });
+}
+
+/** An upper bound for the capacity that some jobs of a bulk or a transaction need. Their keys are added to `seen`. */
+export function demandOf(view: View, records: readonly JobRecord[], seen: SeenKeys): Demand {
+  const { queue } = view;
   const demand = { jobs: 0, bytes: 0 };
   for (const record of records) {
     const { key, dedupeKey } = record;
-    if (step.queue.knows(record) || (key && (step.queue.find(key) !== undefined || seen.has(`k${key}`)))) continue;
+    if (queue.knows(record)) continue;
+    const stored = key ? queue.find(key) : undefined;
+    if (stored !== undefined || (key && seen.has(`k${key}`))) {
+      if (settingsOf(record).replace) demand.bytes += Math.max(0, contentBytes(record) - (stored?.bytes ?? 0));
+      continue;
+    }
     const { replaces, follows } = dedupeKey === "" ? plainMode : (settingsOf(record).dedupe ?? plainMode);
-    const isTaken = dedupeKey !== "" && (seen.has(`d${dedupeKey}`) || holderOf(step, dedupeKey) !== undefined);
+    const isTaken = dedupeKey !== "" && (seen.has(`d${dedupeKey}`) || holderOf(view, dedupeKey) !== undefined);
     if (isTaken && !replaces && !follows) continue;
     if (key) seen.add(`k${key}`);
     if (dedupeKey !== "") seen.add(`d${dedupeKey}`);

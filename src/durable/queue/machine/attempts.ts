@@ -18,6 +18,7 @@ import { evictForFinished, fits, historyOf, runningReserve, textOf } from "./cap
 import type { HeldAttempt } from "./changes.ts";
 import { bytesOfPart, type Job, lists } from "./job.ts";
 import { whyViewTooLarge } from "./parts.ts";
+import type { Stray } from "./queue-state.ts";
 import type { Step } from "./step.ts";
 
 /** Errors are cut to this length in a queue that has used up its reserve. */
@@ -43,7 +44,7 @@ export function takeResult(step: Step, worker: string, result: ResultRecord): vo
   const job = step.queue.get(result);
   const isCurrent = job?.isRunning && job.detail === worker && job.version === result.version;
   if (!isCurrent) {
-    dropStray(step, worker, result);
+    dropStrays(step, (stray) => stray.worker === worker && isSameAttempt(stray, result));
     // The work is done, even if the leader had given the attempt up.
     if (result.outcome !== "completed" || job === undefined || isOver(job, result)) return;
     step.interrupt(job);
@@ -63,26 +64,32 @@ export function isOver(job: Job, { version }: { readonly version: number }): boo
   return version <= job.endedVersion || job.state === "completed";
 }
 
-function dropStray({ state }: Step, worker: string, { producer, seq, version }: JobKey & { version: number }): void {
-  const at = state.strays.findIndex(
-    (one) => one.seq === seq && one.version === version && one.producer === producer && one.worker === worker,
-  );
-  if (at >= 0) state.strays.splice(at, 1);
+function isSameAttempt(one: JobKey & { version: number }, other: JobKey & { version: number }): boolean {
+  return one.seq === other.seq && one.version === other.version && one.producer === other.producer;
+}
+
+/** @returns those that were dropped */
+function dropStrays({ state, queue }: Step, isEnded: (stray: Stray) => boolean): Stray[] {
+  const ended = state.strays.filter(isEnded);
+  if (ended.length > 0) state.strays = state.strays.filter((stray) => !ended.includes(stray));
+  for (const { group } of ended) if (group !== undefined) queue.groups.changed.add(group);
+  return ended;
 }
 
 /** Makes the stored attempts of a worker agree with those that it says it runs. */
 export function reconcile(step: Step, worker: string, held: readonly HeldAttempt[]): void {
   const { queue, state, outcome } = step;
   const versions = new Map(held.map((attempt) => [idOf(attempt), attempt.version]));
-  forget(step, worker);
+  const earlier = forget(step, worker);
   for (const job of queue.runningAt(worker)) if (versions.get(idOf(job)) !== job.version) handBack(step, job);
   for (const attempt of held) {
     const { producer, seq, version } = attempt;
     const job = queue.get(attempt);
     if (job?.isRunning && job.detail === worker && job.version === version) continue;
     const hasEnded = job === undefined || isOver(job, attempt);
-    const stray = { producer, seq, version, worker };
-    if (!hasEnded && (job.isPending || job.state === "failed") && version >= job.version)
+    const { group } = job ?? earlier.find((one) => isSameAttempt(one, attempt)) ?? {};
+    const stray = { producer, seq, version, worker, group };
+    if (!hasEnded && (job.isPending || job.state === "failed") && version >= job.version && !queue.groups.holdBack(job))
       resume(step, job, worker, attempt);
     else if (attempt.isClaim) outcome.orders.push({ type: "revoke", id: 0, ...stray });
     else {
@@ -112,9 +119,10 @@ export function dismiss(step: Step, worker: string, hasCrashed: boolean): void {
     else handBack(step, job);
 }
 
-function forget({ state }: Step, worker: string): void {
-  state.strays = state.strays.filter((stray) => stray.worker !== worker);
-  state.detached = state.detached.filter((name) => name !== worker);
+/** @returns the worker's strays */
+function forget(step: Step, worker: string): Stray[] {
+  step.state.detached = step.state.detached.filter((name) => name !== worker);
+  return dropStrays(step, (stray) => stray.worker === worker);
 }
 
 /** Ends an attempt that does not count. Without a new due time, the job keeps its place. */

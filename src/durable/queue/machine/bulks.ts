@@ -13,7 +13,7 @@ import { addAll, demandOf, type SeenKeys } from "./admission.ts";
 import { fits, whyFull } from "./capacity.ts";
 import type { Bulk, Demand, QueueState } from "./queue-state.ts";
 import { nameBytes } from "./selections.ts";
-import { type Step, stepRows } from "./step.ts";
+import { type Step, stepRows, type View } from "./step.ts";
 import { mustMatch } from "./tables.ts";
 
 /** The leader can't tell whether a sender has died. So its bulk is dropped after this time without a request. */
@@ -54,15 +54,26 @@ function bulkOf({ state }: Step, member: string): Bulk | undefined {
   return state.bulks.find((bulk) => bulk.member === member && bulk.phase !== "dropped");
 }
 
-/** The refusal if a demand does not fit together with those of the other bulks. */
-function refusalOf(step: Step, own: Bulk | undefined, demand: Readonly<Demand>): CommandResult<never> | undefined {
+/** Whether a demand fits together with those of the other bulks. */
+function fitsBesideBulks(view: View, own: Bulk | undefined, demand: Readonly<Demand>): boolean {
   const all = { jobs: demand.jobs, bytes: demand.bytes };
-  for (const other of step.state.bulks) {
+  for (const other of view.queue.state.bulks) {
     if (other === own || other.phase !== "staging") continue;
     all.jobs += other.demand.jobs;
     all.bytes += other.demand.bytes;
   }
-  if (demand.jobs === 0 || fits(step, all)) return undefined;
+  return demand.jobs + demand.bytes === 0 || fits(view, all);
+}
+
+/** Why the jobs of a transaction can't all be added now, like those of a bulk of one page. It changes nothing. */
+export function refusalOfTransaction(view: View, records: readonly JobRecord[]): CommandResult<never> | undefined {
+  if (isAddingBulk(view.queue.state)) return { refusal: "deferred" };
+  if (fitsBesideBulks(view, undefined, demandOf(view, records, new Set()))) return undefined;
+  return { refusal: "busy", reason: `the queue ${JSON.stringify(view.resource.name)} is full: ${whyFull(view)}` };
+}
+
+function refusalOf(step: Step, own: Bulk | undefined, demand: Readonly<Demand>): CommandResult<never> | undefined {
+  if (fitsBesideBulks(step, own, demand)) return undefined;
   if (own !== undefined) own.phase = "dropped";
   return { refusal: "busy", reason: `no job of the bulk was added, because ${whyFull(step)}` };
 }

@@ -3,7 +3,7 @@
  * with what only the leader knows, and the message of a client as it has arrived, if there is one.
  */
 import type { Proposal } from "../../deployment/service.ts";
-import type { JobKey, Outcome, QueueRecord } from "../model/records.ts";
+import type { JobKey, JobRecord, Outcome, QueueRecord } from "../model/records.ts";
 import { asBuffer } from "../protocol/codec.ts";
 import { type Command, type CommandResult, type ImportCounts, lanes } from "../protocol/commands.ts";
 import { type Crash, decodeMessage, encodeMessage, type WithRecords } from "../protocol/messages.ts";
@@ -79,9 +79,13 @@ export interface UpkeepHead {
   readonly cronSkewMs?: number | undefined;
 }
 
-/** The head of a change, without its {@link Facts}. For `restore`, see {@link restoreProposal}. */
+/** The head of a change, without its {@link Facts}. For the last two, see {@link restoreProposal} and {@link additionOf}. */
 export type Head =
-  CommandsHead | ResultsHead | UpkeepHead | { readonly op: "restore"; readonly isWhole?: true | undefined };
+  | CommandsHead
+  | ResultsHead
+  | UpkeepHead
+  | { readonly op: "restore"; readonly isWhole?: true | undefined }
+  | { readonly op: "transaction" };
 
 /** Any change of a queue. */
 export interface JobChange {
@@ -116,6 +120,8 @@ export class JobOutcome {
   results: readonly CommandResult[] = [];
   /** What a `restore` has done. */
   imported: ImportCounts | undefined = undefined;
+  /** For a `transaction`: the ID of each job, or of its duplicate. */
+  ids: readonly string[] | undefined = undefined;
   readonly orders: Order[] = [];
   /** The jobs that were claimed, and whether a drain has taken one of them ahead of its turn. */
   readonly claimed: Job[] = [];
@@ -182,4 +188,12 @@ export function restoreProposal(
   isWhole?: true,
 ): Proposal<JobChange> {
   return proposalOf({ op: "restore", maxPayloadBytes, isWhole }, encodedRecords(records));
+}
+
+/**
+ * The part that a queue has in the transaction of a store. The log has only the store's change, from which each replica
+ * derives this one. No reply is made of it, so it needs no limit.
+ */
+export function additionOf(records: readonly JobRecord[]): JobChange {
+  return { head: { op: "transaction", maxPayloadBytes: Number.MAX_SAFE_INTEGER }, message: { records } };
 }

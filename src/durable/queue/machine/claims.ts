@@ -86,7 +86,8 @@ function tryToFinish(step: Step, args: ArgsOf<"finish">, { member, records }: Co
   const reason = values.length > 0 ? whyViewTooLarge(job, values, step.limits.jobMaxBytes) : undefined;
   if (reason !== undefined && destination.to === "completed") return { refusal: "too-large", reason };
   // A worker that was taken for dead gets its job back if the job is still waiting.
-  if (claim !== undefined && job.isPending && !isOver(job, claim)) resume(step, job, member, claim);
+  if (claim !== undefined && job.isPending && !isOver(job, claim) && !queue.groups.holdBack(job))
+    resume(step, job, member, claim);
   const refusal = whyFenced(job, token, member);
   if (refusal !== undefined) return { refusal };
   if (claim === undefined || job.detail !== member) {

@@ -64,10 +64,11 @@ function needsOtherWorker({ state }: Queue, job: Job, worker: Worker): boolean {
 /**
  * Whether a job could take others with it. If it crashed the process that has their last copy, no drain would report them.
  * So a job whose worker has crashed before waits until only such jobs are left, and the next runs of schedules.
+ * It can't wait for blocked jobs, which may be waiting for it.
  */
 function endangersOthers({ queue }: Step, job: Job, { hasLastCopy }: Worker): boolean {
   if (!hasLastCopy || job.crashes === 0) return false;
-  const unfinished = queue.size - queue.count(lists.completed) - queue.count(lists.kept);
+  const unfinished = queue.size - queue.count(lists.completed) - queue.count(lists.kept) - queue.count(lists.blocked);
   if (unfinished > stepRows) return true;
   const pending = [lists.ready, lists.suspect, lists.delayed, lists.held].flatMap((list) =>
     queue.first(list, stepRows),
@@ -76,8 +77,12 @@ function endangersOthers({ queue }: Step, job: Job, { hasLastCopy }: Worker): bo
   return [...pending, ...queue.runningAt()].filter(mayBeRisked).length < unfinished;
 }
 
-/** Whether a due job can start at a worker. `settled`: it no longer waits, because it has been delayed or failed. */
+/** Whether a due job can start at a worker. `settled`: it no longer waits, because it has been blocked, delayed or failed. */
 function screen(step: Step, job: Job, worker: Worker): "start" | "settled" | "other-worker" {
+  if (step.queue.groups.holdBack(job)) {
+    step.requeue(job, { isSilent: true });
+    return "settled";
+  }
   if (needsOtherWorker(step.queue, job, worker)) return "other-worker";
   if (holdsBack(step, job)) return "settled";
   // A worker runs one attempt of a job at a time, and it may still run one that no longer counts.

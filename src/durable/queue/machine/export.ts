@@ -1,6 +1,7 @@
 /**
- * Lists a queue in pages: its entries by name, and then its jobs by ID. Any replica can continue after a page, and
- * whatever is stored throughout an export is listed. A job's attributes follow it, and may span pages.
+ * Lists a queue in pages: its entries by name, its jobs without a group by ID, and then each group in order. So an import
+ * keeps that order, even while workers run. Any replica can continue after a page, and whatever is stored throughout an
+ * export is listed. A job's attributes follow it, and may span pages.
  *
  * A schedule keeps advancing during an export, and is useless without the run that it names. So that run also follows
  * the schedule in the same page, which shows both at the same moment.
@@ -9,13 +10,22 @@ import type { DamageError } from "../../storage/damage.ts";
 import type { Sql } from "../../storage/types.ts";
 import { logPrefix } from "../model/attributes.ts";
 import { scheduleIn } from "../model/export-items.ts";
-import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../model/records.ts";
+import {
+  contentBytes,
+  type EntryRecord,
+  type JobKey,
+  type QueueRecord,
+  recordBytes,
+  recordOverheadBytes,
+} from "../model/records.ts";
 import type { ExportCursor } from "../protocol/commands.ts";
 import type { ReplyLimits } from "./batches.ts";
 import { blockNumberOf, blockSize, rowIdOf, unlessDamaged } from "./blocks.ts";
+import { endOfGroup } from "./groups.ts";
 import { type Job, stateOf } from "./job.ts";
 import { attributeOf, linePositionOf, valueNames } from "./parts.ts";
 import { Queue, tablesOf } from "./queue.ts";
+import { unbounded } from "./tables.ts";
 
 /** Jobs and lines are read this many at a time. */
 const rowsPerRead = 128;
@@ -28,7 +38,7 @@ export interface ExportOptions extends ReplyLimits {
   readonly onDamage?: ((error: DamageError) => void) | undefined;
 }
 
-/** Records that must share a page, and the position after them. */
+/** Records that must share a page, and the position after them. A job that is passed over has no records. */
 type Unit = readonly [records: readonly QueueRecord[], cursor: ExportCursor];
 
 /** One page of an export. The first begins with a `pause` record if the queue is paused. */
@@ -39,12 +49,17 @@ export function exportPage(
 ): { records: QueueRecord[]; cursor: ExportCursor | undefined } {
   // Later blocks have only jobs that were added during the export, which could otherwise keep it going for ever.
   const lastBlock = after?.lastBlock ?? queue.tables.blocks.lastId;
+  // The same holds for later places in a group. A damaged queue may have lost that counter, but no longer changes.
+  const lastPlace = after?.lastPlace ?? (options.onDamage ? unbounded : queue.state.lastNumber);
   const records: QueueRecord[] = after || !queue.state.isPaused ? [] : [{ type: "pause", version: 1, isPaused: true }];
   let bytes = 0;
   let cursor: ExportCursor | undefined;
-  for (const [unit, position] of new Exporter(queue, options).unitsAfter(after ?? { entry: "" }, lastBlock)) {
+  const units = new Exporter(queue, options).unitsAfter(after ?? { entry: "" }, lastBlock, lastPlace);
+  for (const [unit, position] of units) {
+    if (unit.length === 0) bytes += recordOverheadBytes;
     for (const record of unit) bytes += recordBytes(record);
-    if (bytes > options.pageBytes && cursor !== undefined) return { records, cursor: { ...cursor, lastBlock } };
+    if (bytes > options.pageBytes && cursor !== undefined)
+      return { records, cursor: { ...cursor, lastBlock, lastPlace } };
     records.push(...unit);
     cursor = position;
   }
@@ -71,12 +86,39 @@ class Exporter {
     this.#options = options;
   }
 
-  *unitsAfter(after: ExportCursor, lastBlock: number): Iterable<Unit> {
+  *unitsAfter(after: ExportCursor, lastBlock: number, lastPlace: number): Iterable<Unit> {
     const lastJob = after.job && this.#read(() => this.#queue.get(after.job!));
-    if (lastJob !== undefined) yield* this.#attributes(lastJob, after);
+    if (lastJob !== undefined && (after.member !== undefined || !this.#comesWithGroup(lastJob)))
+      yield* this.#attributes(lastJob, after);
     if (after.entry !== undefined) yield* this.#entries(after.entry);
-    const from = after.entry === undefined ? { ...after.job!, seq: after.job!.seq + 1 } : { producer: "", seq: 1 };
-    for (const job of this.#jobsFrom(from, lastBlock)) yield* this.#job(job);
+    if (after.member === undefined) {
+      const from = after.entry === undefined ? { ...after.job!, seq: after.job!.seq + 1 } : { producer: "", seq: 1 };
+      for (const job of this.#jobsFrom(from, lastBlock))
+        if (this.#comesWithGroup(job)) yield [[], { job: { producer: job.producer, seq: job.seq } }];
+        else yield* this.#job(job);
+    }
+    yield* this.#groups(after.member ?? "", lastPlace);
+  }
+
+  /** Damage to the index of the groups costs a job only its place. */
+  #comesWithGroup(job: Job): boolean {
+    if (job.group === undefined) return false;
+    return this.#options.onDamage === undefined || this.#read(() => this.#queue.groups.has(job)) === true;
+  }
+
+  *#groups(after: string, lastPlace: number): Iterable<Unit> {
+    for (let name = after; ;) {
+      const members = this.#read(() => this.#queue.groups.membersAfter(name, rowsPerRead)) ?? [];
+      for (const member of members) {
+        // A damaged job has been reported when its ID was due.
+        const job = unlessDamaged(() => this.#queue.groups.jobOf(member), this.#options.onDamage && (() => {}));
+        const isListed = job !== undefined && job.place <= lastPlace;
+        name = isListed || job === undefined ? member.name : endOfGroup(member);
+        if (isListed) yield* this.#job(job, undefined, name);
+        else yield [[], { member: name }];
+      }
+      if (members.length < rowsPerRead) return;
+    }
   }
 
   #read<Value>(read: () => Value): Value | undefined {
@@ -115,9 +157,9 @@ class Exporter {
     }
   }
 
-  *#job(job: Job, schedule?: EntryRecord): Iterable<Unit> {
+  *#job(job: Job, schedule?: EntryRecord, member?: string): Iterable<Unit> {
     const record = this.#read(() => this.#queue.tables.parts.record(job));
-    const cursor = { entry: schedule?.name, job: { producer: job.producer, seq: job.seq } };
+    const cursor = { entry: schedule?.name, member, job: { producer: job.producer, seq: job.seq } };
     const records = [schedule, record, record && stateOf(job)].filter((one) => one !== undefined);
     if (records.length > 0) yield [records, cursor];
     if (record !== undefined) yield* this.#attributes(job, cursor);

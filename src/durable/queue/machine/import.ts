@@ -94,21 +94,23 @@ export class Importer {
       : jobOf(record, now, Math.max(now, record.dueAt));
     job.at = record.dueAt;
     let list = this.#adopt(job, state);
+    const isPending = list <= lists.held || list === lists.blocked;
     if (list !== lists.doubtful && job.key && !this.#isWhole) {
       const schedule = queue.entries.schedule(job.schedule);
       // The queue has defined the schedule by itself, and has its own next run.
       if (schedule !== undefined && schedule.run.producer !== job.producer && isUnstarted(state)) return "duplicates";
       if (queue.find(job.key, "key") !== undefined) {
         if (!isRestore || state?.phase === "completed") return "duplicates";
-        job.detail = list <= lists.held ? String(job.at) : "";
+        job.detail = isPending ? String(job.at) : "";
         job.at = now;
         list = lists.doubtful;
       }
     }
     if (!this.#makeSpace({ jobs: 1, bytes: job.bytes })) return state?.phase === "completed" ? "dropped" : "full";
-    job.turn = queue.nextTurn(state?.extension?.placement === "first" && list <= lists.held);
+    job.turn = queue.nextTurn(state?.extension?.placement === "first" && isPending && list !== lists.doubtful);
     queue.create(job);
-    queue.enter(job, list);
+    // Only now does a job have a place in its group, behind the jobs that are stored already.
+    queue.enter(job, list === lists.blocked || list <= lists.suspect ? step.listOfPending(job) : list);
     if (list === lists.parked) this.#parked.push(job);
     step.outcome.added++;
     return "added";

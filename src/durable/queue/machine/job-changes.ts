@@ -159,7 +159,7 @@ export function update(step: Step, args: ArgsOf<"update">, { records }: CommandC
   const { from, ifSha256, delayMs, staysDelayed, priority, place } = args;
   const job = step.queue.find(args.job, args.by);
   if (job === undefined) return { refusal: "missing" };
-  const hasStarted = job.list >= lists.running;
+  const hasStarted = job.isRunning || job.hasEnded;
   if ((from ?? job.state) !== job.state || (delayMs !== undefined && hasStarted)) return { refusal: "wrong-state" };
   const payload = (): Buffer => Buffer.from(step.queue.tables.parts.value(job, "payload"), "latin1");
   if (ifSha256 !== undefined && ifSha256 !== hash("sha256", payload())) return { refusal: "changed" };
@@ -173,7 +173,7 @@ export function update(step: Step, args: ArgsOf<"update">, { records }: CommandC
     if (!hasStarted && (delayMs !== undefined || records.length > 0)) job.endedVersion = job.version;
   };
   if (delayMs !== undefined) step.move(job, Math.max(0, Math.ceil(delayMs)), { staysDelayed, change });
-  else if (place !== undefined && job.isWaiting) step.move(job, 0, { place, change, isSilent: true });
+  else if (place !== undefined && job.state === "waiting") step.move(job, 0, { place, change, isSilent: true });
   else step.amend(job, change);
   return {};
 }

@@ -5,12 +5,12 @@
 import type { EntryContext, Resource, StateMachine } from "../../deployment/service.ts";
 import type { Sql } from "../../storage/types.ts";
 import { databaseLabel, isDatabaseLabel } from "../model/entries.ts";
-import type { EventRecord } from "../model/records.ts";
-import type { ArgsOf, CommandContext, CommandName, Handlers, ResultOf } from "../protocol/commands.ts";
-import { addJobs, releaseDedupeKey } from "./admission.ts";
+import type { EventRecord, JobRecord } from "../model/records.ts";
+import type { ArgsOf, CommandContext, CommandName, CommandResult, Handlers, ResultOf } from "../protocol/commands.ts";
+import { addEach, addJobs, releaseDedupeKey } from "./admission.ts";
 import { dismiss, reconcile, takeResult } from "./attempts.ts";
 import { applyBatch, type Batch } from "./batches.ts";
-import { addBulk, bulksAt, bulkVerdicts, continueBulks, stage } from "./bulks.ts";
+import { addBulk, bulksAt, bulkVerdicts, continueBulks, refusalOfTransaction, stage } from "./bulks.ts";
 import { applyRetention, diskBytesOf, retentionAt } from "./capacity.ts";
 import { decodeChange, firstRunOf, type JobChange, type JobOutcome } from "./changes.ts";
 import { claim, finish, reclaim, whyFenced } from "./claims.ts";
@@ -18,7 +18,7 @@ import { dispatch } from "./dispatch.ts";
 import { type EntryKind, shortNameOf } from "./entries.ts";
 import { trimEvents } from "./events.ts";
 import { Importer } from "./import.ts";
-import { type List, lists } from "./job.ts";
+import { type List, listStates, lists } from "./job.ts";
 import { annotate, log, remove, removeIdle, rerun, retry, sweep, update } from "./job-changes.ts";
 import { Queue, type Tables, tablesOf } from "./queue.ts";
 import { rateLimitChanged, throttle } from "./rate-limit.ts";
@@ -118,7 +118,7 @@ function erase(step: Step, { evenRunning }: ArgsOf<"erase">): ResultOf<"erase"> 
       queue.entries.remove(entry);
     }
   state.unplanned = [];
-  for (let list = 0; list <= lists.doubtful; list++)
+  for (let list = 0; list < listStates.length; list++)
     for (const job of list === lists.running ? queue.runningAt() : queue.first(list as List, left)) {
       if (job.list !== lists.gone) step.purge(job);
       left--;
@@ -164,6 +164,7 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
       (args: never, context: CommandContext) => {
         const result = run(this.#step!, args, context);
         advanceSchedules(this.#step!);
+        this.#step!.advanceGroups();
         return result;
       },
     ]);
@@ -195,14 +196,22 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
     step.promote();
     this.#run(step, change);
     advanceSchedules(step);
-    state.isBehind = dispatch(step);
+    step.advanceGroups();
+    // Only the queue's own server knows whether the list of workers is up to date, so it proposes the start of these jobs.
+    state.isBehind = change.head.op === "transaction" ? state.isBehind || workers.length > 0 : dispatch(step);
     advanceSchedules(step);
     applyRetention(step);
+    if (step.advanceGroups()) state.isBehind = true;
     step.saveEvents();
     queue.end();
     resource.grow(diskBytesOf(queue) - resource.diskBytes);
     this.#step = undefined;
     return step.outcome;
+  }
+
+  refusalOf(resource: Resource, { message }: JobChange, context: EntryContext): CommandResult<never> | undefined {
+    const view = { queue: this.queueOf(resource), resource, now: Math.floor(context.now) };
+    return refusalOfTransaction(view, message!.records as readonly JobRecord[]);
   }
 
   isErased(resource: Resource): boolean {
@@ -242,6 +251,7 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
       outcome.results = applyBatch(firstRunOf(message as Batch), this.#handlers, step.limits, step.context);
     else if (head.op === "restore")
       outcome.imported = new Importer(step, undefined, head.isWhole).page(records).imported;
+    else if (head.op === "transaction") outcome.ids = addEach(step, records as readonly JobRecord[]);
     else if (head.op === "results") {
       for (const record of records) if (record.type === "result") takeResult(step, head.worker, record);
       if (head.held !== undefined) reconcile(step, head.worker, head.held);

@@ -38,6 +38,8 @@ export const lists = {
   /** A failed run of a schedule. Runs are added even to a full queue, so these may be evicted. */
   failedRun: 9,
   doubtful: 10,
+  /** Due, and waiting for another job of its group. See `groups.ts`. */
+  blocked: 11,
   /** No job is stored in this list. It is that of a deleted one. */
   gone: 15,
 } as const;
@@ -58,6 +60,7 @@ export const listStates: readonly JobListState[] = [
   "failed",
   "failed",
   "doubtful",
+  "waiting",
 ];
 
 /** A value that is in the job's row, or the size of one that has a row of its own. */
@@ -127,6 +130,10 @@ export class Job {
   logLines = 0;
   logBytes = 0;
   lastLine = 0;
+  /** Its place in its group. 0 if it has no group. */
+  place = 0;
+  /** Not stored apart from the settings. */
+  group: string | undefined = undefined;
   /** Not stored: the list that its row is in. A running job's row is written late, so it may have none. */
   rowList: List = lists.gone;
   /** Not stored: the kinds of name under which it can be found, as bits. */
@@ -146,17 +153,22 @@ export class Job {
     return listStates[this.list]!;
   }
 
+  /** Whether it waits only for a worker. */
   get isWaiting(): boolean {
     return this.list <= lists.suspect;
+  }
+
+  get isBlocked(): boolean {
+    return this.list === lists.blocked;
   }
 
   get isDelayed(): boolean {
     return this.list === lists.delayed || this.list === lists.held;
   }
 
-  /** Whether it is waiting or delayed. */
+  /** Whether it is waiting, blocked or delayed. */
   get isPending(): boolean {
-    return this.list <= lists.held;
+    return this.list <= lists.held || this.isBlocked;
   }
 
   get isRunning(): boolean {
@@ -165,7 +177,7 @@ export class Job {
 
   /** Whether it has finished, or has been deleted. */
   get hasEnded(): boolean {
-    return this.list > lists.running;
+    return this.list > lists.running && !this.isBlocked;
   }
 
   /** Whether its last attempt was claimed by its worker, instead of being assigned. */
@@ -236,6 +248,7 @@ export function jobOf(record: JobRecord, addedAt: number, dueAt: number): Job {
   job.dedupeKey = record.dedupeKey;
   job.settings = record.settings;
   job.payload = record.payload;
+  if (job.settings.includes('"group":')) job.group = job.options.group;
   return job;
 }
 
@@ -317,6 +330,7 @@ export function encodeJob(job: Job): Uint8Array {
     job.logLines,
     job.logBytes,
     job.lastLine,
+    job.place,
   ];
   // An empty key differs from none, so the fields up to the key always stay.
   while (fields.length > 5 && !fields.at(-1)) fields.pop();
@@ -374,5 +388,7 @@ export function decodeJob(id: number, producer: string, seq: number, data: unkno
   job.logLines = fields[25] ?? 0;
   job.logBytes = fields[26] ?? 0;
   job.lastLine = fields[27] ?? 0;
+  job.place = fields[28] ?? 0;
+  if (job.place > 0) job.group = job.options.group;
   return job;
 }

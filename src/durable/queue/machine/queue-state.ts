@@ -2,7 +2,7 @@
 
 import type { JobKey } from "../model/records.ts";
 import type { AwaitedJobs } from "../protocol/awaited.ts";
-import { lists } from "./job.ts";
+import { listStates } from "./job.ts";
 
 /** A worker that may be given jobs. The leader's server keeps the list up to date. */
 export interface Worker {
@@ -21,6 +21,11 @@ export interface Worker {
 export interface Attempt extends JobKey {
   readonly worker: string;
   readonly version: number;
+}
+
+/** An assigned attempt that no longer counts, but whose handler still occupies a slot, and its job's group. */
+export interface Stray extends Attempt {
+  readonly group?: string | undefined;
 }
 
 /** An amount of a queue's capacity. */
@@ -64,7 +69,9 @@ export interface QueueState {
   /** The waiting jobs with a priority below 0, and above. */
   urgent: number;
   prioritized: number;
-  /** The source of turns, and of the numbers of bulks and of schedules' definitions. */
+  /** The groups that have an unfinished job. */
+  groups: number;
+  /** The source of turns, of places in groups, and of the numbers of bulks and of schedules' definitions. */
   lastNumber: number;
   idleBlocks: number;
   entryBytes: number;
@@ -86,8 +93,7 @@ export interface QueueState {
   workers: readonly Worker[];
   /** The index of the worker that was last offered a job. */
   lastWorker: number;
-  /** Assigned attempts that no longer count, but whose handlers still occupy a slot. */
-  strays: Attempt[];
+  strays: Stray[];
   /** The workers that had jobs when the last replicas shut down. If they are gone afterwards, that was no crash. */
   detached: string[];
   bulks: Bulk[];
@@ -99,7 +105,7 @@ export interface QueueState {
 
 /** The state of a queue that nothing has changed yet. */
 export function emptyState(): QueueState {
-  const perList = (): number[] => new Array<number>(lists.doubtful + 1).fill(0);
+  const perList = (): number[] => new Array<number>(listStates.length).fill(0);
   return {
     now: 0,
     skewMs: 0,
@@ -109,6 +115,7 @@ export function emptyState(): QueueState {
     bytes: perList(),
     urgent: 0,
     prioritized: 0,
+    groups: 0,
     lastNumber: 0,
     idleBlocks: 0,
     entryBytes: 0,
@@ -130,4 +137,11 @@ export function emptyState(): QueueState {
     clearing: null,
     isBehind: false,
   };
+}
+
+/** Reads a stored state. It may be from before a counter or a list was introduced. */
+export function parseState(text: string): QueueState {
+  const state: QueueState = { ...emptyState(), ...JSON.parse(text) };
+  for (const perList of [state.counts, state.bytes]) while (perList.length < listStates.length) perList.push(0);
+  return state;
 }

@@ -10,9 +10,10 @@ import type { Sql } from "../../storage/types.ts";
 import { type JobKey, keyOf } from "../model/records.ts";
 import { Blocks, isUsed, rowIdOf, seqOf, unlessDamaged } from "./blocks.ts";
 import { Entries } from "./entries.ts";
+import { Groups, memberKinds } from "./groups.ts";
 import { compareStarts, decodeJob, encodeJob, type Job, type List, lists } from "./job.ts";
 import { Parts } from "./parts.ts";
-import { emptyState, type QueueState } from "./queue-state.ts";
+import { emptyState, parseState, type QueueState } from "./queue-state.ts";
 import { mustMatch, prepareStatements, type Statements, unbounded } from "./tables.ts";
 
 /** What the queues of one database share. */
@@ -30,7 +31,7 @@ export function tablesOf(sql: Sql): Tables {
 
 /**
  * The ways to find a job, as bits: by its key, or by its `dedupeKey` if it holds that key, is parked behind it, or has
- * given it up although it has begun to run.
+ * given it up although it has begun to run. The next bits are the {@link memberKinds}.
  */
 export const nameKinds = { key: 1, holder: 2, parked: 4, former: 8 } as const;
 
@@ -39,9 +40,11 @@ type NameKind = (typeof nameKinds)[keyof typeof nameKinds];
 function nameKindsOf(job: Job): number {
   const { list, key, dedupeKey } = job;
   if (list === lists.parked) return nameKinds.parked;
-  const byKey = key && list < lists.doubtful ? nameKinds.key : 0;
-  if (dedupeKey === "" || job.hasEnded) return byKey;
-  return byKey | (!job.hasFreedKey ? nameKinds.holder : job.claims > 0 ? nameKinds.former : 0);
+  if (list === lists.gone) return 0;
+  const byGroup = job.group === undefined ? 0 : job.hasEnded ? memberKinds.finished : memberKinds.unfinished;
+  const kinds = byGroup | (key && list !== lists.doubtful ? nameKinds.key : 0);
+  if (dedupeKey === "" || job.hasEnded) return kinds;
+  return kinds | (!job.hasFreedKey ? nameKinds.holder : job.claims > 0 ? nameKinds.former : 0);
 }
 
 const nameIn = (job: Job, kind: number): string => (kind === nameKinds.key ? job.key! : job.dedupeKey);
@@ -59,6 +62,7 @@ export class Queue {
   readonly tables: Tables;
   readonly state: QueueState;
   readonly entries: Entries;
+  readonly groups: Groups;
   /** By the keys of their rows, in no particular order. */
   readonly running = new Map<number, Job>();
   /** By the names of the workers that have running jobs. */
@@ -79,12 +83,13 @@ export class Queue {
       // A search does not find a row whose ID is damaged, but ends next to it. The queue must not count as empty then.
       for (const one of row === undefined ? [queueBefore.get(id), queueAfter.get(id)] : [row])
         if (one) mustMatch("the state of a queue", one.checksum, one.queue as number, one.value as string);
-      return row && JSON.parse(row.value as string);
+      return row && parseState(row.value as string);
     };
     this.id = id;
     this.tables = tables;
     this.state = unlessDamaged(readState, onDamage) ?? emptyState();
     this.entries = new Entries(tables.statements, id, this.state);
+    this.groups = new Groups(tables.statements, id, this.state, (row) => this.byRow(row));
     for (const job of unlessDamaged(() => this.first(lists.running, unbounded), onDamage) ?? [])
       this.#countRunning(job, 1);
   }
@@ -99,8 +104,14 @@ export class Queue {
     return this.state.bytes.reduce((sum, bytes) => sum + bytes, this.state.entryBytes);
   }
 
+  /** The jobs that wait only for a worker. */
   get waiting(): number {
     return this.count(lists.ready) + this.count(lists.suspect);
+  }
+
+  /** The jobs that applications see as waiting. */
+  get due(): number {
+    return this.waiting + this.count(lists.blocked);
   }
 
   count(list: List): number {
@@ -232,6 +243,7 @@ export class Queue {
   /** Gives a job that the queue does not know the key of its row. It must then enter a list. */
   create(job: Job): void {
     job.id = this.tables.blocks.add(this.id, job, this.state, this.state.now);
+    if (job.group !== undefined) job.place = this.nextTurn();
     const payload = job.payload as string;
     job.payload = "";
     this.tables.parts.set(job, "payload", payload);
@@ -239,6 +251,7 @@ export class Queue {
 
   leave(job: Job): void {
     if (job.rowList === lists.gone) this.#unwritten.delete(job);
+    if (job.group !== undefined) this.groups.changed.add(job.group);
     this.#count(job, -1);
     if (this.#firstTimes[job.list] === timeOf(job)) this.#firstTimes[job.list] = undefined;
   }
@@ -249,7 +262,7 @@ export class Queue {
     this.#count(job, 1);
     const firstTime = this.#firstTimes[list];
     if (firstTime !== undefined) this.#firstTimes[list] = Math.min(firstTime, timeOf(job));
-    if (job.key || job.dedupeKey !== "") this.#index(job);
+    if (job.key || job.dedupeKey !== "" || job.group !== undefined) this.#index(job);
     if (list === lists.running) {
       if (job.rowList !== lists.running) this.#dropRow(job);
       this.#unsaved.add(job);
@@ -290,8 +303,8 @@ export class Queue {
     state.counts[job.list]! += sign;
     state.bytes[job.list]! += sign * job.bytes;
     if (job.isRunning) this.#countRunning(job, sign);
-    else if (job.isWaiting && job.priority > 0) state.prioritized += sign;
-    else if (job.isWaiting && job.priority < 0) state.urgent += sign;
+    else if (job.priority > 0 && job.state === "waiting") state.prioritized += sign;
+    else if (job.priority < 0 && job.state === "waiting") state.urgent += sign;
   }
 
   #countRunning(job: Job, sign: 1 | -1): void {
@@ -300,6 +313,7 @@ export class Queue {
     if (job.isSuspect) load.suspects += sign;
     if (load.jobs === 0) this.loads.delete(job.detail);
     else this.loads.set(job.detail, load);
+    if (job.group !== undefined) this.groups.running[sign === 1 ? "add" : "delete"](job.group);
     if (sign === 1) this.running.set(job.id, job);
     else {
       this.running.delete(job.id);
@@ -310,14 +324,18 @@ export class Queue {
   #index(job: Job): void {
     const { putName, dropName } = this.tables.statements;
     const kinds = nameKindsOf(job);
-    for (let kind = 1, changed = kinds ^ job.nameKinds; kind <= changed; kind *= 2)
-      if ((changed & kind) !== 0)
-        ((kinds & kind) !== 0 ? putName : dropName).run(this.id, textOf(kind, nameIn(job, kind)), job.id);
+    for (let kind = 1, changed = kinds ^ job.nameKinds; kind <= changed; kind *= 2) {
+      if ((changed & kind) === 0) continue;
+      const isAdded = (kinds & kind) !== 0;
+      if (kind === memberKinds.unfinished || kind === memberKinds.finished) this.groups.index(job, kind, isAdded);
+      else (isAdded ? putName : dropName).run(this.id, textOf(kind, nameIn(job, kind)), job.id);
+    }
     job.nameKinds = kinds;
   }
 
   #write(job: Job): void {
-    const { list, isWaiting } = job;
+    const { list } = job;
+    const isWaiting = job.state === "waiting";
     const major = isWaiting ? job.priority : 0;
     const minor = isWaiting ? job.rank : job.at;
     const expires = list === lists.kept ? timeOf(job) : null;

@@ -31,8 +31,10 @@ export type Ordered<Item> = (span: Span, limit: number, offset?: number) => Plac
 /** The age of the oldest waiting job takes two searches for each priority, so only this many are looked at. */
 const prioritiesMax = 256;
 
-const listsOf: Readonly<Record<JobListState, readonly [List, List]>> = {
-  waiting: [lists.ready, lists.suspect],
+type Lists = readonly [List, List, List?];
+
+const listsOf: Readonly<Record<JobListState, Lists>> = {
+  waiting: [lists.ready, lists.suspect, lists.blocked],
   delayed: [lists.delayed, lists.held],
   running: [lists.running, lists.gone],
   completed: [lists.completed, lists.kept],
@@ -52,18 +54,18 @@ function boundsOf({ priorities, dueWithinMs }: Selection, now: number): [from: P
   return [lowest, [priorities?.[1] ?? unbounded, unbounded, unbounded]];
 }
 
-/** The jobs of one or two lists, merged. */
+/** The jobs of up to three lists, merged. */
 export function jobsIn(
   queue: Queue,
-  [one, other]: readonly [List, List],
+  [one, other, third = lists.gone]: Lists,
   bounds?: readonly [Position, Position],
 ): Ordered<Job> {
   const [lowest, highest] = bounds ?? boundsOf({ state: "waiting" }, 0);
   return ({ from = lowest, to = highest, isReversed }, limit, offset = 0) => {
-    if (queue.count(one) + queue.count(other) === 0) return [];
+    if (queue.count(one) + queue.count(other) + queue.count(third) === 0) return [];
     const { placed, placedBack } = queue.tables.statements;
     queue.flush();
-    const values = [queue.codeOf(one), ...from, ...to, queue.codeOf(other), ...from, ...to, limit, offset];
+    const values = [...[one, other, third].flatMap((list) => [queue.codeOf(list), ...from, ...to]), limit, offset];
     const rows = (isReversed ? placedBack : placed).all(...values) as Record<
       "major" | "minor" | "turn" | "id",
       number
@@ -112,11 +114,11 @@ export function countBetween(queue: Queue, list: List, from: Position, to: Posit
 /** The number of jobs in a selection. Whole states, and the usual ranges of priorities, need no search. */
 export function countOf({ queue, now }: View, selection: Selection): number {
   const { state, priorities, dueWithinMs } = selection;
-  const [one, other] = listsOf[state];
-  const total = queue.count(one) + queue.count(other);
+  const sumOf = (count: (list: List) => number): number =>
+    listsOf[state].reduce<number>((sum, list) => sum + count(list!), 0);
+  const total = sumOf((list) => queue.count(list));
   if (state === "running" || (priorities ?? dueWithinMs) === undefined) return total;
-  const search = (from: Position, to: Position): number =>
-    countBetween(queue, one, from, to) + countBetween(queue, other, from, to);
+  const search = (from: Position, to: Position): number => sumOf((list) => countBetween(queue, list, from, to));
   if (state !== "waiting" || priorities === undefined) return search(...boundsOf(selection, now));
   const [lowest, highest] = priorities;
   const { urgent, prioritized } = queue.state;
@@ -152,7 +154,7 @@ export function oldestDueAt({ queue, now }: View): number {
   const { majorAfter, minorAfter, minorBelow } = queue.tables.statements;
   const delayedAt = Math.min(queue.firstTime(lists.held), queue.firstTime(lists.delayed));
   let oldest = delayedAt <= now ? delayedAt : Number.POSITIVE_INFINITY;
-  for (const list of listsOf.waiting) {
+  for (const list of listsOf.waiting as readonly List[]) {
     const code = queue.codeOf(list);
     let major = -unbounded;
     for (let count = 0; count < prioritiesMax && queue.count(list) > 0; count++) {

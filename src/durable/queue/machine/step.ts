@@ -135,10 +135,11 @@ export class Step implements View {
       this.amend(job, () => this.queue.tables.parts.set(job, name, value));
   }
 
-  /** The list for a job that has not started, by its due time. */
+  /** The list for a job that has not started, by its due time and its group. */
   listOfPending(job: Job, staysDelayed = false): List {
     if (job.at > this.now) return job.delayMs > 0 && job.isOfBullmq ? lists.held : lists.delayed;
-    return staysDelayed ? lists.held : job.isSuspect ? lists.suspect : lists.ready;
+    if (staysDelayed) return lists.held;
+    return this.queue.groups.holdBack(job) ? lists.blocked : job.isSuspect ? lists.suspect : lists.ready;
   }
 
   /** Stores a new job. */
@@ -209,6 +210,21 @@ export class Step implements View {
     }
   }
 
+  /**
+   * Unblocks the first job of each group that has become free. It keeps its due time, so it goes ahead of the jobs that
+   * were added after it.
+   *
+   * @returns whether there was any
+   */
+  advanceGroups(): boolean {
+    const { groups } = this.queue;
+    if (groups.changed.size === 0) return false;
+    const blocked = Array.from(groups.changed, (group) => groups.nextOf(group)).filter((job) => job?.isBlocked);
+    for (const job of blocked) this.requeue(job!, { isSilent: true });
+    groups.changed.clear();
+    return blocked.length > 0;
+  }
+
   /** Makes overdue jobs waiting, because a worker asks for a job. As on Redis, they go behind those that wait. */
   ask(): void {
     for (const job of this.queue.upTo(lists.held, this.now, this.rowsLeft)) {
@@ -241,9 +257,9 @@ export class Step implements View {
   /** Fires the signal of a job that is about to end without its worker. Its handler keeps its slot until it returns. */
   interrupt(job: Job): void {
     if (!job.isRunning) return;
-    const { producer, seq, version, detail: worker } = job;
+    const { producer, seq, version, detail: worker, group } = job;
     if (job.isClaimed) this.order("cancel", job);
-    else this.state.strays.push({ producer, seq, version, worker });
+    else this.state.strays.push({ producer, seq, version, worker, group });
   }
 
   finish(job: Job, { type, retain, data, outcome, attempts, lostResult }: End): void {
@@ -265,7 +281,7 @@ export class Step implements View {
     this.outcome.endings.push({ job, outcome: retain && outcome });
     if (type === "completed") this.#cancelStrays(job);
     this.#noteTaken(job);
-    if (state.isListened && queue.waiting === 0 && queue.running.size === 0) this.emit({ type: "drained" });
+    if (state.isListened && queue.due === 0 && queue.running.size === 0) this.emit({ type: "drained" });
   }
 
   /** Deletes a job at an application's request. */
@@ -309,7 +325,7 @@ export class Step implements View {
 
   #emitWait(job: Job, from: JobListState | undefined): void {
     if (!this.state.isListened) return;
-    if (job.isWaiting) this.emit({ type: "waiting", from }, job);
+    if (job.state === "waiting") this.emit({ type: "waiting", from }, job);
     else this.emit({ type: "delayed", from, dueAt: this.wallMs + job.at - this.now }, job);
   }
 }

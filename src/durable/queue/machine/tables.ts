@@ -56,8 +56,8 @@ export const statementTexts = {
   minorAfter: "select minor as at from jobs where list = ? and major = ? and minor > ? order by minor limit 1",
   minorBelow: "select minor as at from jobs where list = ? and major = ? and minor < 0 order by minor desc limit 1",
   majorAfter: "select major as at from jobs where list = ? and major > ? order by major limit 1",
-  placed: `${placed} union all ${placed} order by 1, 2, 3 limit +? offset +?`,
-  placedBack: `${placed} union all ${placed} order by 1 desc, 2 desc, 3 desc limit +? offset +?`,
+  placed: `${placed} union all ${placed} union all ${placed} order by 1, 2, 3 limit +? offset +?`,
+  placedBack: `${placed} union all ${placed} union all ${placed} order by 1 desc, 2 desc, 3 desc limit +? offset +?`,
   countPlaced: `select count(*) as count from jobs
     where list = ? and (major, minor) >= (?, ?) and (major, minor) <= (?, ?)`,
   jobsById: "select id, data from jobs where id between ? and ? order by id limit +?",
@@ -73,6 +73,7 @@ export const statementTexts = {
   dropBlocks: "delete from job_blocks where queue = ?",
 
   named: "select job from job_names where queue = ? and name = ? order by job",
+  namesBetween: "select name, job from job_names where queue = ? and name > ? and name < ? order by name limit +?",
   putName: "insert into job_names values (?, ?, ?)",
   dropName: "delete from job_names where queue = ? and name = ? and job = ?",
 

@@ -28,7 +28,7 @@ export interface JobRecord extends JobKey {
   readonly payload: string;
   /**
    * The application's key for the job. A job without a key has an empty string here if it uses settings that format 1
-   * lacks (those after `keepResultMs` in {@link JobSettings}), and otherwise undefined.
+   * lacks (those after `group` in {@link JobSettings}), and otherwise undefined.
    */
   readonly key?: string;
 }
@@ -59,6 +59,8 @@ export interface JobSettings {
   readonly headers?: MessageHeaders | undefined;
   /** How long the job is kept once it is completed. */
   readonly keepResultMs?: number | undefined;
+  /** The jobs with the same group run one at a time. */
+  readonly group?: string | undefined;
   /** The job takes the place of one with the same key. */
   readonly replace?: boolean | undefined;
   readonly dedupe?: DedupeMode | undefined;

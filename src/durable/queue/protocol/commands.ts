@@ -111,10 +111,13 @@ export interface FailedCursor extends JobKey {
 export interface ExportCursor {
   /** Undefined once all entries are listed. Until then, `job` is the run of this schedule. */
   readonly entry?: string | undefined;
+  /** Set once the groups are listed: the last name in their index. */
+  readonly member?: string | undefined;
   readonly job?: JobKey;
   readonly attribute?: { readonly name: string; readonly version: number };
-  /** The last block of job numbers when the export began. */
+  /** The last block of job numbers, and the last place in any group, when the export began. */
   readonly lastBlock?: number;
+  readonly lastPlace?: number;
 }
 
 /** What an import has done with its jobs. */

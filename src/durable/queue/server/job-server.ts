@@ -6,7 +6,7 @@
 import type { Resource, Server, Service, Summary } from "../../deployment/service.ts";
 import { type Batch, encodeResults, type ReplyLimits, readBatch, replyLimitsOf } from "../machine/batches.ts";
 import { fits } from "../machine/capacity.ts";
-import { type Encoded, firstRunOf, type Head, isRead } from "../machine/changes.ts";
+import { type Encoded, firstRunOf, type Head, isRead, type JobOutcome } from "../machine/changes.ts";
 import { exportPage } from "../machine/export.ts";
 import { JobMachine } from "../machine/job-machine.ts";
 import type { Queue } from "../machine/queue.ts";
@@ -106,6 +106,11 @@ class JobServer implements Server, Host {
   changed(): void {
     this.#leader?.workers.changed();
     this.#leader?.listeners.changed();
+    this.review();
+  }
+
+  participated(outcome: unknown): void {
+    this.#leader?.take(outcome as JobOutcome);
     this.review();
   }
 

@@ -80,11 +80,13 @@ export class Leader {
   }
 
   propose(head: Head, { encoded, isLazy, sender, done }: Proposing = {}, facts = this.#takeFacts()): void {
-    const { context } = this.#host;
+    const { context, queue } = this.#host;
     const number = ++this.#proposed;
     if (sender === undefined) this.#awaited = number;
     else this.#lastOf.set(sender, number);
-    const proposal = proposalOf({ ...head, ...facts, maxPayloadBytes: context.maxPayloadBytes }, encoded, isLazy);
+    // Say that the job 1 of a group has ended, and 2 has started. If a power failure undid that, 1 would run again after 2.
+    const mayBeLost = isLazy && (queue.state.groups === 0 || head.op === "upkeep");
+    const proposal = proposalOf({ ...head, ...facts, maxPayloadBytes: context.maxPayloadBytes }, encoded, mayBeLost);
     context.propose(proposal, (outcome) => {
       this.#applied = number;
       if (sender !== undefined && this.#lastOf.get(sender) === number) this.#lastOf.delete(sender);
@@ -92,7 +94,7 @@ export class Leader {
       if (outcome instanceof Error) {
         this.workers.forgetList();
         this.listeners.forgetIsListened();
-      } else this.#take(outcome);
+      } else this.take(outcome);
       const waits = this.#waitsOf.get(number);
       this.#waitsOf.delete(number);
       for (const code of waits ?? []) code();
@@ -231,7 +233,8 @@ export class Leader {
     else this.#waitsOf.set(number, [...(this.#waitsOf.get(number) ?? []), code]);
   }
 
-  #take(outcome: JobOutcome): void {
+  /** Passes on what a change has done. */
+  take(outcome: JobOutcome): void {
     const { context } = this.#host;
     addToTotals(this.#totals, outcome);
     this.workers.applied(outcome);

@@ -37,11 +37,13 @@ export function statusOf(
     name: resource.name,
     isPaused: state.isPaused,
     counts: {
-      waiting: queue.waiting + due,
+      waiting: queue.due + due,
       delayed: queue.count(lists.delayed) + queue.count(lists.held) - due,
       running: queue.running.size,
       failed: queue.count(lists.failed) + queue.count(lists.failedRun),
     },
+    groups: state.groups,
+    blockedJobs: queue.count(lists.blocked),
     doubtfulJobs: queue.count(lists.doubtful),
     completedJobs: queue.count(lists.completed) + queue.count(lists.kept),
     completedBytes: state.bytes[lists.completed]! + state.bytes[lists.kept]!,
@@ -74,7 +76,7 @@ export class ActivityLog {
   sample(): void {
     const { queue, now } = this.#host;
     const delayed = queue.count(lists.delayed) + queue.count(lists.held);
-    const sample: ActivitySample = [now, queue.waiting, delayed, this.#totals.completed, this.#totals.failed];
+    const sample: ActivitySample = [now, queue.due, delayed, this.#totals.completed, this.#totals.failed];
     if (now < this.#stepEndsAt && this.#samples.length > 1) this.#samples[this.#samples.length - 1] = sample;
     else {
       this.#samples = thinned([...this.#samples, sample], now);

@@ -60,6 +60,7 @@ function dataOf({ payload }: WithPayload): unknown {
 /** The job that a handler gets. Each attempt has its own. */
 export class RunningJob extends ReceivedMessage implements Job {
   declare readonly data: Job["data"];
+  declare readonly group?: string;
   readonly attempt: number;
   readonly key: string | undefined;
   readonly #id: string;
@@ -75,12 +76,13 @@ export class RunningJob extends ReceivedMessage implements Job {
     queue: string,
     record: JobRecord,
     attempt: number,
-    headers: MessageHeaders | undefined,
+    { headers, group }: JobSettings,
     actions: JobActions,
   ) {
     super(head, record.seq, queue, Buffer.from(record.payload, "latin1"), false, { headers });
     this.attempt = attempt;
     this.key = record.key || undefined;
+    if (group !== undefined) this.group = group;
     this.#id = idOf(record);
     this.#actions = actions;
   }
@@ -121,6 +123,7 @@ function nameIn(label: unknown): string | undefined {
 /** A failed or doubtful job, as `Queue.failed` yields it. */
 export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<Value> {
   declare readonly data: Job<Value>["data"];
+  declare readonly group?: string;
   readonly id: string;
   readonly name: string | undefined;
   readonly payload: Bytes;
@@ -138,8 +141,9 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
   /** @param skewMs - how far the queue's clock is ahead of this machine's */
   constructor(record: JobRecord, state: StateRecord, skewMs: number) {
     super();
-    const { label, headers = noHeaders } = settingsOf(record);
+    const { label, headers = noHeaders, group } = settingsOf(record);
     this.id = idOf(record);
+    if (group !== undefined) this.group = group;
     this.name = nameIn(label);
     this.payload = Buffer.from(record.payload, "latin1");
     this.headers = headers;
@@ -153,6 +157,7 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
 /** A stored job, at the time when it was read. */
 export class JobSnapshot<Value, Result = unknown> extends WithPayload<Value> implements JobInfo<Value, Result> {
   declare readonly data: Job<Value>["data"];
+  declare readonly group?: string;
   readonly id: string;
   readonly key: string | undefined;
   readonly name: string | undefined;
@@ -184,13 +189,14 @@ export class JobSnapshot<Value, Result = unknown> extends WithPayload<Value> imp
    */
   constructor({ record, state, attributes }: JobView, listState: JobListState, skewMs: number, startedAt?: number) {
     super();
-    const { label, headers = noHeaders, attempts = defaultAttempts, adapter } = settingsOf(record);
+    const { label, headers = noHeaders, attempts = defaultAttempts, adapter, group } = settingsOf(record);
     const worker = workerOf({ state });
     const { claimedAt = -1, finishedAt = -1, leaseMs = 0 } = state?.extension ?? {};
     const at = (state?.at ?? record.dueAt) - skewMs;
     this.id = idOf(record);
     this.key = record.key || undefined;
     this.name = nameIn(label);
+    if (group !== undefined) this.group = group;
     this.state = listState;
     this.payload = Buffer.from(record.payload, "latin1");
     this.headers = headers;

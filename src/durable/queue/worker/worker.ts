@@ -361,11 +361,11 @@ export class Worker {
       this.#record(idOf(record), resultOf(state, { outcome: "returned" }));
       return;
     }
-    const { headers, timeoutMs } = settingsOf(record);
+    const settings = settingsOf(record);
     const { origin, epoch, address } = this.#sourceOf(record.producer);
     const head = { origin, epoch, address, seq: record.seq, publishedAt: record.addedAt - skewMs };
     const attempt: Attempt = {
-      job: new RunningJob(head, queue, record, state.attempts, headers, this.#actions),
+      job: new RunningJob(head, queue, record, state.attempts, settings, this.#actions),
       record,
       state,
       startedAt,
@@ -375,7 +375,7 @@ export class Worker {
     };
     this.#forgetResult(attempt.job.id);
     this.#attempts.set(attempt.job.id, attempt);
-    this.#starter.push(() => void this.#run(attempt, active.handler, timeoutMs));
+    this.#starter.push(() => void this.#run(attempt, active.handler, settings.timeoutMs));
     if (isAwaited) this.#onAwaitedJob(attempt.job.id, () => this.#attempts.get(attempt.job.id) === attempt);
   }
 

@@ -6,3 +6,7 @@ seededRuns(
   10,
   fuzz,
 );
+
+seededRuns("the jobs of a group start one at a time and in order, whatever happens to them", 10, (randomSeed) =>
+  fuzz(randomSeed, true),
+);

@@ -73,6 +73,7 @@ const extendedSettings = Object.keys({
 const settingFields = [
   ...Object.keys(optionsOf.job).filter((name) => name !== "priority"),
   "replace",
+  "group",
   ...extendedSettings,
 ];
 const holdsJson: Readonly<Record<string, boolean>> = {
@@ -140,6 +141,8 @@ export function wholeJobOf(fields: Fields, maxBytes: number): WholeJob {
   const extension = extensionOf(checkedObject("extension", fields.extension, extensionFields), record.priority);
   if (extension.dedupeRole === "parked" && (phase !== "waiting" || record.dedupeKey === ""))
     throw new Error("a parked job must be waiting, and have a dedupeKey");
+  if (extension.dedupeRole === "parked" && settingsOf(record).group !== undefined)
+    throw new Error("a parked job can't have a group");
   return { record, state: { ...state, extension } };
 }
 
@@ -149,6 +152,8 @@ export function contentOf(fields: Fields, maxBytes: number): JobRecord {
   const settings = checkedObject("options", options, settingFields);
   const extended = Object.entries(settings).filter(([name]) => extendedSettings.includes(name));
   checkExtendedSettings(settings);
+  if (settings.group !== undefined && extended.length > 0)
+    throw new Error("a job of BullMQ or of a schedule can't have a group");
   const more = extended.length === 0 ? undefined : Object.fromEntries(extended);
   return jobOf("", payloadOf(fields), { ...settings, key, priority, dedupeKey } as AddOptions, maxBytes, more);
 }
