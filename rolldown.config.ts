@@ -71,6 +71,7 @@ const forAdapters = {
   external: (id: string) => isPackage(id) && !isEditDistance(id),
   input: { ...adapters, "otel/index": "src/integrations/otel/index.ts" },
 } as const;
+const entryNames = Object.keys({ ...entries, ...forAdapters.input });
 const commonJs = {
   dir: "lib",
   format: "cjs",
@@ -159,7 +160,7 @@ export default [
       withoutUnusedParts(),
       privateZod(),
       asciiOnly(library),
-      declarations("dist"),
+      declarations("dist", entryNames),
     ],
     output: {
       ...commonJs,
@@ -172,5 +173,5 @@ export default [
     ...forAdapters,
     output: { dir: "lib", format: "esm", comments: true, minify: false, chunkFileNames: "chunks/[name]-[hash].js" },
   },
-  { ...forAdapters, plugins: [declarations("dist")], output: commonJs },
+  { ...forAdapters, plugins: [declarations("dist", entryNames)], output: commonJs },
 ] satisfies BuildOptions[];

@@ -4,22 +4,30 @@
  * The declarations for CommonJS refer to those for ES modules. So a `Peer` has the same type in both, and the package
  * has only one copy.
  */
-import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
+import { readFileSync } from "node:fs";
+import { appendFile, mkdir, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { basename, dirname, join, posix, resolve } from "node:path";
 import type { Plugin } from "rolldown";
 import { withLayer, withoutLayer } from "./layers.ts";
+import { usedDeclarations } from "./used-declarations.ts";
 
 const mainEntry = "index.d.ts";
+const peerFile = "api/peer.d.ts";
 
-/** Plugin for the build of CommonJS entries. `from` is the folder with all declarations of the compiler. */
-export function declarations(from: string): Plugin {
+/**
+ * Plugin for a build of CommonJS entries.
+ *
+ * @param from - the folder with all declarations of the compiler
+ * @param allEntries - the names of the entries of all builds, which share files, and need different parts of them
+ */
+export function declarations(from: string, allEntries: readonly string[]): Plugin {
   return {
     name: "declarations",
     async writeBundle({ dir = "." }, bundle) {
       const entries = Object.values(bundle).filter((file) => file.type === "chunk" && file.isEntry);
-      const types = entries.map(({ fileName }) => fileName.replace(/\.cjs$/, ".d.ts"));
-      await copyReached(types, from, dir);
+      const types = allEntries.map((name) => `${name}.d.ts`);
+      await copyUsed(types, from, dir);
       for (const file of types) if (file !== mainEntry) await appendFile(join(dir, file), importOfMainEntry(file));
       for (const { fileName } of entries) {
         const exported: object = createRequire(import.meta.url)(resolve(dir, fileName));
@@ -38,31 +46,33 @@ function importOfMainEntry(file: string): string {
   return `import "${posix.relative(posix.dirname(file), "index.js")}";\n`;
 }
 
-/** Copies the declaration files of the entries, and all files that these import. */
-async function copyReached(entries: readonly string[], from: string, to: string): Promise<void> {
-  const reached = new Set(entries);
-  for (const file of reached) {
-    const [text, needed] = await read(file, from);
-    for (const imported of needed) reached.add(imported);
+/** Copies the declarations of the entries, and those that they refer to. */
+async function copyUsed(entries: readonly string[], from: string, to: string): Promise<void> {
+  for (const [file, text] of usedDeclarations(entries, (path) => read(path, from))) {
     await mkdir(dirname(join(to, file)), { recursive: true });
     await writeFile(join(to, file), text);
   }
 }
 
-/** The text of a declaration file, and the files that it imports. All paths are those of the package, without layers. */
-async function read(file: string, folder: string): Promise<[text: string, needed: string[]]> {
+/** Applications can't call the constructor of `Peer`, and the types of its parameters lead to those of the whole core. */
+function withoutParameters(text: string): string {
+  const changed = text.replace(/(?<=constructor\()traits: PeerTraits, [^)]+/, "internal: never");
+  if (changed === text) throw new Error(`${peerFile} no longer declares its constructor as expected`);
+  return changed;
+}
+
+/** The text of a declaration file. All paths are those of the package, without layers. */
+function read(file: string, folder: string): string {
   const compiled = withLayer(folder, file);
-  const needed: string[] = [];
-  const text = (await readFile(join(folder, compiled), "utf8")).replace(
+  const text = readFileSync(join(folder, compiled), "utf8");
+  return (file === peerFile ? withoutParameters(text) : text).replace(
     /(?<=(?:from |import\()")(\.[^"]+)\.ts(?=")/g,
     (_path, name: string) => {
       // These paths are compared with the bundler's, which use forward slashes on every system.
       const imported = withoutLayer(posix.join(posix.dirname(compiled), name));
-      needed.push(`${imported}.d.ts`);
       return `${posix.relative(posix.dirname(file), imported).replace(/^(?!\.\.\/)/, "./")}.js`;
     },
   );
-  return [text, needed];
 }
 
 /** The type parameters of the exported generic classes, which an alias must repeat. */

@@ -20,9 +20,8 @@ export async function writeThreadModule(plugins: readonly Plugin[]): Promise<voi
   // A runtime may evaluate the string as a script or as a module, and only a script has `require`.
   const code = `((require) => {\n${output[0].code}})(process.getBuiltinModule);\n`;
   mkdirSync("lib/chunks", { recursive: true });
-  // One string for each line, so that users can read and patch the module.
-  const lines = code.split("\n").map((line) => JSON.stringify(line));
-  writeFileSync(moduleFile, `exports.threadSource = [\n${lines.join(",\n")}\n].join("\\n");\n`);
+  // A template literal keeps the lines and their indentation, so that users can read and patch the module.
+  writeFileSync(moduleFile, `exports.threadSource = \`${code.replace(/[\\`]|\$(?=\{)/g, "\\$&")}\`;\n`);
 }
 
 /** Plugin that lets the bundles load that module. */
