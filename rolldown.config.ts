@@ -45,19 +45,23 @@ const entries = {
   "bullmq/test/index": "src/integrations/bullmq/test/index.ts",
   "redis/index": "src/integrations/redis/index.ts",
   "shards/index": "src/durable/shards/index.ts",
+  // These adapters open stores, so they share the chunks of `hearsay/keys`.
+  "adapters/express-rate-limit": "src/integrations/adapters/express-rate-limit.ts",
+  "adapters/express-session": "src/integrations/adapters/express-session.ts",
+  "adapters/keyv": "src/integrations/adapters/keyv.ts",
 };
 /** Each adapter is an entry point. The library that it adapts is not bundled, because its users have installed it. */
 const adapters = Object.fromEntries(
   Object.keys(packageJson.exports).flatMap((name) => {
     const path = `src/integrations/adapters/${name.slice(2)}.ts`;
-    return existsSync(path) ? [[`adapters/${name.slice(2)}`, path]] : [];
+    return existsSync(path) && !Object.values(entries).includes(path) ? [[`adapters/${name.slice(2)}`, path]] : [];
   }),
 );
 /**
  * Every other library is bundled. The package must load where only its own folder can be read, and a dependency's next
  * release could stop Yarn from installing it, by asking for a newer Node.js.
  */
-const installed = [/^bullmq(?:\/|$)/];
+const installed = [/^(?:bullmq|express-session|keyv)(?:\/|$)/];
 const common = {
   platform: "node",
   external: /^node:/,

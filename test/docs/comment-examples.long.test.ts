@@ -4,6 +4,10 @@ import { loadavg } from "node:os";
 import { format } from "node:util";
 import nodeAdapter from "crossws/adapters/node";
 import { transform } from "esbuild";
+import express from "express";
+import { rateLimit } from "express-rate-limit";
+import session from "express-session";
+import { Keyv } from "keyv";
 import cron from "node-cron";
 import { Registry } from "prom-client";
 import { Server } from "socket.io";
@@ -13,7 +17,10 @@ import * as queue from "../../src/durable/queue/index.ts";
 import * as shards from "../../src/durable/shards/index.ts";
 import * as hearsay from "../../src/index.ts";
 import * as crossws from "../../src/integrations/adapters/crossws.ts";
+import * as rateLimits from "../../src/integrations/adapters/express-rate-limit.ts";
+import * as sessions from "../../src/integrations/adapters/express-session.ts";
 import * as graphql from "../../src/integrations/adapters/graphql.ts";
+import * as keyv from "../../src/integrations/adapters/keyv.ts";
 import * as nodeCron from "../../src/integrations/adapters/node-cron.ts";
 import * as socketIo from "../../src/integrations/adapters/socket.io.ts";
 import * as otel from "../../src/integrations/otel/index.ts";
@@ -49,14 +56,16 @@ async function surroundingsOf(code: string, printed: string[]) {
   const [peer, other] = await linkedPeers(2);
   other!.answer("price", () => "3");
   const ours = { ...sim, ...hearsay, ...queue, ...keys, ...shards, ...admin, ...redis, ...otel };
-  const adapters = { ...crossws, ...graphql, ...nodeCron, ...socketIo };
-  const libraries = { cron, loadavg, nodeAdapter, register: new Registry(), Server };
+  const adapters = { ...crossws, ...graphql, ...keyv, ...nodeCron, ...rateLimits, ...sessions, ...socketIo };
+  const libraries = { cron, Keyv, loadavg, nodeAdapter, rateLimit, register: new Registry(), Server, session };
   return {
     ...ours,
     ...adapters,
     ...libraries,
     peer: peer!,
     other: other!,
+    app: express(),
+    secret: "open sesame",
     hooks: {},
     cleanUp() {},
     send() {},
