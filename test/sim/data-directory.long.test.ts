@@ -160,10 +160,7 @@ describe("test peers that share a dataDir", () => {
     expect(done.sort()).toEqual(["job 0", "job 1", "job 2"]);
   });
 
-  test.each([
-    { maxPauseMs: undefined, waitsMs: 30_000 },
-    { maxPauseMs: 10_000, waitsMs: 10_000 },
-  ])("wait $waitsMs ms for a frozen holder whose maxPauseMs is $maxPauseMs", async ({ maxPauseMs, waitsMs }) => {
+  test.each([undefined, 10_000])("soon replace a frozen holder whose maxPauseMs is %s", async (maxPauseMs) => {
     const network = await start({ peers: 0, dataDir: "data" });
     const holder = network.addPeer({ maxPauseMs });
     const own = await openQueue(holder, "mail");
@@ -173,8 +170,7 @@ describe("test peers that share a dataDir", () => {
     const frozenAt = network.now;
     network.freeze(holder);
     await network.until(queue.add("during", { waitMs: 60_000 }));
-    expect(network.now - frozenAt).toBeGreaterThan(waitsMs);
-    expect(network.now - frozenAt).toBeLessThan(waitsMs + 10_000);
+    expect(network.now - frozenAt).toBeLessThan(2_000);
     holder.on("storage", () => {});
     network.thaw(holder);
     await network.advance(10_000);

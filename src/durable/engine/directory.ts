@@ -395,6 +395,10 @@ export class Directory implements DirectoryView {
       openPort: portOf(hooks),
       traits: () => this.#hostTraits(),
       circumstances: () => ({
+        // A former holder is fenced, so its successor need not wait until the failure detector suspects it.
+        suspects: announcements.others.flatMap(({ peer: id, process }) =>
+          hooks.peer(id)?.status !== "alive" || this.#holder.hasHeld(process) ? process : [],
+        ),
         isExiting: this.#departure.isExiting,
         isOneOfSeveral: this.#wasOneOfSeveral,
         predecessors: this.announcements.others.flatMap(({ peer: id, process }) =>

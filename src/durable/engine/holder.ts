@@ -9,13 +9,15 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The directory's lock".
  */
-import type { DataDirectory, DirectoryLock } from "../../peer/api/data-directory.ts";
+import { type DataDirectory, type DirectoryLock, processName } from "../../peer/api/data-directory.ts";
 import type { ExtensionHooks } from "../../peer/api/extension.ts";
 import type { Peer } from "../../peer/api/peer.ts";
 import { fileTrouble } from "../../peer/storage/file-trouble.ts";
 import type { Writable } from "../../protocol/core/writable.ts";
 import { Condition, repeatDelayMs } from "../queue/group/condition.ts";
 import type { ProcessTraits, Published, Requests } from "../queue/group/storage-requests.ts";
+import { LateCalls } from "./late-calls.ts";
+import { Patience } from "./patience.ts";
 
 /**
  * How long a process waits for a more suitable process to take a free lock. The wait is short, because that process may
@@ -23,10 +25,14 @@ import type { ProcessTraits, Published, Requests } from "../queue/group/storage-
  */
 const precedenceMs = 250;
 /**
- * The minimum time for which a stalled holder keeps the lock, even if its `maxPauseMs` is shorter. A takeover is
- * expensive, because it may have to copy the database.
+ * A silent holder loses the lock after its `maxPauseMs` at the latest, or after this time if that is shorter. Usually,
+ * {@link Patience} ends the wait much sooner.
  */
 const pauseMinMs = 5_000;
+/** A holder's silence is counted in steps, so that a stall of this process uses up only one. */
+const silenceStepMs = 250;
+/** How many former holders are remembered. One matters only until the failure detector has noticed that it stalls. */
+const formerHoldersMax = 8;
 
 /**
  * - `starting`: the process has not read the lock yet, or is about to take it.
@@ -79,6 +85,9 @@ export class Holder {
   /** Notified when the state or the requests change, and at each check of the directory. It ends with the peer. */
   readonly changes: Condition;
   readonly #parts: HolderParts;
+  readonly #patience: Patience;
+  /** See {@link hasHeld}. The latest is last. */
+  #formerHolders: string[] = [];
   /** The lock as this process has taken it. Set until its files are closed. */
   #held: DirectoryLock | undefined;
   /**
@@ -95,6 +104,10 @@ export class Holder {
   constructor(parts: HolderParts) {
     const { hooks, requests, directory } = parts;
     this.#parts = parts;
+    this.#patience = new Patience(
+      hooks.schedule,
+      (process) => process === directory.self || this.#siblingNamed(process)?.isLeaving === false,
+    );
     this.changes = new Condition(hooks.schedule);
     requests.onChange(() => this.changes.notify());
     directory.onCheck(() => this.checkNow());
@@ -135,6 +148,18 @@ export class Holder {
     }
   }
 
+  /**
+   * Whether a process has certainly been a holder of this very directory. The lock can't show that, because a copy of a
+   * running directory has the same one. But the sockets in a copy lead nowhere.
+   */
+  hasHeld(process: string): boolean {
+    return this.#formerHolders.includes(process);
+  }
+
+  #siblingNamed(name: string): Published<ProcessTraits> | undefined {
+    return this.#parts.siblings().find(({ process }) => process === name);
+  }
+
   async #run(): Promise<void> {
     const { directory, hooks } = this.#parts;
     let before: string | undefined;
@@ -144,6 +169,7 @@ export class Holder {
         // A connection to a live holder can fail too, if this process has too many open files. So back off when the
         // lock names the same holder twice in a row.
         repeats = lock.holder === before ? repeats + 1 : 0;
+        if (before !== undefined && lock.holder !== before) this.#patience.noteMove(before);
         before = lock.holder;
         if (!this.#awaitsRestore(lock)) this.#known = lock;
         if (lock.holder === directory.self) await this.#hold(lock);
@@ -228,7 +254,7 @@ export class Holder {
    * @returns true if that process has ended or stalls, false if the lock may have changed
    */
   async #outlasts(holder: string): Promise<boolean> {
-    const { directory, hooks } = this.#parts;
+    const { directory, hooks, peer } = this.#parts;
     const maxPauseMs = directory.maxPauseMsOf(holder);
     if (maxPauseMs !== undefined) this.#enter("waiting");
     let outcome: boolean | undefined;
@@ -236,31 +262,55 @@ export class Holder {
       outcome ??= isOver;
       this.changes.notify();
     };
-    const disconnect = directory.connect(holder, { onClose: finish });
+    const remember = (): void => {
+      if (!this.hasHeld(holder)) this.#formerHolders = [...this.#formerHolders, holder].slice(-formerHoldersMax);
+    };
+    const disconnect = directory.connect(holder, { onAnswer: remember, onClose: finish });
     let stopProbe: (() => void) | undefined;
     let withdraw: (() => void) | undefined;
-    const holderNow = (): Published<ProcessTraits> | undefined =>
-      this.#parts.siblings().find(({ process }) => process === holder);
-    const shouldAsk = (): boolean => rankOf(this.#parts.traits()) === 0 && holderNow()?.hasWorked === true;
+    const probe = (): void => {
+      stopProbe ??= this.#probe(holder, Math.max(pauseMinMs, maxPauseMs ?? 0), (hasAnswered) => {
+        stopProbe = undefined;
+        if (hasAnswered) return;
+        remember();
+        finish(true);
+      });
+    };
+    const lateCalls = LateCalls.of(hooks);
+    lateCalls.onLate = probe;
+    const stopWatching = peer.on("suspect", (event) => {
+      if (processName(event.peer) === holder && !hooks.schedule.isEnded) probe();
+    });
+    const holderNow = (): Published<ProcessTraits> | undefined => this.#siblingNamed(holder);
+    const shouldAsk = (): boolean =>
+      rankOf(this.#parts.traits()) === 0 && holderNow()?.hasWorked === true && !this.#patience.isUnsteady;
+    // A stalled holder keeps its connections when it loses the lock. So the first sign of a successor is its replica.
+    const replicas = (): string =>
+      this.#parts
+        .siblings()
+        .flatMap(({ process }) => (this.#parts.hasData(process) ? process : []))
+        .join();
     try {
       for (let checks = this.#checks; ; checks = this.#checks) {
+        const known = replicas();
         if (!shouldAsk()) withdraw?.();
         withdraw = shouldAsk() ? (withdraw ?? directory.askForLock(holder)) : undefined;
         const isOpen = await this.changes.until(
-          () => outcome !== undefined || checks !== this.#checks || shouldAsk() !== (withdraw !== undefined),
+          () =>
+            outcome !== undefined ||
+            checks !== this.#checks ||
+            shouldAsk() !== (withdraw !== undefined) ||
+            replicas() !== known,
         );
         if (!isOpen || outcome !== undefined) return isOpen && outcome!;
         if (directory.readLock().holder !== holder) return false;
         this.#enter("waiting");
         const other = holderNow();
-        if (other === undefined || hooks.peer(other.id)?.status !== "alive") {
-          stopProbe ??= this.#probe(holder, Math.max(pauseMinMs, maxPauseMs ?? 0), (hasAnswered) => {
-            stopProbe = undefined;
-            if (!hasAnswered) finish(true);
-          });
-        }
+        if (other === undefined || hooks.peer(other.id)?.status !== "alive") probe();
       }
     } finally {
+      lateCalls.onLate = undefined;
+      stopWatching();
       stopProbe?.();
       withdraw?.();
       disconnect();
@@ -268,9 +318,9 @@ export class Holder {
   }
 
   /**
-   * Checks whether the holder answers. Gossip can't tell a stalled holder from one that this process merely can't
-   * reach, and two such processes would take the lock from each other for ever. So the holder must also fail to answer
-   * through the directory.
+   * Checks whether the holder answers. Neither a late call nor gossip can tell a stalled holder from one that this process
+   * merely can't reach, and two such processes would take the lock from each other for ever. So the holder must also
+   * fail to answer through the directory.
    */
   #probe(holder: string, timeoutMs: number, onEnd: (hasAnswered: boolean) => void): () => void {
     const { directory, hooks } = this.#parts;
@@ -280,11 +330,29 @@ export class Holder {
     };
     const disconnect = directory.connect(holder, { onAnswer: () => end(true), onClose: () => end(true) });
     const cancel = hooks.schedule.after(timeoutMs, () => end(false));
+    const since = hooks.schedule.now;
+    const stepTo = (silentMs: number): (() => void) =>
+      hooks.schedule.after(silenceStepMs, () => {
+        if (this.#mayHurry(holder) && this.#patience.isOver(since, silentMs)) end(false);
+        else cancelStep = stepTo(silentMs + silenceStepMs);
+      });
+    let cancelStep = stepTo(silenceStepMs);
     const stop = (): void => {
       disconnect();
       cancel();
+      cancelStep();
     };
     return stop;
+  }
+
+  /**
+   * Whether this process may replace a holder within that holder's `maxPauseMs`. A tool that only looks must not. Neither
+   * must a process that the holder's peer has not met, because the holder could not call it afterwards.
+   */
+  #mayHurry(holder: string): boolean {
+    const { directory, hooks, peer } = this.#parts;
+    const isObserver = hooks.peer(peer.id)?.isObserver === true;
+    return !isObserver && directory.hasStored?.() === true && this.#siblingNamed(holder) !== undefined;
   }
 
   async #hold(lock: DirectoryLock): Promise<void> {

@@ -62,13 +62,11 @@ describe("a directory is one copy", () => {
     expect(world.now - killedAt).toBeLessThan(1_000);
   });
 
-  test("a stalled holder is replaced only after its maxPauseMs, and becomes a client when it resumes", async () => {
+  test("a stalled holder is replaced, and becomes a client when it resumes", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world)];
     const thaw = world.disturb(first, "freeze");
-    await world.advance(29_000);
-    expect(world.holders()).toEqual([first.number]);
-    await world.until(second.mail.add("b", { waitMs: 60_000 }));
+    await world.until(second.mail.add("b"));
     expect(world.holders()).toEqual([first.number, second.number]);
     thaw();
     await world.advance(5);

@@ -47,9 +47,9 @@ test("an API joins a holder whose jobs block it for longer than a dial waits, an
   expect(runs).toEqual([...new Set(runs)]);
 });
 
-test("a holder that stalls beyond its maxPauseMs is replaced, and continues as a client", async () => {
+test("a holder that stalls is replaced, and continues as a client", async () => {
   const app = new Application();
-  const stalled = app.start({ adds: true, options: { maxPauseMs: 1_000 } });
+  const stalled = app.start({ adds: true });
   await stalled.goesOn("added");
   const other = app.start({ adds: true, works: true });
   const otherId = await other.started();

@@ -20,6 +20,8 @@ export interface Tenure {
 
 /** How often a process checks its directory. */
 export const checkIntervalMs = 2_000;
+/** A holder keeps the lock through any shorter freeze. */
+const silenceMinMs = 750;
 /** A journal that has failed tries again after at most this long. */
 const retryMaxMs = 10_000;
 /** After a partition, the replicas have this long to merge, once TCP has recovered. */
@@ -106,9 +108,17 @@ export function freezesOf({ outages }: History, { spawned, exited }: ProcessReco
 
 /** The parts of a process's freezes that come after its `maxPauseMs`. */
 export function overstaysOf(history: History, process: ProcessRecord): Span[] {
-  const { maxPauseMs = defaultMaxPauseMs } = process.slot;
+  return freezesBeyond(history, process, process.slot.maxPauseMs ?? defaultMaxPauseMs);
+}
+
+/** The parts of a process's freezes in which it may lose the lock of its directory. */
+export function silencesOf(history: History, process: ProcessRecord): Span[] {
+  return freezesBeyond(history, process, silenceMinMs);
+}
+
+function freezesBeyond(history: History, process: ProcessRecord, forMs: number): Span[] {
   return freezesOf(history, process).flatMap(([fromMs, toMs]): Span[] =>
-    toMs - fromMs >= maxPauseMs ? [[fromMs + maxPauseMs, toMs]] : [],
+    toMs - fromMs >= forMs ? [[fromMs + forMs, toMs]] : [],
   );
 }
 

@@ -1,7 +1,7 @@
 /** Checks of which process holds a directory's files, based on what the processes have done on its disk. */
 
 import { type Violation, violation } from "../common/checks/violation.ts";
-import { type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
+import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../common/history.ts";
 import { queueOf } from "./app.ts";
 import {
   allTenures,
@@ -14,11 +14,11 @@ import {
   longestCalmMs,
   outagesOf,
   overlaps,
-  overstaysOf,
   planOf,
   processesIn,
   promptMs,
   type Span,
+  silencesOf,
   type Tenure,
   tenuresOf,
 } from "./conditions.ts";
@@ -28,6 +28,10 @@ import { directoryOf } from "./plan.ts";
 const settledMs = 5_000;
 /** A queue with other copies replaces a stalled leader within this time. */
 const stalledLeaderMs = 5_000;
+/** The promised two seconds for a stalled holder are this, and the second that any takeover may take. */
+const stalledHolderMs = 1_000;
+/** That promise ends once the lock has changed hands this often within a minute. */
+const freeMoves = 3;
 
 type FileLine = LineOf<"disk"> & { readonly queue: string };
 
@@ -85,7 +89,7 @@ export function* writesAreRead(history: History): Iterable<Violation> {
 }
 
 /**
- * Two processes have one file open only if the first has outlasted its `maxPauseMs`, perhaps by a step of the clock, or
+ * Two processes have one file open only if the first has been silent for too long, perhaps by a step of the clock, or
  * the directory was deleted. The first then closes the file at its next check.
  */
 export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
@@ -95,7 +99,7 @@ export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
       if (rival === undefined || !isBefore(rival.opened, closed)) continue;
       const { at } = rival.opened;
       const steps = clockStepsOf(history).filter((step) => overlaps(freezesOf(history, process), step));
-      const causes = [...overstaysOf(history, process), ...steps, ...deletions];
+      const causes = [...silencesOf(history, process), ...steps, ...deletions];
       const hasCause = overlaps(causes, [at - promptMs(history), at]);
       const sharedMs = longestCalmMs([...freezesOf(history, process), ...deletions], [at, closed.at]);
       if (hasCause && sharedMs <= checkIntervalMs + promptMs(history)) continue;
@@ -106,7 +110,7 @@ export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
 }
 
 /**
- * A holder loses the lock only by leaving, by outlasting its `maxPauseMs`, or as a worker to a long-running process
+ * A holder loses the lock only by leaving, by being silent for too long, or as a worker to a long-running process
  * without workers.
  */
 export function* movesHaveCauses(history: History): Iterable<Violation> {
@@ -124,7 +128,7 @@ export function* movesHaveCauses(history: History): Iterable<Violation> {
       const hasCause =
         to.peer === holder.number
           ? isBetter || isBefore(holder.ending, to)
-          : overlaps(overstaysOf(history, holder), [to.at - promptMs(history), to.at]);
+          : overlaps(silencesOf(history, holder), [to.at - promptMs(history), to.at]);
       if (!hasCause) yield violation("files stay", `peer ${holder.number} lost the lock without a cause`, from, to);
     }
   }
@@ -148,28 +152,53 @@ export function* locksAreTaken(history: History): Iterable<Violation> {
   }
 }
 
+/**
+ * Whether a caller must replace a holder that is frozen in this span within two seconds. It must have met the holder, run
+ * without a stall of its own, and stay until then.
+ */
+function mustReplace(history: History, caller: ProcessRecord, holder: ProcessRecord, [fromMs, toMs]: Span): boolean {
+  const directory = directoryOf(holder.slot);
+  const hasMet = [caller, holder].every(({ started }) => started !== undefined && started.at + settledMs <= fromMs);
+  const moves = tenuresOf(history, directory).filter(
+    ({ to }) => to && overlaps([[fromMs - 60_000, toMs]], [to.at, to.at]),
+  );
+  const stalls = [...freezesOf(history, caller), ...clockStepsOf(history)];
+  return (
+    directoryOf(caller.slot) === directory &&
+    hasMet &&
+    // The takeover itself is one of them.
+    moves.length <= freeMoves + 1 &&
+    !overlaps([...stalls, ...disruptionsOf(history)], [fromMs - settledMs, toMs]) &&
+    (caller.ending === undefined || caller.ending.at > toMs)
+  );
+}
+
 /** A call that no outage affects ends within the time of a takeover, counted from the last start or exit. */
 export function* callsResume(history: History): Iterable<Violation> {
   const { last } = history;
   // A stalled process delays the calls of others only if it holds the files.
-  const stalls = allTenures(history).flatMap((tenure) =>
-    freezesOf(history, tenure.holder).filter((span) => overlaps([spanOf(tenure, last)], span)),
+  const stalls = allTenures(history).flatMap(({ holder, ...tenure }) =>
+    freezesOf(history, holder)
+      .filter((span) => overlaps([spanOf({ holder, ...tenure }, last)], span))
+      .map((span) => ({ holder, span })),
   );
   const hasCopies = planOf(history).directories.length > 1;
-  const disturbances = [
-    ...disruptionsOf(history),
-    ...changesOf(history),
-    ...clockStepsOf(history),
-    ...stalls.flatMap(([fromMs, toMs]): Span[] => [
-      [fromMs, hasCopies ? Math.min(toMs, fromMs + stalledLeaderMs) : toMs],
-      [toMs, toMs + checkIntervalMs],
-    ]),
-  ];
-  for (const { name, plan, caller, called, settled = caller.exited ?? last } of history.calls.values()) {
+  const disturbances = [...disruptionsOf(history), ...changesOf(history), ...clockStepsOf(history)];
+  const stallsFor = ({ caller, called }: CallRecord): Span[] =>
+    stalls.flatMap(({ holder, span: [fromMs, toMs] }): Span[] => {
+      const isReplaced = mustReplace(history, caller, holder, [fromMs, toMs]);
+      const replacedMs = isReplaced ? Math.max(fromMs, called.at) + stalledHolderMs : toMs;
+      return [
+        [fromMs, Math.min(toMs, replacedMs, hasCopies ? fromMs + stalledLeaderMs : toMs)],
+        [toMs, toMs + checkIntervalMs],
+      ];
+    });
+  for (const call of history.calls.values()) {
+    const { name, plan, caller, called, settled = caller.exited ?? last } = call;
     // A lock waits for its holder.
     if (settled.at - called.at <= promptMs(history) || plan.kind === "lock") continue;
     const freezes = freezesOf(history, caller).map(([from, to]): Span => [from, to + checkIntervalMs]);
-    const waitedMs = longestCalmMs([...disturbances, ...freezes], [called.at, settled.at]);
+    const waitedMs = longestCalmMs([...disturbances, ...stallsFor(call), ...freezes], [called.at, settled.at]);
     if (waitedMs > promptMs(history))
       yield violation("prompt takeover", `${name} waited ${waitedMs} ms without a cause`, called, settled);
   }

@@ -3,6 +3,7 @@
  * answers.
  */
 
+import { LateCalls } from "../../engine/late-calls.ts";
 import type { Group } from "../group/group.ts";
 import { leadOf } from "../group/members.ts";
 import type { QueueRecord } from "../model/records.ts";
@@ -106,6 +107,7 @@ export class Lane {
 
   async #sendAll(): Promise<void> {
     const group = this.#group;
+    const lateCalls = LateCalls.of(group.hooks);
     this.#isSending = true;
     group.schedule.slices.markActive();
     // Waiting for a microtask lets a caller's loop add more commands to the first batch.
@@ -123,6 +125,7 @@ export class Lane {
       const sentAt = group.schedule.now;
       const { inDoubtSince } = batch[0]!;
       this.#owner.countUnanswered(1);
+      lateCalls.begin(this);
       const reply: Reply<"commands"> | undefined = await group.call(leader, {
         op: "commands",
         lane: this.#name,
@@ -132,6 +135,7 @@ export class Lane {
         resentForMs: inDoubtSince === undefined ? undefined : Math.ceil(sentAt - inDoubtSince),
       });
       if (reply !== undefined) this.#owner.countUnanswered(-1);
+      if (reply?.ok) lateCalls.end(this);
       this.#owner.onReason(reply?.ok ? undefined : reply?.reason);
       if (reply?.ok) this.#take(batch, reply);
       else this.#fail(batch, reply === undefined || reply.isApplied === true, sentAt);
@@ -144,6 +148,7 @@ export class Lane {
       // During the next turn, the callers that have just been resumed fill the next batch.
       await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++ - tried!.afterFailures));
     }
+    lateCalls.end(this);
     this.#isSending = false;
   }
 
