@@ -8,8 +8,8 @@ import { onAbort } from "../../peer/api/scheduling/waiting.ts";
 import type { PeerState } from "../../protocol/core/model/record.ts";
 import { backoffMs } from "../../protocol/core/timing/backoff.ts";
 import { shardOfKey } from "./assignment.ts";
-import { checkKey, publicName, readFailure, refusedHeader, writeCall } from "./protocol.ts";
-import type { Roster } from "./roster.ts";
+import { checkKey, processOf, publicName, readFailure, refusedHeader, writeCall } from "./protocol.ts";
+import type { Member, Roster } from "./roster.ts";
 import type { Runtime } from "./runtime.ts";
 import type { ShardRequestOptions } from "./types.ts";
 
@@ -20,6 +20,14 @@ const pauseMaxMs = 500;
 /** Limit for the calls that have been refused or found no host. Further ones reject with `busy`. */
 const waitingMax = 100_000;
 const optionNames = { timeoutMs: true, signal: true, headers: true, retry: true } as const;
+
+const notResponding = "its host is not responding";
+
+/** The signal of one attempt. */
+interface Watch {
+  readonly signal: AbortSignal;
+  stop(): void;
+}
 
 const isSelf = (peer: PeerState): boolean => peer.isSelf;
 
@@ -56,29 +64,42 @@ export class Caller {
     const deadline = peer.now() + limitMs;
     let task: DrainTask | undefined;
     let refusal: string | undefined;
+    // If the call itself blocks its host, it would otherwise block each host in turn, and never be answered.
+    let mayLeaveHost = retry;
     try {
       for (let pauses = 0, timeoutMs = limitMs; ; pauses++) {
         const view = this.#roster.view;
         const shard = shardOfKey(key, view.count);
+        const owner = view.owners[shard];
         // The last host still serves its own calls while it drains.
-        const where = view.owners[shard]?.where ?? (this.#isOpenHere(shard) ? isSelf : undefined);
-        if (where !== undefined) {
+        const where = owner?.where ?? (this.#isOpenHere(shard) ? isSelf : undefined);
+        // A call that has been sent may have started, so it could not follow its shard to the next host.
+        const isHeld = view.hasFailover && owner?.peer.status === "suspect";
+        if (isHeld) refusal = notResponding;
+        else if (where !== undefined) {
+          const watch: Watch | undefined = mayLeaveHost && owner?.isFenced ? this.#watch(owner, signal) : undefined;
           try {
-            const answer = await peer.request(this.#topic, call, { key, where, timeoutMs, signal, headers });
+            const attempt = { key, where, timeoutMs, signal: watch?.signal ?? signal, headers };
+            const answer = await peer.request(this.#topic, call, attempt);
             refusal = answer.headers[refusedHeader];
             if (refusal === undefined) return answer;
           } catch (thrown) {
-            const error = readFailure(thrown as HearsayError);
+            const hasLeftHost: boolean = watch?.signal.aborted === true && !signal?.aborted;
+            mayLeaveHost &&= !hasLeftHost;
+            const error = hasLeftHost ? new HearsayError("gone", notResponding) : readFailure(thrown as HearsayError);
             const { code } = error;
             if (code === "timeout" && refusal !== undefined) throw this.#timedOut(shard, limitMs, refusal);
             if (code !== "no-responder" && !(retry && code === "gone")) throw error;
             refusal = code === "gone" ? error.message : "its host has gone";
+          } finally {
+            watch?.stop();
           }
         } else if (peer.isDraining && view.hosts.every((host) => host.peer.isSelf) && this.#roster.isKnown)
           throw this.#noHost();
         task ??= this.#addWaiting();
         if (this.#runtime.isEnded) throw closedError();
-        const pauseMs = Math.min(backoffMs(pauses, pauseMinMs, pauseMaxMs), deadline - peer.now());
+        // Held calls wait only for the view, so that they keep their order if the host resumes.
+        const pauseMs = Math.min(isHeld ? Infinity : backoffMs(pauses, pauseMinMs, pauseMaxMs), deadline - peer.now());
         if (this.#roster.view === view) await this.#pause(pauseMs, signal);
         if (signal?.aborted) throw abortError(signal);
         if (this.#runtime.isEnded) throw closedError();
@@ -88,6 +109,20 @@ export class Caller {
     } finally {
       if (task !== undefined) this.#waiting.delete(task);
     }
+  }
+
+  /** The signal fires with that of the call, and when the host has lost its shards in a stall. */
+  #watch({ peer }: Member, signal: AbortSignal | undefined): Watch {
+    const controller = new AbortController();
+    const stopSignal = onAbort(signal, () => controller.abort(signal!.reason));
+    const stopRoster = this.#roster.onChange(() => {
+      if (!this.#runtime.isEnded && this.#roster.view.stalled.has(processOf(peer))) controller.abort();
+    });
+    const stop = (): void => {
+      stopSignal();
+      stopRoster();
+    };
+    return { signal: controller.signal, stop };
   }
 
   #addWaiting(): DrainTask {

@@ -126,12 +126,17 @@ export class Contacts {
     return typeof answer === "object" ? answer.text() : undefined;
   }
 
+  /** See `View.stalled`. */
+  isStalled(peer: PeerState): boolean {
+    return this.#roster.view.stalled.has(processOf(peer));
+  }
+
   isLive(process: string): boolean {
     return isLive(this.#peerOf(process));
   }
 
   /**
-   * Asks all contacts what they hold.
+   * Asks all contacts what they hold, apart from those that have lost their shards in a stall.
    *
    * @param registered - further processes without whose answer the survey is incomplete
    */
@@ -139,7 +144,8 @@ export class Contacts {
     const { peer } = this.#runtime;
     // After a long absence, the member list is incomplete until the peer has joined again. No key has an owner then.
     if (peer.owner(this.#topic) === undefined) return { reports: [], missing: "the member list" };
-    const to = [...this.all.values()].map(({ id }) => id!);
+    const { stalled } = this.#roster.view;
+    const to = [...this.all].flatMap(([process, { id }]) => (stalled.has(process) ? [] : id!));
     const { answers, missing } = await peer.ask(this.#topic, json({ type: "survey" }), { to, timeoutMs });
     const reports = answers.map((answer) => ({ ...answer.json<Holdings>(), peer: answer.peer }));
     const empty = missing.filter(({ reason }) => reason === "no-handler" || reason === "left");
@@ -151,7 +157,7 @@ export class Contacts {
       const known = peers.get(id!);
       const isSame = known?.epoch === Number(epoch);
       const hasEnded = known !== undefined && (known.epoch > Number(epoch) || (isSame && known.status === "left"));
-      if (heard.has(process) || hasEnded || id === peer.id) continue;
+      if (heard.has(process) || stalled.has(process) || hasEnded || id === peer.id) continue;
       if (isSame) this.#introduce(known);
       unheard ??= known?.address ?? id;
     }

@@ -129,11 +129,11 @@ export class Custody {
     isIncomplete: boolean,
     isCurrent: () => boolean,
   ): Promise<string | undefined> {
-    const { runtime, name, isWanted } = this.#sources;
+    const { runtime, contacts, name, isWanted } = this.#sources;
     const busy = new Map<number, PeerState>();
     for (const { peer, shards } of isIncomplete ? readPlacement(runtime.peer, name) : []) {
       const isSilent = !peer.isSelf && !reports.some((report) => report.peer.id === peer.id);
-      if (isSilent) for (const shard of shards) busy.set(shard, peer);
+      if (isSilent && !contacts.isStalled(peer)) for (const shard of shards) busy.set(shard, peer);
     }
     for (const { peer, claimed, running } of reports)
       for (const shard of [...claimed, ...running]) busy.set(shard, peer);

@@ -14,6 +14,7 @@ import type { Roster } from "./roster.ts";
 import { Rounds } from "./rounds.ts";
 import { Router } from "./router.ts";
 import type { Runtime } from "./runtime.ts";
+import { recoveryMs, stalledMs } from "./stalls.ts";
 import type { OpenShard } from "./types.ts";
 
 /** The validated arguments of `openShards` and `Shards.host` or `Shards.serve`. */
@@ -46,9 +47,12 @@ export class Host {
   readonly #left = Promise.withResolvers<void>();
   readonly #reviewSoon: () => void;
   readonly #wasFrozen: () => boolean;
+  /** Set if the shards of this host move while it stalls. With `atLeast`, the application has asked for a lease instead. */
+  readonly #hasStalled: (() => boolean) | undefined;
   readonly #cleanups: (() => void)[];
   #phase: "starting" | "hosting" | "leaving" | "ended" = "starting";
   #cancelTimer = (): void => {};
+  #recoveredAt = -Infinity;
   /** What the last review has found to keep shards from running here. */
   #trouble: string | undefined;
 
@@ -61,6 +65,8 @@ export class Host {
     this.#reporter = reporter;
     this.#reviewSoon = runtime.once(() => this.#review());
     this.#wasFrozen = runtime.watchFreezes();
+    const isFenced = settings.isStored && settings.atLeast === 1;
+    this.#hasStalled = isFenced ? runtime.watchFreezes({ forMs: stalledMs, recentMs: recoveryMs }) : undefined;
     this.#contacts = new Contacts(runtime, roster, settings.name, grantMs);
     this.#permit = new HostPermit(runtime, this.#contacts, settings, (state) => this.#leaseChanged(state));
     this.#health = new Health(settings.name, reporter);
@@ -146,7 +152,21 @@ export class Host {
     const lease = this.#permit.check();
     // The other hosts have probably opened the shards meanwhile, and calls arrive here before they can say so.
     if (this.#wasFrozen() && this.#custody.hasContacts) this.#abortAll("aborted", "this process has been frozen");
+    if (this.#hasStalled?.() && this.#phase === "hosting") this.#beginRecovery();
     return lease;
+  }
+
+  /**
+   * The calls that have arrived during a stall must not start here. Their shards may have moved, and a caller with
+   * `retry` may have had its answer from the successor. If they are refused, only callers that still wait send them again.
+   */
+  #beginRecovery(): void {
+    const now = this.#runtime.peer.now();
+    this.#recoveredAt = now + recoveryMs;
+    this.#announce(now);
+    this.#reviewSoon();
+    if (!this.#roster.view.hasFailover) return;
+    for (const [shard, copy] of this.#custody.copies) if (copy.isRunning && !this.#isWanted(shard)) void copy.close();
   }
 
   #isWanted(shard: number): boolean {
@@ -190,8 +210,15 @@ export class Host {
     const health = this.#health;
     const nextAt = health.review(this.#roster.view, this.#owned, now);
     const isLeaving = this.#phase === "leaving" || health.isStandingBack || this.#permit.lacksLock;
-    this.#reporter.tryWrite(() => this.#roster.enter(isLeaving, health.isFailing));
-    return nextAt;
+    const isRecovering = now < this.#recoveredAt;
+    const condition = {
+      isLeaving,
+      isFailing: health.isFailing || undefined,
+      isFenced: this.#hasStalled !== undefined || undefined,
+      isRecovering: isRecovering || undefined,
+    };
+    this.#reporter.tryWrite(() => this.#roster.enter(condition));
+    return isRecovering ? Math.min(nextAt, this.#recoveredAt) : nextAt;
   }
 
   /** The copies of the shards that this host should run. */
@@ -204,6 +231,8 @@ export class Host {
     if (this.#phase === "leaving") return undefined;
     if (own !== ruling) return `it has count ${own}, but the other hosts have count ${ruling}`;
     if (lease === "none") return this.#permit.shortage;
+    if (now < this.#recoveredAt && !this.#roster.view.owners.some(({ peer }) => peer.isSelf))
+      return "it leaves its shards to the other hosts, because its event loop has stalled";
     return this.#health.troubleOf(this.#owned, now) ?? this.#rounds.troubleAt(now);
   }
 

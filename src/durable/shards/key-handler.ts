@@ -56,7 +56,7 @@ export class HandlerRunner {
         for (const effect of effects) this.#sources.effects.start(question, effect);
         return reply;
       };
-      return { text, reveal };
+      return { text, hasEffects: effects.length > 0, reveal };
     };
     call.whenStored = (effect) => {
       if (typeof effect !== "function") throw new HearsayError("bad-option", "whenStored needs a function");

@@ -76,6 +76,16 @@ export class PlacementWriter {
 
 /** Implements `Shards.placement`. */
 export function readPlacement(peer: Peer, name: string): ShardHost[] {
+  const hosts = listedHosts(peer, name);
+  // A stalled host can't withdraw the shards that have moved away from it.
+  const running = new Set(hosts.flatMap(({ peer, shards }) => (peer.status === "suspect" ? [] : shards)));
+  return hosts.map(({ peer, shards }) => ({
+    peer,
+    shards: peer.status === "suspect" ? shards.filter((shard) => !running.has(shard)) : shards,
+  }));
+}
+
+function listedHosts(peer: Peer, name: string): ShardHost[] {
   return peer
     .presence(publicName(name))
     .list()

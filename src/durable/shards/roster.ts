@@ -6,20 +6,29 @@ import type { PeerState } from "../../protocol/core/model/record.ts";
 import { assign } from "./assignment.ts";
 import { countMax, internalName, processOf } from "./protocol.ts";
 import type { Runtime } from "./runtime.ts";
+import { Stalls } from "./stalls.ts";
 
-/** What a host says about itself. */
-interface Entry {
-  readonly count: number;
-  /** Orders the counts by the time since when they have been hosted. */
-  readonly since: number;
+/** What a host says about its condition. */
+interface Condition {
   /** Whether the host takes no shards, because it drains or stands back. */
   readonly isLeaving: boolean;
   /** See `Health.isFailing`. */
   readonly isFailing?: boolean | undefined;
+  /** Whether a store checks each of its writes, and nothing else needs its shards to stay while it stalls. */
+  readonly isFenced?: boolean | undefined;
+  /** Whether such a host has recently resumed from a long stall. */
+  readonly isRecovering?: boolean | undefined;
+}
+
+/** What a host says about itself. */
+interface Entry extends Condition {
+  readonly count: number;
+  /** Orders the counts by the time since when they have been hosted. */
+  readonly since: number;
 }
 
 /** A live process that has an entry. */
-interface Member extends Entry {
+export interface Member extends Entry {
   readonly peer: PeerState;
   /** Selects this process in a request. */
   readonly where: (peer: PeerState) => boolean;
@@ -34,6 +43,10 @@ export interface View {
   readonly count: number;
   /** The owner of each shard. Empty if no host can take shards. */
   readonly owners: readonly Member[];
+  /** Whether the shards of a host that stalls would move to another host. */
+  readonly hasFailover: boolean;
+  /** The processes of the hosts that have lost their shards in that way, and have not resumed. */
+  readonly stalled: ReadonlySet<string>;
 }
 
 /** Whether a process is alive or suspect. */
@@ -47,6 +60,7 @@ export class Roster {
   readonly #name: string;
   readonly #count: number;
   readonly #list: Presence;
+  readonly #stalls: Stalls;
   readonly #listeners = new Set<() => void>();
   #view: View | undefined;
   /** The last assignment, because most changes of the member list don't concern hosts. */
@@ -61,6 +75,9 @@ export class Roster {
     this.#name = name;
     this.#count = count;
     this.#list = peer.presence(internalName(name));
+    this.#stalls = new Stalls(runtime, () => this.invalidate());
+    peer.on("suspect", (event) => this.#suspected(event.peer));
+    peer.on("alive", (event) => this.#stalls.forget(processOf(event.peer)));
     for (const type of ["ownership", "join", "alive", "dead", "leave"] as const) peer.on(type, () => this.invalidate());
     void this.#follow();
   }
@@ -98,13 +115,13 @@ export class Roster {
   }
 
   /** Writes this host's entry, if it has changed. */
-  enter(isLeaving: boolean, isFailing: boolean): void {
+  enter(condition: Condition): void {
     const { hosts } = this.view;
     const count = this.#count;
     const alike = hosts.filter((host) => host.count === count).map(({ since }) => since);
     // A new count must not overtake the ruling one because this machine's clock is behind.
     const newest = Math.max(Math.floor(this.#runtime.peer.now()), ...hosts.map(({ since }) => since + 1));
-    const entry: Entry = { count, since: Math.min(newest, ...alike), isLeaving, ...(isFailing && { isFailing }) };
+    const entry: Entry = { count, since: Math.min(newest, ...alike), ...condition };
     if (JSON.stringify(entry) === this.#written) return;
     this.#list.track("host", json(entry));
     this.#written = JSON.stringify(entry);
@@ -120,6 +137,13 @@ export class Roster {
 
   async #follow(): Promise<void> {
     for await (const _ of this.#list.changes()) this.invalidate();
+  }
+
+  /** Reading the view starts the host's time, which must not wait for this process's next call. */
+  #suspected({ id }: PeerState): void {
+    if (this.#runtime.isEnded || !this.#list.list().some(({ peer }) => peer.id === id)) return;
+    this.invalidate();
+    this.#view ??= this.#read();
   }
 
   #read(): View {
@@ -140,11 +164,16 @@ export class Roster {
       const isNewer = !other || (host.peer.epoch - other.epoch || (host.peer.id! < other.id! ? 1 : -1)) > 0;
       if (isNewer) byName.set(name, host);
     }
-    const names = [...byName.keys()].sort();
+    const hasFailover = hosts.every(({ isFenced }) => isFenced) && byName.values().some(isAlive);
+    const suspects = this.#stalls.update(hosts.flatMap(({ peer, isFenced }) => (isFenced ? peer : [])));
+    const stalled = hasFailover ? suspects : new Set<string>();
+    const running = [...byName].filter(([, { peer }]) => !stalled.has(processOf(peer)));
+    const steady = running.filter(([, { isRecovering }]) => !(hasFailover && isRecovering));
+    const names = (steady.length > 0 ? steady : running).map(([name]) => name).sort();
     const input = JSON.stringify([count, names]);
     if (input !== this.#assigned.input) this.#assigned = { input, owners: assign(this.#name, count, names) };
     const owners = this.#assigned.owners.map((index) => byName.get(names[index]!)!);
-    return { peers, hosts, count, owners };
+    return { peers, hosts, count, owners, hasFailover, stalled };
   }
 
   #checkCount(count: number): void {
@@ -156,14 +185,16 @@ export class Roster {
   }
 }
 
+const isAlive = ({ peer }: Member): boolean => peer.status === "alive";
+
 /** Undefined if the entry's process has ended, or the entry is not valid. */
 function memberOf(present: Present, peer: PeerState | undefined): Member | undefined {
   if (!isLive(peer) || processOf(peer) !== processOf(present.peer)) return undefined;
   try {
-    const { count, since, isLeaving, isFailing } = present.json<Entry>();
+    const { count, since, isLeaving, isFailing, isFenced, isRecovering } = present.json<Entry>();
     if (!(Number.isInteger(count) && count >= 1 && count <= countMax && Number.isFinite(since))) return undefined;
     const where = ({ id, epoch }: PeerState): boolean => id === peer.id && epoch === peer.epoch;
-    return { peer, count, since, isLeaving, isFailing, where };
+    return { peer, count, since, isLeaving, isFailing, isFenced, isRecovering, where };
   } catch {
     return undefined;
   }

@@ -58,18 +58,22 @@ export class Runtime {
     return processOf(this.#hooks.peer(this.peer.id)!);
   }
 
-  /** Returns a check for whether, since the previous check, the process has stalled for longer than other peers wait. */
-  watchFreezes(): () => boolean {
+  /**
+   * Returns a check for whether the process has stalled since the previous check.
+   *
+   * @param limits - how long a stall must last, and how long after its end it counts. Default: longer than other peers
+   *   wait, and for ever
+   */
+  watchFreezes(limits?: { readonly forMs: number; readonly recentMs: number }): () => boolean {
     const { schedule } = this.#hooks;
     let checkedAt = schedule.now;
     return () =>
       schedule.runner.call(({ inspection }, now) => {
         const since = checkedAt;
         checkedAt = now;
-        return (
-          now - since >= survivableMaxMs &&
-          inspection.wasFrozen(since, Math.max(survivableMaxMs, inspection.maxPauseMs))
-        );
+        if (now - since < (limits?.forMs ?? survivableMaxMs)) return false;
+        const { forMs = Math.max(survivableMaxMs, inspection.maxPauseMs), recentMs = Infinity } = limits ?? {};
+        return inspection.wasFrozen(Math.max(since, now - recentMs - forMs), forMs);
       });
   }
 

@@ -8,6 +8,7 @@ import type { Runtime, ShardCounts } from "./runtime.ts";
 /** A call that has waited this long for its state goes back to its caller, whose timeout can then name the cause. */
 const readMaxMs = 5_000;
 const replaced = "another host has changed the state meanwhile, so this call has changed nothing";
+const overtaken = "another host has changed the state since, so this call skips whenStored. It may have taken effect";
 
 /** Reads and writes states as JSON texts. Each write names the version that it replaces. */
 export class StateStore {
@@ -57,6 +58,12 @@ export class StateStore {
   /** Like {@link write}, for a state that has not changed. */
   check(key: string, version: number): Promise<number> {
     return this.#client!.versionOf(key).then((now) => this.#confirmed(now === version ? now : undefined), this.#failed);
+  }
+
+  /** Like {@link check}, for a state that the store has already confirmed. */
+  async checkStillLatest(key: string, version: number): Promise<void> {
+    const now = await this.#client!.versionOf(key).catch(this.#failed);
+    if (now !== version) throw this.failure("gone", `in the store ${this.#name}, ${overtaken}`);
   }
 
   /** Counts and reports a write that has failed. @returns the error for its callers */

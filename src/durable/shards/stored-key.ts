@@ -9,11 +9,12 @@ import { Queue } from "../../protocol/core/collections/queue.ts";
 import type { Result } from "./copy.ts";
 import { givenUpRefusal, isGivenUp, refusal } from "./held-calls.ts";
 import type { Runtime } from "./runtime.ts";
+import { stalledMs } from "./stalls.ts";
 import type { StateStore } from "./state-store.ts";
 import type { ShardQuestion } from "./types.ts";
 
 /**
- * How long a state in memory is used without asking the store. It is too short for a host to be declared dead in, so a
+ * How long a state in memory is used without asking the store. It is too short for a host to lose its shards in, so a
  * host that resumes runs no handler on a state that its successor has changed.
  */
 export const freshMs = 2_000;
@@ -31,6 +32,8 @@ export interface Outcome {
   readonly text: string | undefined;
   /** Whether the handler has timed out. It may still be running. */
   readonly isLate?: boolean;
+  /** Whether the handler has called `whenStored`. */
+  readonly hasEffects?: boolean;
   /** Runs the functions of `whenStored`, and returns the reply, or throws the handler's error. */
   reveal(): Awaited<Result>;
 }
@@ -164,6 +167,10 @@ export class StoredKey {
           loaded.version = await (isChanged ? store.write(this.#key, text, version) : store.check(this.#key, version));
           [loaded.storedText, loaded.checkedAt, loaded.checkedCalls] = [text, startedAt, calls];
         }
+        // If this host has stalled since, a successor may have stored a later state, and run the functions of its
+        // `whenStored`. Those of these calls must not follow them.
+        if (runtime.peer.now() - loaded.checkedAt >= stalledMs && batch.some(([, { hasEffects }]) => hasEffects))
+          await store.checkStillLatest(this.#key, loaded.version);
       } catch (error) {
         [loaded.failure, this.#loaded] = [error, undefined];
         for (const [{ reply }] of [...batch, ...loaded.finished.splice(0)]) reply.reject(error);

@@ -104,6 +104,7 @@ export interface StatefulCall<State = unknown> extends ShardQuestion {
    * Runs a function once the state is stored, and never if the call fails. Use it to tell others of the change. A key's
    * functions start in the order of its calls. Neither the reply nor a move waits for their promises. `Peer.drain`,
    * `Peer.close` and the function that stops serving wait as for a running handler. A crash after the write skips them.
+   * So does a stall of seconds in which another host changes the key, and the call then rejects with `gone`.
    *
    * @throws HearsayError `closed` once the handler has ended
    */
@@ -140,7 +141,10 @@ export interface HostOptions {
 export interface ShardRequestOptions extends Pick<RequestOptions, "headers" | "signal"> {
   /** Timeout for the answer, including the wait for a shard that moves, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
-  /** Whether the call is sent again instead of rejecting with `gone`. It may then take effect twice. Default: false. */
+  /**
+   * Whether the call is sent again instead of rejecting with `gone`, or waiting for a stalled host of `serve` whose shards
+   * have moved. It may then take effect twice. Default: false.
+   */
   readonly retry?: boolean | undefined;
 }
 
@@ -172,7 +176,8 @@ export interface Shards {
   /**
    * Like {@link host}, but each key has a state in the data directories, which no crash, freeze or partition rolls back.
    * A call is answered once its state is stored, and a read once the store has confirmed that it saw the latest state.
-   * A key that has been idle for a few seconds leaves this process's memory.
+   * A key that has been idle for a few seconds leaves this process's memory. The shards of a host that stalls move to the
+   * others within ten seconds, unless `atLeast` is above 1.
    *
    * The states are the keys of the store `shards/<name>`, and don't depend on `count`. A process without a data directory
    * uses those of other machines, and its calls wait until it finds them.

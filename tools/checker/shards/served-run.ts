@@ -24,6 +24,8 @@ const callIntervalMs = 700;
 const calmMaxMs = 180_000;
 /** The default `timeoutMs` of a handler, which begins to count when the declared pause is used up. */
 const handlerMaxMs = 10_000;
+/** The shards of a frozen host move within this time. */
+const failoverMs = 10_000;
 const clockErrorMaxMs = 3_600_000;
 /** What a call may reject with once there has been a fault. */
 const statedErrors = ["gone", "timeout", "no-responder", "closed"];
@@ -84,8 +86,9 @@ class Run {
     await this.#readAll();
     for (const operation of this.#plan.changes) {
       this.history.record(operation);
+      const isCalm = !this.#hasFaults;
       this.#hasFaults ||= isFault(operation);
-      await this.#apply(operation);
+      await this.#apply(operation, isCalm);
       await network.advance(operation.thenMs);
     }
     this.#isOver = true;
@@ -226,7 +229,19 @@ class Run {
     return hosts.map((host) => this.#start(host));
   }
 
-  async #apply({ do: what, host: index, forMs }: ServedOperation): Promise<void> {
+  /** The other hosts must get an answer for every key while one is frozen. */
+  #expectFailover(frozen: Process): void {
+    for (const host of this.#hosts.filter((other) => other !== frozen))
+      for (const key of keys) {
+        const cancel = new Runtime(host.peer).after(failoverMs, () =>
+          this.history.violate("one host harms only itself", `${host.name} waits for ${key} at a frozen host`),
+        );
+        void this.#call(host, { key, kind: "read", retry: true }).then((isAnswered) => isAnswered && cancel());
+      }
+  }
+
+  /** @param isCalm - whether there has been no fault before this operation */
+  async #apply({ do: what, host: index, forMs }: ServedOperation, isCalm: boolean): Promise<void> {
     const network = this.#network;
     const all = [...this.#hosts];
     const host = all[index % all.length]!;
@@ -258,6 +273,7 @@ class Run {
       const { maxPauseMs, workMaxMs } = this.#plan.served;
       this.#hasLongStall ||= what !== "split" && forMs + workMaxMs >= handlerMaxMs + maxPauseMs;
       if (what !== "split") network.freeze(host.peer);
+      if (what === "stall" && isCalm && forMs > failoverMs) this.#expectFailover(host);
       await network.advance(forMs);
       if (what !== "split") network.thaw(host.peer);
       if (what === "suspend") await network.advance(this.#dice.between(0, 1_000));
