@@ -319,6 +319,25 @@ describe.skipIf(!hasBrowser()).each([1280, 390])("at a width of %i", (width) => 
     await said(page, "1 queue");
   });
 
+  test("a store's locks are shown with their holders and waiters, as text", async () => {
+    const { peer, url } = await application();
+    const { openKeys } = await built("keys/index.js");
+    const [one, other]: Keys[] = [await openKeys(peer, "app"), await openKeys(peer, "app")];
+    const name = `<img src=x>\u202e${"long".repeat(40)}`;
+    await Promise.all(
+      [name, ...Array.from({ length: 20 }, (_, at) => `order/${10 + at}`)].map((each) => one.lock(each)),
+    );
+    for (const _ of [1, 2]) other.lock(name).catch(() => {});
+    const page = await pageAt(`${url}#/stores?store=app`);
+    await said(page, "2 calls waiting:");
+    const locks = page.getByRole("region", { name: "Locks" });
+    expect(await locks.locator("li").first().innerText()).toMatch(/^<img src=x>\\x202e(long)+\s+held by .+ for \d+ s/);
+    expect(await page.locator(".stores").evaluate((view) => view.scrollWidth - view.clientWidth)).toBe(0);
+    await expectAccessible(page, ".stores");
+    await press(page, "Next");
+    await expect.poll(() => locks.locator("strong").allTextContents()).toEqual(["order/29"]);
+  });
+
   test("a job that is added while the process is stalled may have been added, and stays in the form", async () => {
     const { running, url } = await command(["queue", "replica", "mail", "--data-dir", tempFolder()]);
     const page = await pageAt(`${url}#/queues?queue=mail`);

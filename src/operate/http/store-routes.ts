@@ -1,5 +1,12 @@
 /** The routes for key-value stores, which only read. Names and keys may be any strings, so they are never part of a path. */
-import { type ListedText, type StoreClient, storeStatusOf, visitStore } from "../../durable/keys/internal.ts";
+import {
+  type ListedText,
+  type LockProcess,
+  type LockStatus,
+  type StoreClient,
+  storeStatusOf,
+  visitStore,
+} from "../../durable/keys/internal.ts";
 import type { QueueStatus } from "../../durable/queue/index.ts";
 import { onPeer, waitMs } from "./leader-calls.ts";
 import { replicationOf } from "./leader-survey.ts";
@@ -48,16 +55,40 @@ export const storeRoutes: readonly Route[] = [
       return valueAnswerOf({ key, text, ...rest });
     },
   }),
+  get("/api/v1/stores/locks", {
+    kinds,
+    summary: "The held locks of a store, each with its holder, its age and its waiters; in pages.",
+    query: schemas.storeLocksQuerySchema,
+    answer: schemas.storeLocksSchema,
+    run: ({ services, query: { store: name, after, limit } }) =>
+      onStore(services, name, async (store): Promise<schemas.StoreLocksAnswer> => {
+        const locks: schemas.StoreLockAnswer[] = [];
+        for await (const lock of store.locks({ after, waitMs })) {
+          if (locks.length === limit) return { locks, next: locks.at(-1)!.name };
+          locks.push(lockAnswerOf(lock));
+        }
+        return { locks, next: null };
+      }),
+  }),
 ];
 
 /** The status of a store, from that of the queue that holds it. */
 export function storeStatusAnswerOf(status: QueueStatus): schemas.StoreStatusAnswer {
-  const { keys, locks, bytes, maxBytes, usage } = storeStatusOf(status);
-  return { keys, locks, bytes, maxBytes, usage, ...replicationOf(status) };
+  const { keys, locks, bytes, maxBytes, usage, evicted } = storeStatusOf(status);
+  return { keys, locks, bytes, maxBytes, usage, evicted, ...replicationOf(status) };
 }
 
 function valueAnswerOf({ key, version, ttlMs, text }: ListedText): schemas.StoreValueAnswer {
   return { key, version, ttlMs: ttlMs ?? null, bytes: Buffer.byteLength(text), text };
+}
+
+function lockAnswerOf({ holder, waiters, ...lock }: LockStatus): schemas.StoreLockAnswer {
+  const refOf = ({ id, address = "" }: LockProcess): schemas.PeerRef => ({ id, name: null, address });
+  return {
+    ...lock,
+    holder: refOf(holder),
+    waiters: waiters.map((one) => ({ peer: refOf(one), callers: one.callers, waitedMs: one.waitedMs })),
+  };
 }
 
 function onStore<Result>(

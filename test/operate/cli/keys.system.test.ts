@@ -52,6 +52,34 @@ test("keys are set, read, listed and deleted while the application is stopped", 
   expect((await run(0, "keys list --json")).events()).toEqual([]);
 });
 
+test("the locks of a running application are listed with holder, age and waiters, as text", async () => {
+  const { run, path } = commands();
+  const [holder, waiter] = [
+    await startTestPeer({ dataDir: path("data") }),
+    await startTestPeer({ dataDir: path("data") }),
+  ];
+  const [one, other] = [await openKeys(holder, "app"), await openKeys(waiter, "app")];
+  await other.set("a", 1);
+  expect((await run(0, "keys locks app")).stderr()).toContain("No lock is held");
+  const name = "report\x1b[2J";
+  const { token } = await one.lock(name);
+  other.lock(name).catch(() => {});
+  expect(
+    (await run(0, "keys locks app"))
+      .stdout()
+      .replaceAll(/\d+s/g, "T")
+      .trim()
+      .split(/\s*\n\s*| {2,}/),
+  ).toEqual([
+    ...["holder", "age", "left", "waiting", "lock"],
+    ...[holder.address, "T", "T", "1", "report\\x1b[2J"],
+    `1 call of ${waiter.address}, waiting for T`,
+  ]);
+  expect((await run(0, "keys locks app --json")).events()).toMatchObject([
+    { name, token, holder: { id: holder.id }, ageMs: expect.any(Number), waiters: [{ id: waiter.id }] },
+  ]);
+});
+
 test("bad input names its cause, and creates nothing", async () => {
   const { run, path } = commands();
   const lines = readFileSync(fixture, "utf8").split("\n");

@@ -47,6 +47,7 @@ const bodies: Record<string, unknown> = {
 
 const queries: Record<string, string> = {
   "/api/v1/stores/keys": "?store=app",
+  "/api/v1/stores/locks": "?store=app",
   "/api/v1/stores/value": "?store=app&key=motd",
   "/api/v1/queues/failed": "?queue=mail",
   "/api/v1/queues/jobs": "?queue=mail&state=waiting",
@@ -106,7 +107,7 @@ describe("responses match the API description", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 43, seed: 8, network: 54 }[kind]);
+      expect(called).toHaveLength({ peer: 44, seed: 8, network: 55 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

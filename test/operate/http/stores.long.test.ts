@@ -4,7 +4,7 @@ import { type KeysOptions, listStores, openKeys } from "../../../src/durable/key
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { createPeer } from "../../../src/index.ts";
 import { serveAdmin } from "../../../src/operate/admin/index.ts";
-import { storeKeysSchema, storesSchema } from "../../../src/operate/http/schemas.ts";
+import { storeKeysSchema, storeLocksSchema, storesSchema } from "../../../src/operate/http/schemas.ts";
 import { storeRoutes } from "../../../src/operate/http/store-routes.ts";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 import { json } from "./endpoints.ts";
@@ -93,6 +93,26 @@ test("keys are listed by prefix and in pages, and a value is read whole", async 
     text: JSON.stringify(large),
     version,
   });
+});
+
+test("locks are listed in pages, with their holders and waiters", async () => {
+  const { first, second, keys } = await storeScene();
+  const [{ token }] = await Promise.all([keys.lock("a"), keys.lock("b")]);
+  (await openKeys(second.peer, name)).lock("a").catch(() => {});
+  const list = async (query = {}) =>
+    storeLocksSchema.parse(await second.read("stores/locks", { store: name, ...query }));
+  const [holder, peer] = [first, second].map(({ peer: { id, address } }) => ({ id, address }));
+  await expect
+    .poll(() => list({ limit: "1" }))
+    .toMatchObject({ locks: [{ name: "a", token, holder, waiting: 1, waiters: [{ peer, callers: 1 }] }], next: "a" });
+  expect(await list({ after: "a" })).toMatchObject({ locks: [{ name: "b", waiters: [] }], next: null });
+});
+
+test("a full cache counts its evictions, and is no trouble", async () => {
+  const { first, keys } = await storeScene({ maxBytes: 172, evict: true });
+  await keys.set("next", "hello");
+  const { stores } = storesSchema.parse(await first.read("stores"));
+  expect(stores).toMatchObject([{ status: { keys: 1, evicted: 1 }, troubles: [] }]);
 });
 
 test("a wrong name or key has its own error, and creates no store", async () => {

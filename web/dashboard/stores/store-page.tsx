@@ -8,17 +8,22 @@ import { Troubles } from "../queues/queue-troubles.tsx";
 import { QueueWarnings } from "../queues/queue-warnings.tsx";
 import { Replicas } from "../queues/replicas.tsx";
 import { KeyList } from "./key-list.tsx";
+import { LockList } from "./lock-list.tsx";
 import { stores } from "./store-state.ts";
 
-const figures: readonly (readonly [label: string, valueOf: (status: StoreStatusAnswer) => string])[] = [
+type Figure = readonly [label: string, valueOf: (status: StoreStatusAnswer) => string];
+
+const figures: readonly Figure[] = [
   ["Keys", ({ keys }) => formatNumber(keys)],
   ["Held locks", ({ locks }) => formatNumber(locks)],
   ["Size", ({ bytes }) => formatBytes(bytes)],
   ["Budget", ({ maxBytes }) => formatBytes(maxBytes)],
-  ["Full", ({ usage }) => `${Math.floor(100 * usage)}%`],
 ];
+const full: Figure = ["Full", ({ usage }) => `${Math.floor(100 * usage)}%`];
+/** A cache is always nearly full, so this tells more. */
+const evictions: Figure = ["Evicted keys", ({ evicted }) => formatNumber(evicted!)];
 
-/** One store: its figures, its replicas and its keys. */
+/** One store: its figures, its replicas, its locks and its keys. */
 export function StorePage({ store: name, endpoint }: { readonly store: string; readonly endpoint: Endpoint }) {
   const store = stores.all.value.find((one) => one.name === name);
   const status = store?.status ?? undefined;
@@ -37,7 +42,7 @@ export function StorePage({ store: name, endpoint }: { readonly store: string; r
       {wasListed.current ? (
         <>
           <dl class="figures">
-            {figures.map(([label, read]) => (
+            {[...figures, status?.evicted === undefined ? full : evictions].map(([label, read]) => (
               <div key={label}>
                 <dt>{label}</dt>
                 <dd>{status === undefined ? "–" : read(status)}</dd>
@@ -45,6 +50,7 @@ export function StorePage({ store: name, endpoint }: { readonly store: string; r
             ))}
           </dl>
           <Replicas status={stores.isCurrent.value ? status : undefined} />
+          <LockList store={name} endpoint={endpoint} />
           <KeyList store={name} endpoint={endpoint} />
         </>
       ) : null}

@@ -20,6 +20,9 @@ export function keysCommand(): Command {
     namedCommand("status", "print a store's size, locks, replicas and voters").action(
       lazyAction(async () => (await stores()).runStatus),
     ),
+    namedCommand("locks", "list the held locks with their holder, age and waiters").action(
+      lazyAction(async () => (await stores()).runLocks),
+    ),
     keyCommand("get", "print the value of a key as JSON").action(lazyAction(async () => (await values()).runGet)),
     keyCommand("set", "write a key, and print its new version")
       .argument("<value>", "JSON, or - to read it from standard input")
@@ -87,6 +90,12 @@ Examples:
   hearsay keys list app user/ --json | jq .value`;
 
 const subcommandHelp: Readonly<Record<string, string>> = {
+  locks: `
+A lock ends after the time in the column "left", unless its holder renews it.
+"waiting" counts the calls of all processes. The first ten places of its line
+follow each lock. Shards and elections have their locks in hearsay/leaders, or
+in hearsay/leaders/<service>.`,
+
   drop: `
 A script must pass --yes. If the application is stopped, the command waits for
 the locks of killed processes to expire. For a long ttlMs, raise --timeout.`,

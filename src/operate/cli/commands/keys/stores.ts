@@ -1,15 +1,17 @@
-/** The commands of `hearsay keys` for whole stores: their list, `status` and `drop`. */
+/** The commands of `hearsay keys` for whole stores: their list, `status`, `locks` and `drop`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { deleteStore } from "../../../../durable/keys/index.ts";
-import { type StoreClient, storeStatusOf } from "../../../../durable/keys/internal.ts";
+import { type LockProcess, type StoreClient, storeStatusOf } from "../../../../durable/keys/internal.ts";
 import type { Queue, QueueStatus } from "../../../../durable/queue/index.ts";
 import { checkDeletable, titleOf } from "../../../../durable/queue/internal.ts";
 import type { Peer } from "../../../../peer/api/peer.ts";
-import { counted } from "../../../../peer/observe/format.ts";
+import { counted, printable } from "../../../../peer/observe/format.ts";
 import { exitFine } from "../../exit-codes.ts";
 import type { ObserverOptions } from "../../observer.ts";
 import { type Output, withProgress } from "../../terminal/output.ts";
 import { StandardInput } from "../../terminal/standard-input.ts";
+import { tableLines } from "../../terminal/table.ts";
+import { durationText } from "../../terminal/terminal.ts";
 import { confirmDeletion } from "../queue/confirm.ts";
 import { type ListLayout, printList, printReplicas, warnOfVoters } from "../queue/status-print.ts";
 import { withObserverStore } from "./observer-store.ts";
@@ -38,10 +40,32 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     const status = await queue.status({ waitMs: options.timeout });
     const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
     for (const [label, read] of Object.entries(columns)) field(label, read(status));
+    if (status.evictedKeys !== undefined) field("evicted", status.evictedKeys);
     printReplicas(status, field);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
     output.jsonLine(storeStatusOf(status));
     warnOfVoters(status, peer, output);
+    return exitFine;
+  };
+  return withObserverStore(name, options, work, "read");
+}
+
+/** Prints one row for each held lock, and one for each listed place in its line. Resolves with the exit code. */
+export function runLocks(name: string, options: ObserverOptions): Promise<number> {
+  const nameOf = ({ id, address }: LockProcess): string => printable(address ?? id);
+  const work = async (store: StoreClient, output: Output): Promise<number> => {
+    const listing = Array.fromAsync(store.locks({ waitMs: options.timeout }));
+    const locks = await withProgress(output, "waiting for the store", listing);
+    const rows = locks.flatMap(({ name, holder, ageMs, leftMs, waiting, waiters }) => [
+      [nameOf(holder), durationText(ageMs), durationText(leftMs), String(waiting), printable(name)],
+      ...waiters.map((one) => {
+        const place = `${counted(one.callers, "call")} of ${nameOf(one)}, waiting for ${durationText(one.waitedMs)}`;
+        return ["", "", "", "", `  ${place}`];
+      }),
+    ]);
+    if (locks.length === 0) output.note("No lock is held");
+    else for (const line of tableLines([["holder", "age", "left", "waiting", "lock"], ...rows])) output.line(line);
+    for (const lock of locks) output.jsonLine(lock);
     return exitFine;
   };
   return withObserverStore(name, options, work, "read");
