@@ -232,7 +232,7 @@ export class RaftDriver {
     if (isLeading === this.isLeading) return false;
     this.isLeading = isLeading;
     this.#leadingTerm = raft.term;
-    for (const open of [this.#waiting, this.#proposed, this.#reads, this.#copyWaits, this.lost]) open.clear();
+    for (const open of [this.#waiting, this.#proposed, this.#reads, this.#copyWaits]) open.clear();
     this.#newReads = [];
     this.#unappliedBytes = 0;
     if (isLeading) clock.lead(state.resources.now, raft.members.voters.length);
@@ -282,6 +282,8 @@ export class RaftDriver {
         this.lost.add(effect.member);
         return void this.#parts.changed();
       case "role":
+        // Raft reports a member once in a term, and may do so before the term's first entry is applied.
+        this.lost.clear();
         return void this.#parts.changed();
     }
   }

@@ -230,3 +230,25 @@ test.each(["a process warning", "a plain logger"])("%s gets the code of a storag
   await expect(queue.close()).rejects.toMatchObject({ code: "storage" });
   await expect.poll(() => lines).toContainEqual(expect.stringMatching(/could not be saved.* \(jobs-lost\)$/));
 });
+
+test("a voter is filled again after the restored disks of the two others have elected a leader without it", async () => {
+  const { network, client, replica, disk, add } = await queueWorld();
+  const all = [];
+  for (const dataDir of "abc") all.push(await replica({ dataDir }));
+  await add(["kept"]);
+  await network.advance(500);
+  const backups = ["b", "c"].map((name) => [name, disk(name).backUp()] as const);
+  await add(["undone"]);
+  await network.advance(500);
+  for (const { peer } of all.slice(1)) network.crash(peer);
+  for (const [name, backup] of backups) {
+    disk(name).restore(backup);
+    // The answer of the first voter then arrives before the new leader has committed anything.
+    disk(name).volume.beforeCall = () => sleep(all[0].peer, 50);
+  }
+  await network.advance(20_000);
+  await Promise.all(["b", "c"].map((dataDir) => replica({ dataDir })));
+  await network.advance(30_000);
+  const { replicas } = await network.until(client.status());
+  expect(replicas.map(({ isSynced }) => isSynced)).toEqual([true, true, true]);
+});
