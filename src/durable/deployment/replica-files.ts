@@ -145,7 +145,8 @@ export class ReplicaFiles {
     if (running === undefined || label.history === undefined) return;
     const { skewMs, now, isAlone } = running.clock;
     const earlierMs = label.doubt?.skewMs ?? label.skewMs;
-    const hasChanged = Math.abs(skewMs - label.skewMs) >= skewToleranceMs;
+    // A stored difference that is too high would start jobs early after a restart of all voters.
+    const hasChanged = skewMs < label.skewMs || skewMs - label.skewMs >= skewToleranceMs;
     const doubt = isAlone && skewMs - earlierMs >= skewToleranceMs ? { skewMs: earlierMs, since: now } : undefined;
     if (hasChanged) {
       this.relabel({ skewMs, doubt });

@@ -300,6 +300,7 @@ export class Replica {
     if (running !== undefined) this.#followHistory(view);
     if (running !== this.#files.running) return true;
     if (running !== undefined) this.#steer(running, view);
+    this.#files.storeSkew();
     this.#watchNeedlessCopy();
     const isServing = this.#takesPart && running?.driver.isLeading === true;
     if (isServing !== (this.#upkeep !== undefined)) {
