@@ -78,6 +78,16 @@ export function* noEarlyStart({ cluster: { history } }: Deployment): Iterable<Vi
       yield violation("no early start", `${plan.key} has started early`, called, runs[0].began);
 }
 
+/** How long no process ran between two times. Nothing is repaired meanwhile. */
+function downtimeMs({ processes }: History, fromMs: number, toMs: number): number {
+  let [downMs, upUntilMs] = [0, fromMs];
+  for (const { spawned, exited } of processes) {
+    downMs += Math.max(0, Math.min(spawned.at, toMs) - upUntilMs);
+    upUntilMs = Math.max(upUntilMs, exited?.at ?? toMs);
+  }
+  return downMs;
+}
+
 /** A job, or a time of a schedule, runs again after a success only if a fault came before the result was stored. */
 export function* noRepeats({ cluster: { history }, excuses }: Deployment): Iterable<Violation> {
   const successes = new Map<unknown, HandlerRun>();
@@ -87,7 +97,7 @@ export function* noRepeats({ cluster: { history }, excuses }: Deployment): Itera
     if (isSuccess(run)) successes.set(due?.at ?? job, run);
     if (before === undefined || excuses.covers("order", before.began.at, at)) continue;
     if (before.began.job !== job) yield violation("no run doubled", "one time has two runs", before.began, run.began);
-    else if (!excuses.covers("repeats", at - repairMs, at))
+    else if (!excuses.covers("repeats", at - repairMs - downtimeMs(history, before.began.at, at), at))
       yield violation("no job repeated", `job ${job} has run again`, before.ended!, run.began);
   }
 }
