@@ -1,5 +1,6 @@
 /** What shards and the operator's tools use of stores beyond their public API. */
 
+export { upgradeWaitOf } from "../queue/internal.ts";
 export { type BackupPoint, Restoration, readBackup, type SavedKey } from "./backup.ts";
 export { checkCanStore, checkStoreName, openStore } from "./open-store.ts";
 export { listStoresWithin, visitStore } from "./operations.ts";

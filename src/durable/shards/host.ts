@@ -2,6 +2,7 @@
 
 import type { Question } from "../../peer/api/calls/inbound-call.ts";
 import { AnswerError, type HearsayError, type HearsayErrorCode } from "../../peer/api/errors.ts";
+import { upgradeWaitOf } from "../keys/internal.ts";
 import { Contacts } from "./contacts.ts";
 import type { Copy, Result } from "./copy.ts";
 import { Custody } from "./custody.ts";
@@ -16,6 +17,9 @@ import { Router } from "./router.ts";
 import type { Runtime } from "./runtime.ts";
 import { recoveryMs, stalledMs } from "./stalls.ts";
 import type { OpenShard } from "./types.ts";
+
+/** How often a host looks whether the processes of an earlier release have stopped. */
+const upgradeCheckMs = 500;
 
 /** The validated arguments of `openShards` and `Shards.host` or `Shards.serve`. */
 export interface HostSettings extends PermitSettings {
@@ -208,8 +212,10 @@ export class Host {
   /** Writes the entry that tells the others whether this host takes shards. @returns when to look again */
   #announce(now: number): number {
     const health = this.#health;
-    const nextAt = health.review(this.#roster.view, this.#owned, now);
-    const isLeaving = this.#phase === "leaving" || health.isStandingBack || this.#permit.lacksLock;
+    const awaitsUpgrade = this.#upgradeWait !== undefined;
+    const healthAt = health.review(this.#roster.view, this.#owned, now);
+    const nextAt = awaitsUpgrade ? Math.min(healthAt, now + upgradeCheckMs) : healthAt;
+    const isLeaving = this.#phase === "leaving" || health.isStandingBack || this.#permit.lacksLock || awaitsUpgrade;
     const isRecovering = now < this.#recoveredAt;
     const condition = {
       isLeaving,
@@ -219,6 +225,11 @@ export class Host {
     };
     this.#reporter.tryWrite(() => this.#roster.enter(condition));
     return isRecovering ? Math.min(nextAt, this.#recoveredAt) : nextAt;
+  }
+
+  /** Set while an earlier release has the store. Its hosts can still serve, and this one would fail each call. */
+  get #upgradeWait(): string | undefined {
+    return this.#settings.isStored ? upgradeWaitOf(this.#runtime.peer) : undefined;
   }
 
   /** The copies of the shards that this host should run. */
@@ -233,7 +244,7 @@ export class Host {
     if (lease === "none") return this.#permit.shortage;
     if (now < this.#recoveredAt && !this.#roster.view.owners.some(({ peer }) => peer.isSelf))
       return "it leaves its shards to the other hosts, because its event loop has stalled";
-    return this.#health.troubleOf(this.#owned, now) ?? this.#rounds.troubleAt(now);
+    return this.#upgradeWait ?? this.#health.troubleOf(this.#owned, now) ?? this.#rounds.troubleAt(now);
   }
 
   #leaseChanged(state: LeaseState): void {

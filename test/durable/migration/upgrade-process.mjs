@@ -5,7 +5,7 @@
 import { pathToFileURL } from "node:url";
 
 const { entries, options } = JSON.parse(process.argv[2]);
-const [{ createPeer }, { listQueues, openQueue, recoverQueue }, { openKeys }] = await Promise.all(
+const [{ createPeer }, { listQueues, openQueue, recoverQueue }, { openKeys }, { openShards }] = await Promise.all(
   entries.map((path) => import(pathToFileURL(path))),
 );
 const peer = await createPeer({ network: "shop", listen: { host: "127.0.0.1" }, maxPauseMs: 60_000, ...options });
@@ -40,12 +40,23 @@ const calls = {
     const { replicas } = (await listQueues(peer)).find((one) => one.name === name);
     return { replicas, services: [...new Set(voting.voters.flatMap(({ services }) => services))] };
   },
+  serve() {
+    openShards(peer, "rooms", { count: 16 }).serve((call) => {
+      call.state = (call.state ?? 0) + 1;
+      return String(call.state);
+    });
+  },
+  /** Calls enough rooms to reach most shards. @returns the distinct counts of their visits */
+  async visit() {
+    const visit = (at) => openShards(peer, "rooms", { count: 16 }).request(`room ${at}`, "", { timeoutMs: 20_000 });
+    return [...new Set((await Promise.all(numbers(40).map(visit))).map((reply) => reply.text()))];
+  },
   recover: async (name) => recoverQueue(await openQueue(peer, name)),
   close: () => peer.close(),
 };
 
 process.on("message", ({ number, call, args }) =>
-  calls[call](...args).then(
+  Promise.try(calls[call], ...args).then(
     (value) => process.send({ number, value }),
     ({ message }) => process.send({ number, error: message }),
   ),

@@ -16,7 +16,7 @@ import { killedAtEnd, tempFolder } from "../../support/cleanup.ts";
 const secret = createSecret();
 const { exports } = JSON.parse(readFileSync("package.json", "utf8"));
 const entries = {
-  new: [".", "./queue", "./keys"].map((name) => resolve(exports[name].default ?? exports[name])),
+  new: [".", "./queue", "./keys", "./shards"].map((name) => resolve(exports[name].default ?? exports[name])),
   old: [] as string[],
 };
 const patience = { timeout: 60_000, interval: 20 };
@@ -94,7 +94,7 @@ describe.skipIf(!hasRelease(lastRelease))("an upgrade from the last release", { 
   beforeAll(async () => {
     releaseFolder = mkdtempSync(join(tmpdir(), "hearsay-release-"));
     const index = await buildRelease(lastRelease, releaseFolder);
-    entries.old = [index, join(dirname(index), "queue.js"), join(dirname(index), "keys.js")];
+    entries.old = [index, ...["queue.js", "keys.js", "shards.js"].map((name) => join(dirname(index), name))];
   }, 120_000);
   afterAll(() => rmSync(releaseFolder, { recursive: true }));
 
@@ -196,6 +196,19 @@ describe.skipIf(!hasRelease(lastRelease))("an upgrade from the last release", { 
     await old.stop();
     expect((await early.call("read", "mail")).jobs).toHaveLength(21);
     expect(formatOf(dataDir)).toBe(2);
+  });
+
+  test("leaves the shards of serve to the old process until that has stopped", async () => {
+    const dataDir = tempFolder();
+    const old = await start("old", { dataDir });
+    await old.call("serve");
+    expect(await old.call("visit")).toEqual(["1"]);
+    const early = await start("new", { dataDir });
+    await early.call("serve");
+    await expect(early.call("add", "mail", 2_000)).rejects.toThrow("an earlier release of Hearsay");
+    expect([await old.call("visit"), await early.call("visit")]).toEqual([["2"], ["3"]]);
+    await old.stop();
+    expect(await early.call("visit")).toEqual(["4"]);
   });
 
   test("neither serves a directory empty whose database was deleted, nor imports its old files again", async () => {
