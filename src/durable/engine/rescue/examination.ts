@@ -106,9 +106,8 @@ function readLog(folder: string): RecoveredLog | undefined {
 function votersOf({ state, entries }: RecoveredLog, records: Settings["voters"]): Examination {
   const label: Label | null = JSON.parse(state.label ?? "null");
   const members = entries.findLast(([, { members }]) => members !== undefined)?.[1].members ?? state.base.members;
-  const known = label?.voters ?? [];
-  const addressOf = (id: string): string => records[id]?.address ?? known.find((one) => one.id === id)?.address ?? "";
-  const voters = members.voters.length === 0 ? known : members.voters.map((id) => ({ id, address: addressOf(id) }));
+  // The log of a replica that has been left out may end before its removal. Only the label of such a replica has voters.
+  const voters = label?.voters ?? members.voters.map((id) => ({ id, address: records[id]?.address ?? "" }));
   return { voters, isVoter: voters.some(({ id }) => id === label?.id) };
 }
 
