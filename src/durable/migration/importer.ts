@@ -67,6 +67,8 @@ class Gate implements Server {
   }
 }
 
+const importing = "it is being imported from the files of an earlier release";
+
 /** The imports of one replica. */
 export class Importer {
   /** The names for which an operator has given up the missing copies. */
@@ -93,6 +95,12 @@ export class Importer {
   /** Why the import of a name has stopped. */
   errorOf(name: string): string | undefined {
     return this.#gates.get(name)?.error;
+  }
+
+  /** At a leader, why the calls of a name wait for its import. Undefined if they don't. */
+  waitOf(name: string): string | undefined {
+    const gate = this.#gates.get(name);
+    return gate === undefined ? importing : this.#reasonOf(gate);
   }
 
   /** The same services, with gates and a common ledger. */
@@ -155,7 +163,6 @@ export class Importer {
     if (row?.phase === "done" || (row === undefined && resource.diskBytes > 0)) return undefined;
     // A replica that does not have the name only tells what its deployment waits for.
     if (resource.id < 0) return undefined;
-    const importing = "it is being imported from the files of an earlier release";
     if (error !== undefined) return `${importing}, which has failed: ${error}`;
     if (plans === undefined) return "the data directories are reading the files of an earlier release";
     if (row === undefined && plan?.state !== "open")

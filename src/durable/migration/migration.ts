@@ -150,6 +150,11 @@ export class Migration implements Driven {
       case "recover":
         this.#recoveries.set(input.id, input);
         return input;
+      case "rescue": {
+        const { id, request } = input;
+        const error = request.op === "snapshot" && !request.isUnconfirmed ? this.#whyBackupWaits : undefined;
+        return error === undefined ? input : void this.#runtime.post([{ type: "rescued", id, error }]);
+      }
       case "locate":
         // An operator has said that the name's own service is gone for good.
         if (input.home === undefined && input.replaces === oldFilesHome) this.#importer.forced.add(input.name);
@@ -250,6 +255,20 @@ export class Migration implements Driven {
     if (this.#state?.leadership === undefined) return [];
     const own = this.#importer.rows.entries().flatMap(([name, { phase }]) => (phase === "awaiting" ? [name] : []));
     return [...own, ...this.#homes.keys().filter((name) => this.#homes.get(name) === oldFilesHome)];
+  }
+
+  /** A snapshot has none of the jobs and keys that are still in old files, and would look complete all the same. */
+  get #whyBackupWaits(): string | undefined {
+    const importer = this.#importer;
+    const { plans } = importer.findings;
+    if (plans === undefined) return "the data directories are reading the files of an earlier release";
+    const unfinished = importer.rows.entries().filter(([, { phase }]) => phase === "awaiting" || phase === "loading");
+    const names = [...plans.keys().filter((name) => this.#ownPlanOf(name)), ...unfinished.map(([name]) => name)];
+    for (const name of names) {
+      const reason = importer.waitOf(name);
+      if (reason !== undefined) return `it would lack ${titleOf(name)}, because ${reason}`;
+    }
+    return undefined;
   }
 
   /** Whether the directory has had data, and its replica has none. It must not be mistaken for a new one. */

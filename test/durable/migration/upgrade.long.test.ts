@@ -2,6 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { openBackup } from "../../../src/durable/engine/rescue/backup.ts";
 import { listQueues } from "../../../src/durable/queue/index.ts";
 import { seededRandom } from "../../../src/protocol/core/random.ts";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
@@ -122,6 +123,20 @@ describe.skipIf(release === undefined)("three directories", () => {
     );
     world.start("c");
     expect(await count(world, "a", "single")).toBe(3);
+  });
+
+  test("give no backup that lacks such a queue, unless an incomplete one is asked for", async () => {
+    const world = await started("abc");
+    await add(world, "a", "single", 3, { copies: 1 });
+    await world.upgrade();
+    world.start("ab");
+    await world.network.advance(10_000);
+    const isConfirmed = async (allowsIncomplete: boolean) =>
+      (await world.until(openBackup(world.at("a"), { allowsIncomplete, waitMs: 10_000 }))).isConfirmed;
+    await expect(isConfirmed(false)).rejects.toThrow(/would lack the queue "single".*queue recover single/);
+    expect(await isConfirmed(true)).toBe(false);
+    world.start("c");
+    expect(await isConfirmed(false)).toBe(true);
   });
 
   test("end that wait with a recovery, although the deployment has its majority", async () => {

@@ -51,7 +51,7 @@ export type ImportRequest =
 
 /** The requests of a backup, which has an ID of its own choice. */
 export type BackupRequest =
-  /** Replies with a {@link BackupPoint}. @param isUnconfirmed - whether a replica without a majority may answer */
+  /** Replies with a {@link BackupPoint}. @param isUnconfirmed - whether a replica that may lack data may answer */
   | { readonly op: "snapshot"; readonly backup: string; readonly isUnconfirmed: boolean }
   | { readonly op: "chunk"; readonly backup: string; readonly offset: number; readonly maxBytes: number }
   | { readonly op: "release"; readonly backup: string };

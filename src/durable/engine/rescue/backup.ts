@@ -32,7 +32,7 @@ export interface BackupOptions {
 /** A backup that is being read. Disposing of it lets the replica close its snapshot. */
 export interface OpenBackup extends AsyncDisposable {
   readonly head: BackupHead;
-  /** False if replicas that are out of reach may have later changes. */
+  /** False if replicas that are out of reach, or files of an earlier release that await their import, may have more. */
   readonly isConfirmed: boolean;
   /** The number of values in the `latest` maps. */
   readonly mapValues: number;
@@ -110,6 +110,7 @@ async function takeSnapshot(
   try {
     await directory?.whenOpen();
     await changes.until(() => announcements.isReady);
+    let wasRefused = false;
     for (const deadline = schedule.now + waitMs; !changes.isEnded;) {
       if (directory?.error !== undefined && service === undefined) throw new HearsayError("storage", directory.error);
       const survey = service === undefined && directory ? directory.survey : chosen(announcements.all, service);
@@ -117,8 +118,8 @@ async function takeSnapshot(
         const whose = service === undefined ? "" : ` of the service ${JSON.stringify(service)}`;
         throw new HearsayError("no-responder", `no data directory${whose} with queues or stores was found`);
       }
-      const isUnconfirmed = allowsIncomplete && !survey.hasMajority;
-      const host = isUnconfirmed ? survey.hosts[0] : survey.leader;
+      const isUnconfirmed = allowsIncomplete && (!survey.hasMajority || wasRefused);
+      const host = isUnconfirmed && !survey.hasMajority ? survey.hosts[0] : survey.leader;
       let reason = survey.hasMajority
         ? "the deployment has no leader"
         : `only ${survey.healthyVoters.length} of the ${survey.voters.length} voters of the deployment are in reach. Start the others, or pass --allow-incomplete to save what one of them has`;
@@ -129,6 +130,7 @@ async function takeSnapshot(
         }
       } catch (error) {
         reason = (error as Error).message;
+        wasRefused = true;
       }
       if (schedule.now >= deadline) throw new HearsayError("timeout", `no backup within ${waitMs} ms: ${reason}`);
       await changes.until(() => false, pauseMs);

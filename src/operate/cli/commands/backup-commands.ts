@@ -14,7 +14,7 @@ export function backupCommand(): Command {
     .addOption(portOption())
     .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for each response of the leader", 10))
     .option("--service <name>", "save the deployment of this service (default: that of --data-dir, or the only one)")
-    .option("--allow-incomplete", "without a majority, save what one replica has")
+    .option("--allow-incomplete", "without a majority, or during an upgrade, save what one replica has")
     .addHelpText("after", backupHelp)
     .action(lazyAction(async () => (await import("./backup/run-backup.ts")).runBackup));
 }

@@ -20,7 +20,10 @@ export function runBackup(file: string, { service, ...options }: ExportCommandOp
       const terms = { service, allowsIncomplete: options.allowIncomplete === true, waitMs: options.timeout };
       await using backup = await withProgress(output, "waiting for the leader", openBackup(peer, terms));
       const { head, isConfirmed, mapValues } = backup;
-      if (!isConfirmed) output.warning("the backup may be outdated: the voters that are out of reach may have more");
+      if (!isConfirmed)
+        output.warning(
+          "the backup may be outdated: the voters that are out of reach, or an unfinished upgrade, may have more",
+        );
       let bytes = 0;
       async function* content(): AsyncIterable<Uint8Array> {
         for await (const chunk of encodeBackup(head, backup.parts)) {
