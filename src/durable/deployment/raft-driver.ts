@@ -64,8 +64,8 @@ export class RaftDriver {
   isLeading = false;
   /** Set while the leader's members leave this replica out. Nobody would answer it, so it must not campaign. */
   isDormant = false;
-  /** The members of this term that have less than they have acknowledged. */
-  readonly lost = new Set<ReplicaId>();
+  /** The members that Raft has excluded in this term, and why. */
+  readonly lost = new Map<ReplicaId, "entriesLost" | "diverged">();
   readonly #parts: DriverParts;
   /** By resource, the changes that have no entry yet. */
   readonly #waiting = new Map<number, Queue<Pending>>();
@@ -279,7 +279,7 @@ export class RaftDriver {
         return void this.#parts.sendSnapshot(effect.to);
       case "entriesLost":
       case "diverged":
-        this.lost.add(effect.member);
+        this.lost.set(effect.member, effect.type);
         return void this.#parts.changed();
       case "role":
         // Raft reports a member once in a term, and may do so before the term's first entry is applied.

@@ -159,13 +159,13 @@ export class ReplicaFiles {
    * Moves the files out of the way, and continues as an empty replica under a new ID.
    *
    * @param known - what the empty replica remembers, so that it begins no other deployment
-   * @param winner - the history into which their data is to be imported
+   * @param rest - says into which history their data is to be imported
    * @returns where the files are now
    */
-  setAside(reason: string, known: NonNullable<Note["replace"]>, winner?: History): string {
+  setAside(reason: string, known: NonNullable<Note["replace"]>, rest?: Pick<Note, "winner" | "hasDiverged">): string {
     this.#halt()?.storage.close();
     this.isBusy = false;
-    const path = this.#parts.volume.setAside(reason, JSON.stringify({ replace: known, winner } satisfies Note));
+    const path = this.#parts.volume.setAside(reason, JSON.stringify({ replace: known, ...rest } satisfies Note));
     this.label = this.#newLabel();
     this.open();
     return path;

@@ -351,6 +351,7 @@ export class Replica {
     const { members } = (running?.driver.raft.leader === undefined ? running?.driver.raft : running.driver) ?? {};
     const stored = members?.voters.map((voter) => ({ id: voter, address: addressOf(voter) }));
     const upkeep = this.#upkeep;
+    const diverged = [...(running?.driver.lost ?? [])].flatMap(([member, why]) => (why === "diverged" ? member : []));
     if (running !== undefined && before?.openedAt !== openedAt) this.#listDamagedFiles();
     // The files may have failed because the disk was full, and work again because it no longer is.
     this.#spaceBytes = running && (this.#spaceBytes ?? spaceOf(running));
@@ -372,7 +373,8 @@ export class Replica {
         leaving: others.flatMap((one) =>
           (one.isDraining || one.isOffering) && !this.#survey.isVoter(one.id) ? one.id : [],
         ),
-        lost: [...running!.driver.lost],
+        lost: [...running!.driver.lost.keys()],
+        diverged: diverged.length > 0 ? diverged : undefined,
         awaits: this.#survey.isMajorityLeaving ? this.#servers.awaited : undefined,
       },
       spaceBytes: this.#spaceBytes ?? 0,
@@ -392,9 +394,11 @@ export class Replica {
     if (history === undefined) return;
     if (!isSameHistory(own, history)) {
       if (!hasData) files.join(history, voters);
-      else if (leader !== undefined) files.setAside("superseded", { history, voters }, history);
+      else if (leader !== undefined) files.setAside("superseded", { history, voters }, { winner: history });
       return;
     }
+    if (leadership?.diverged?.includes(id))
+      return void files.setAside("superseded", { history, voters }, { winner: history, hasDiverged: true });
     const twin = view.others.find((host) => host.id === id && host.twins?.includes(view.self.process));
     if (twin !== undefined || leadership?.lost.includes(id)) {
       const path = files.setAside("outdated", { history, voters });

@@ -22,8 +22,10 @@ export interface Leadership {
   readonly hasShrunk: boolean;
   /** The standbys that it has seen drain or offer their place. It makes none of them a learner unless it must. */
   readonly leaving?: readonly ReplicaId[] | undefined;
-  /** The members that have less than they have acknowledged. Each takes a new ID. */
+  /** The members that have less than they have acknowledged, or have diverged. Each takes a new ID. */
   readonly lost: readonly ReplicaId[];
+  /** Those of them that have committed entries which the leader lacks, because a majority has lost them. */
+  readonly diverged?: readonly ReplicaId[] | undefined;
   /**
    * Set while the majority is shutting down: `results` if draining workers still have jobs, and `jobs` if only other
    * workers do.

@@ -231,14 +231,14 @@ test.each(["a process warning", "a plain logger"])("%s gets the code of a storag
   await expect.poll(() => lines).toContainEqual(expect.stringMatching(/could not be saved.* \(jobs-lost\)$/));
 });
 
-test("a voter is filled again after the restored disks of the two others have elected a leader without it", async () => {
+test("a voter gives its jobs to a leader that the restored disks of the two others have elected, and is filled again", async () => {
   const { network, client, replica, disk, add } = await queueWorld();
   const all = [];
   for (const dataDir of "abc") all.push(await replica({ dataDir }));
   await add(["kept"]);
   await network.advance(500);
   const backups = ["b", "c"].map((name) => [name, disk(name).backUp()] as const);
-  await add(["undone"]);
+  await add(["later"]);
   await network.advance(500);
   for (const { peer } of all.slice(1)) network.crash(peer);
   for (const [name, backup] of backups) {
@@ -251,4 +251,5 @@ test("a voter is filled again after the restored disks of the two others have el
   await network.advance(30_000);
   const { replicas } = await network.until(client.status());
   expect(replicas.map(({ isSynced }) => isSynced)).toEqual([true, true, true]);
+  expect(await network.until(listed(client, "waiting"))).toEqual(["kept", "later"]);
 });

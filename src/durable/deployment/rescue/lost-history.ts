@@ -133,8 +133,8 @@ export class LostHistories {
 
   *#open(path: string): Steps<ImportPlan> {
     this.#close();
-    const { winner, imported = [] } = notesOf(this.#volume).find((note) => note.path === path) ?? {};
-    const note = { winner, imported };
+    const { winner, hasDiverged, imported = [] } = notesOf(this.#volume).find((note) => note.path === path) ?? {};
+    const note = { winner, hasDiverged, imported };
     const left = new Map<string, LostName>();
     const nothing = { path, source: "", isRelated: true, names: [] };
     let storage: Storage | undefined;
@@ -147,15 +147,18 @@ export class LostHistories {
         state.commit();
         yield;
       }
-      const since = winner && loser ? yield* firstOwnTime(storage.log, loser, winner) : Number.POSITIVE_INFINITY;
+      let since = winner && loser ? yield* firstOwnTime(storage.log, loser, winner) : Number.POSITIVE_INFINITY;
+      // Nobody knows where such a log has parted from the leader's. So all jobs are sent, and their queues skip those that
+      // they have had. No key is, because the leader may have deleted it since.
+      if (hasDiverged) since = 1;
       for (const resource of state.resources.byId.values()) {
         const { name, createdAt, copies } = resource.row;
         if (!imported.includes(name) && !state.serviceOf(name)[1].isErased(resource))
-          left.set(name, { name, isNew: createdAt >= since, copies });
+          left.set(name, { name, isNew: createdAt >= since && !hasDiverged, copies });
       }
       this.#folder = { path, note, left, data: { storage, state, since, skewMs } };
       if (loser === undefined) return nothing;
-      return { path, source: idOfHistory(loser), isRelated: since > 0, names: [...left.values()] };
+      return { path, source: idOfHistory(loser), isRelated: since > 0, hasDiverged, names: [...left.values()] };
     } catch (error) {
       if (!isDamage(error)) throw error;
       this.#folder = { path, note, left: new Map() };

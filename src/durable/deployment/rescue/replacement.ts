@@ -24,6 +24,8 @@ export interface Note {
   readonly replace?: (Known & { readonly damage?: string | undefined }) | undefined;
   /** Set until their data has been imported into this history. */
   readonly winner?: History | undefined;
+  /** Whether they are of the winner's own history, and have entries that a majority of its voters has lost. */
+  readonly hasDiverged?: boolean | undefined;
   /** The names whose import is complete. */
   readonly imported?: readonly string[] | undefined;
 }
@@ -80,8 +82,7 @@ export class Replacement {
     // A newcomer may have lost the lock while it replaced its own files. The ones that return take their place, and must
     // not be deleted as its unfinished attempt.
     if (!this.#isUnfinished && volume.hasLostFiles())
-      for (const { path, replace, winner } of notesOf(volume))
-        if (replace !== undefined) this.#markReplaced(path, winner);
+      for (const note of notesOf(volume)) if (note.replace !== undefined) this.#markReplaced(note);
     volume.writeAgain(JSON.stringify({ winner: history } satisfies Note));
   }
 
@@ -92,7 +93,7 @@ export class Replacement {
     const pending = notesOf(volume).find(({ replace }) => replace !== undefined);
     this.#isUnfinished = pending !== undefined;
     if (pending === undefined) return await volume.open();
-    const { path, replace, winner } = pending;
+    const { path, replace } = pending;
     const { damage, ...known } = replace!;
     volume.clear();
     const storage = await volume.open();
@@ -105,7 +106,7 @@ export class Replacement {
           : await this.#stepper.run(this.#afterDamage(path, storage, known));
       if (label.history !== undefined) storage.setLabel(JSON.stringify(label));
       await new Promise<void>((resolve, reject) => storage.sync((error) => (error ? reject(error) : resolve())));
-      this.#markReplaced(path, winner);
+      this.#markReplaced(pending);
       this.#isUnfinished = false;
       const message = `the files of this data directory are damaged (${damage}), and were set aside as ${path}. ${outcome}`;
       if (damage !== undefined) run(() => emit({ type: "report", code: "file-damaged", path, message }));
@@ -124,8 +125,8 @@ export class Replacement {
     this.#storage?.close();
   }
 
-  #markReplaced(path: string, winner: History | undefined): void {
-    this.#parts.volume.setNote(path, winner && JSON.stringify({ winner } satisfies Note));
+  #markReplaced({ path, winner, hasDiverged }: Note & Pick<Aside, "path">): void {
+    this.#parts.volume.setNote(path, winner && JSON.stringify({ winner, hasDiverged } satisfies Note));
   }
 
   /** @returns the label of the new storage, and what has become of the data */

@@ -17,6 +17,8 @@ export interface ImportPlan {
   /** The ID of the history that has lost. */
   readonly source: string;
   readonly isRelated: boolean;
+  /** See `Note.hasDiverged`. */
+  readonly hasDiverged?: boolean | undefined;
   readonly names: readonly LostName[];
   /** Why its files can't be read. It then has no names. */
   readonly damage?: string | undefined;

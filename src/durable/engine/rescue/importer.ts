@@ -190,11 +190,18 @@ function describeDuplicate(name: string, keptAs: string): string {
 }
 
 /** The commands write to standard output, so that they leave no jobs in a working directory. */
-function describe({ path, isRelated, damage }: ImportPlan): string {
-  const rival = isRelated ? "a later recovery of its deployment" : "a deployment that began separately";
-  const imported = isRelated
-    ? "The jobs, queues and stores that it has added since they parted are being imported, and its other changes are not"
-    : "Its jobs, and the keys that only it has, are being imported";
+function describe({ path, isRelated, hasDiverged, damage }: ImportPlan): string {
+  const [rival, imported] = hasDiverged
+    ? [
+        "a majority of voters that lack confirmed calls, as after the restore of old disks",
+        "The jobs that only it has are being imported, and its other changes are not",
+      ]
+    : isRelated
+      ? [
+          "a later recovery of its deployment",
+          "The jobs, queues and stores that it has added since they parted are being imported, and its other changes are not",
+        ]
+      : ["a deployment that began separately", "Its jobs, and the keys that only it has, are being imported"];
   const outcome = damage === undefined ? imported : `They are damaged (${damage}), so nothing is imported`;
   const folder = `--data-dir ${shellWord(path)}`;
   return `the data of this data directory has lost to ${rival}, and its files were set aside as ${path}. ${outcome}. The folder stays until you delete it. To read it, run: hearsay queue list ${folder}; hearsay keys list ${folder}. Both commands also have an export that takes the same option`;
