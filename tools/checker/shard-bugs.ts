@@ -64,16 +64,16 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     "no stale read",
     3_000_013,
     "stored-key",
-    "isChanged || batch.at(-1)![0].number > loaded.checkedCalls",
-    "isChanged",
+    " || batch.at(-1)![0].number > loaded.checkedCalls",
+    "",
   ),
   // A call that the store has not confirmed counts as one that has not started.
   "served-call-resent": bug(
     "at most once",
     3_000_013,
     "stored-key",
-    "...loaded.finished.splice(0)]) reply.reject(error);",
-    '...loaded.finished.splice(0)]) reply.resolve(refusal(""));',
+    "...loaded.finished.splice(0)]) reject(finished, error);",
+    '...loaded.finished.splice(0)]) finished[0].reply.resolve(refusal(""));',
   ),
   // A survey asks only the hosts that gossip shows.
   "shard-registry-ignored": {

@@ -36,6 +36,7 @@ export const scopes = {
   "api/tunables.md": ["PeerConfig", start],
   "guides/development.md": ["Peer", start],
   "guides/keys.md": keys,
+  "guides/transactions.md": keys,
   "guides/membership.md": ["Peer", "ElectOptions", "OwnersOptions", "FindOptions", start],
   "guides/migrating.md": ["Peer", ...messages],
   "guides/publish-subscribe.md": ["Peer", ...messages, "HistoryConfig", start],
@@ -62,6 +63,7 @@ export const receivers = { peer: "Peer", queue: "queue/Queue", network: "TestNet
 export const receiversOfPages = {
   "guides/keys.md": { keys: "keys/Keys", lock: "keys/Lock" },
   "guides/queues.md": { job: "queue/Job" },
+  "guides/transactions.md": { keys: "keys/Keys" },
   "guides/recipes.md": { job: "queue/Job" },
   "guides/requests.md": { question: "Question" },
   "guides/shards.md": { rooms: "shards/Shards", call: "shards/StatefulCall" },

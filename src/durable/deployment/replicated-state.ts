@@ -4,8 +4,8 @@ import type { Entry } from "../raft/types.ts";
 import { BadSnapshotError, FencedError, isDamage } from "../storage/damage.ts";
 import type { Storage } from "../storage/types.ts";
 import { decodeEntry, deploymentResource, type EncodedChange } from "./entry.ts";
-import { type ResourceOptions, Resources, type Settings } from "./resources.ts";
-import type { EntryContext, Service, StateMachine } from "./service.ts";
+import { type ResourceOptions, Resources, type Settings, type StoredResource } from "./resources.ts";
+import type { EntryContext, Participant, Service, StateMachine } from "./service.ts";
 import { Sessions } from "./sessions.ts";
 
 /** Old sessions are deleted in each entry whose index is a multiple of this. */
@@ -76,6 +76,7 @@ export class ReplicatedState {
   readonly #faults = new Map<number, Set<number>>();
   /** The number of the innermost attempt that has just thrown. */
   #thrownAt: number | undefined;
+  readonly #participations: (readonly [StoredResource, outcome: unknown])[] = [];
   #appliedIndex: number;
 
   constructor(storage: Storage, services: readonly Service[], listener: StateListener = {}) {
@@ -121,6 +122,11 @@ export class ReplicatedState {
     }
   }
 
+  /** The resources that have taken part in the changes of others in the last entry. Only the first call gets them. */
+  takeParticipations(): (readonly [StoredResource, outcome: unknown])[] {
+    return this.#participations.splice(0);
+  }
+
   /** Commits the database. The log must be synced up to {@link appliedIndex}. */
   commit(): void {
     for (const machine of this.#machines.values()) machine.save();
@@ -162,6 +168,7 @@ export class ReplicatedState {
   }
 
   #apply(index: number, { term, data }: Entry, decoded: readonly { change?: unknown }[] | undefined): unknown[] {
+    this.#participations.length = 0;
     if (data === undefined) return [];
     const { resources } = this;
     const sessions = this.#sessions;
@@ -183,6 +190,7 @@ export class ReplicatedState {
       },
       sessionOf: (client) => sessions.get(client),
       setSession: (client, session) => sessions.set(client, session, now),
+      participantOf: (name) => this.#participantOf(name, context),
       attempt: (run, onFault) => {
         const attempt = attempts++;
         if (faults?.has(attempt)) return onFault(faultMessage);
@@ -204,6 +212,20 @@ export class ReplicatedState {
         (message) => new Error(message),
       );
     });
+  }
+
+  #participantOf(name: string, context: EntryContext): Participant | undefined {
+    const resource = this.resources.byName.get(name);
+    const [, machine] = this.serviceOf(name);
+    if (resource === undefined || machine.refusalOf === undefined) return undefined;
+    return {
+      refusalOf: (change) => machine.refusalOf!(resource, change, context),
+      apply: (change) => {
+        const outcome = machine.apply(resource, change, context);
+        this.#participations.push([resource, outcome]);
+        return outcome;
+      },
+    };
   }
 
   #applyOwn(change: DeploymentChange): undefined {

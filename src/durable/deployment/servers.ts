@@ -218,9 +218,21 @@ export class Servers {
       propose: (proposal, done) =>
         driver.propose(resource.id, proposal, (outcome) => {
           parts.applied(resource);
+          for (const [participant, its] of state.takeParticipations()) {
+            parts.applied(participant);
+            this.#running.get(participant.name)?.server.participated?.(its);
+          }
           if (!isEnded) done(outcome);
         }),
-      whenCopied: (done) => driver.whenCopied(() => parts.copiesOf(resource), unlessEnded(done)),
+      whenCopied(done, participants = []) {
+        const all = [resource, ...participants.flatMap((other) => state.resources.byName.get(other) ?? [])];
+        driver.whenCopied(() => Math.max(...all.map(parts.copiesOf)), unlessEnded(done));
+      },
+      copiesOf(name) {
+        const other = state.resources.byName.get(name);
+        if (other === undefined) return state.resources.homes.has(name) ? "elsewhere" : undefined;
+        return { copies: parts.copiesOf(other), missingCopies: parts.missingCopiesOf(other) };
+      },
       read: (done) => driver.read(unlessEnded(done)),
       call: (to, bytes, done) => {
         this.#calls.set(++this.#lastCall, unlessEnded(done));

@@ -31,6 +31,14 @@ export interface Session {
   readonly results: string;
 }
 
+/** A resource that takes part in the change of another, so that both take effect in one entry or not at all. */
+export interface Participant<Change = unknown, Outcome = unknown, Refusal = unknown> {
+  /** See {@link StateMachine.refusalOf}. */
+  refusalOf(change: Change): Refusal | undefined;
+  /** The resource's server gets the outcome too. */
+  apply(change: Change): Outcome;
+}
+
 /** All that a state machine may read besides its own rows. It is the same on every replica. */
 export interface EntryContext {
   readonly index: number;
@@ -50,6 +58,8 @@ export interface EntryContext {
    * throws.
    */
   attempt<Value>(run: () => Value, onFault: (message: string) => Value): Value;
+  /** Undefined unless the deployment has a resource of this name, and its kind can take part. */
+  participantOf?(name: string): Participant | undefined;
 }
 
 /** How long a deployment remembers a session that is not used. */
@@ -142,8 +152,14 @@ export interface ServerContext<Change = unknown, Outcome = unknown> {
    * change and it is applied. It gets an error if the state machine has thrown outside of an `attempt`.
    */
   propose(proposal: Proposal<Change>, done: (outcome: Outcome | Error) => void): void;
-  /** Calls `done` once the resource's `copies` have all that is applied now. That may be at once. */
-  whenCopied(done: () => void): void;
+  /**
+   * Calls `done` once the resource's `copies` have all that is applied now. That may be at once.
+   *
+   * @param participants - the names of resources whose `copies` must have it too
+   */
+  whenCopied(done: () => void, participants?: readonly string[]): void;
+  /** The copies of another resource. `elsewhere` if another deployment has it, and undefined if none is known to. */
+  copiesOf(name: string): Pick<ReplicationStatus, "copies" | "missingCopies"> | "elsewhere" | undefined;
   /**
    * Calls `done` at a moment when reading the state machine is linearizable, and shows nothing that a power failure
    * could undo. That may be at once. Reads don't wait for open proposals.

@@ -1,14 +1,21 @@
 /** What `openKeys` returns. */
 
+import { HearsayError } from "../../peer/api/errors.ts";
 import { jsonText } from "../../peer/api/messages/payload.ts";
 import { checkNarrowing, missingValueError } from "../../peer/api/options/narrowing.ts";
 import { checkNames, type Known } from "../../peer/api/options/option-names.ts";
 import type { Peer } from "../../peer/api/peer.ts";
+import { badOption, integer, optionsOf as queueOptionsOf } from "../queue/internal.ts";
 import { Locks } from "./locks.ts";
-import type { StoreClient } from "./store-client.ts";
+import { checkedStoreKey, checkedTtl, checkedVersion, type StoreClient } from "./store-client.ts";
+import { checkStepCount, jobsAmong, type Step } from "./transaction.ts";
 import type {
+  AddStep,
+  AtomicResult,
+  CheckStep,
   Counter,
   DeleteOptions,
+  DeleteStep,
   IncrementOptions,
   KeyCallOptions,
   KeyEntry,
@@ -18,6 +25,7 @@ import type {
   Lock,
   LockOptions,
   SetOptions,
+  SetStep,
 } from "./types.ts";
 
 const call = { waitMs: true, signal: true } satisfies Known<KeyCallOptions>;
@@ -27,6 +35,13 @@ const optionsOf = {
   increment: { ...call, ifVersion: true, ttlMs: true, by: true } satisfies Known<IncrementOptions>,
   list: { ...call, prefix: true, after: true } satisfies Known<ListOptions>,
 } as const;
+const fieldsOf = {
+  check: { check: true, version: true } satisfies Known<CheckStep>,
+  set: { set: true, value: true, ifVersion: true, ttlMs: true } satisfies Known<SetStep>,
+  delete: { delete: true, ifVersion: true } satisfies Known<DeleteStep>,
+  add: { add: true, payload: true, ...queueOptionsOf.step } satisfies Known<AddStep>,
+} as const;
+const stepKinds = ["check", "set", "delete", "add"] as const;
 const versionCheck = { ifVersion: "any version" };
 const listRange = { prefix: "all keys", after: "a list from the first key" };
 
@@ -100,6 +115,20 @@ export class KeysHandle<Value> implements Keys<Value> {
     }
   }
 
+  atomic(given: readonly unknown[], options: KeyCallOptions = {}): Promise<AtomicResult | undefined> {
+    const steps: Step[] = [];
+    try {
+      checkNames(options, call);
+      if (!Array.isArray(given)) throw badOption("the steps", "an array", given);
+      checkStepCount(given.length);
+      for (const step of given) steps.push(this.#checkedStep(step, `steps[${steps.length}]`));
+      return this.#client.transact(steps, options);
+    } catch (error) {
+      for (const job of jobsAmong(steps)) job.settle({ error });
+      return Promise.reject(error);
+    }
+  }
+
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
     return this.#locks.take(name, options);
   }
@@ -111,5 +140,31 @@ export class KeysHandle<Value> implements Keys<Value> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #checkedStep(given: unknown, path: string): Step {
+    const kinds = stepKinds.filter((kind) => kind in Object(given));
+    if (kinds.length !== 1)
+      throw new HearsayError("bad-option", `${path} must be an object with exactly one of ${stepKinds.join(", ")}`);
+    const [kind, step] = [kinds[0]!, given as CheckStep & SetStep & DeleteStep & AddStep];
+    checkNames(step, fieldsOf[kind], path);
+    checkNarrowing(step, versionCheck, path);
+    if (kind === "add") {
+      const { add: queue, payload, ...options } = step;
+      return this.#client.stage(queue, payload, options);
+    }
+    const key = checkedStoreKey(step[kind]);
+    if (kind === "delete") return { do: kind, key, ifVersion: checkedVersion(step) };
+    if (kind === "set")
+      return {
+        do: kind,
+        key,
+        text: jsonText(step.value, "stored"),
+        ifVersion: checkedVersion(step),
+        ttlMs: checkedTtl(step),
+      };
+    if (step.version === undefined)
+      throw new HearsayError("bad-option", `${path} needs a version: that of the key, or 0 if it must be absent`);
+    return { do: kind, key, ifVersion: integer(`${path}.version`, step.version, 0, Number.MAX_SAFE_INTEGER) };
   }
 }

@@ -8,6 +8,7 @@ import type { Keys, KeysOptions } from "./types.ts";
 export type {
   DeletionResult,
   FoundingWait,
+  JobOptions,
   RecoveryOptions,
   RecoveryResult,
   ReplicaRole,
@@ -19,9 +20,14 @@ export { deleteStore, listStores, recoverStore } from "./operations.ts";
 export type { LocalStore, StoreListing, StoreStatus } from "./store-status.ts";
 export { localStores } from "./store-status.ts";
 export type {
+  AddStep,
+  AtomicResult,
+  AtomicStep,
+  CheckStep,
   Counter,
   Defined,
   DeleteOptions,
+  DeleteStep,
   IncrementOptions,
   KeyCallOptions,
   KeyEntry,
@@ -32,6 +38,8 @@ export type {
   Lock,
   LockOptions,
   SetOptions,
+  SetStep,
+  TargetQueue,
 } from "./types.ts";
 
 /**

@@ -31,17 +31,17 @@ export class OpenCalls {
    * fill the heap. The only open call always fits, because waiting would free nothing.
    *
    * @param bytes - the size of its key and value
-   * @param writtenKey - the key that it changes, if any
+   * @param writtenKeys - the keys that it changes
    * @throws HearsayError `busy`, without starting the call
    */
-  run<Value>(bytes: number, start: () => Promise<Value>, writtenKey?: string): Promise<Value> {
+  run<Value>(bytes: number, start: () => Promise<Value>, writtenKeys: readonly string[] = []): Promise<Value> {
     if (this.#count > 0 && !heapBudget.fits(bytes))
       throw new HearsayError(
         "busy",
         `${this.#count} calls with ${this.#bytes} bytes are already waiting for ${titleOf(this.#queue)}: await some first`,
       );
     const call = start();
-    const writes = writtenKey === undefined ? undefined : this.#beginWrite(writtenKey);
+    const writes = writtenKeys.map((key) => this.#beginWrite(key));
     this.#count++;
     this.#bytes += bytes;
     heapBudget.take(bytes);
@@ -49,7 +49,7 @@ export class OpenCalls {
       this.#count--;
       this.#bytes -= bytes;
       heapBudget.release(bytes);
-      if (writes !== undefined) this.#endWrite(writtenKey!, writes);
+      for (const [at, key] of writtenKeys.entries()) this.#endWrite(key, writes[at]!);
     };
     call.then(end, end);
     return call;

@@ -17,14 +17,25 @@ import {
   processOf,
   queueClosedError,
   type ResultOf,
+  type StagedJob,
+  stageJob,
   storeOfQueue,
   titleOf,
   type ValueRecord,
 } from "../queue/internal.ts";
-import type { Queue } from "../queue/types.ts";
+import type { JobOptions, Queue } from "../queue/types.ts";
 import { OpenCalls } from "./open-calls.ts";
 import type { LockProcess, LockStatus } from "./store-status.ts";
-import type { Counter, DeleteOptions, IncrementOptions, KeyCallOptions, ListOptions, SetOptions } from "./types.ts";
+import { checkedSizeOf, commandOf, jobsAmong, keysWrittenBy, type Step } from "./transaction.ts";
+import type {
+  AtomicResult,
+  Counter,
+  DeleteOptions,
+  IncrementOptions,
+  KeyCallOptions,
+  ListOptions,
+  SetOptions,
+} from "./types.ts";
 
 /** The part of a message that a value leaves for its key, and for the rest of its call. */
 const callBytes = 2_048;
@@ -58,11 +69,13 @@ export function checkedStoreKey(key: string): string {
   return key;
 }
 
-function checkedVersion({ ifVersion }: Forwarded<DeleteOptions>): number | undefined {
+/** @throws HearsayError `bad-option` */
+export function checkedVersion({ ifVersion }: Forwarded<DeleteOptions>): number | undefined {
   return integer("ifVersion", ifVersion, 0, Number.MAX_SAFE_INTEGER);
 }
 
-function checkedTtl({ ttlMs }: Forwarded<SetOptions>): number | undefined {
+/** @throws HearsayError `bad-option` */
+export function checkedTtl({ ttlMs }: Forwarded<SetOptions>): number | undefined {
   return ttlMs === undefined ? undefined : checkedDuration(ttlMs);
 }
 
@@ -120,7 +133,7 @@ export class StoreClient {
     const args = { ifVersion: checkedVersion(options), ttlMs: checkedTtl(options), evicts: this.#evicts };
     this.checkSize(record);
     const send = () => this.send("setKey", args, options, { boundBytes: argsBytes, records: [record] });
-    return this.#valueOf(await this.openCalls.run(key.length + text.length, send, key));
+    return this.#valueOf(await this.openCalls.run(key.length + text.length, send, [key]));
   }
 
   /** @returns whether the key existed. Undefined if `ifVersion` did not match */
@@ -152,6 +165,30 @@ export class StoreClient {
     const checked = ttlMs === Number.POSITIVE_INFINITY ? undefined : checkedDuration(ttlMs);
     const args = { key: checkedStoreKey(key), ifVersion: checkedVersion(options), ttlMs: checked };
     return this.#valueOf(await this.#sendKey("expireKey", args, options));
+  }
+
+  /** Prepares a job for {@link transact}. @throws HearsayError as `Queue.add` rejects */
+  stage(queue: unknown, payload: unknown, options: JobOptions): StagedJob {
+    return stageJob(queue, this.endpoint.group.hooks, payload, options);
+  }
+
+  /**
+   * Runs all steps or none, and settles their jobs.
+   *
+   * @returns undefined if a version did not match
+   */
+  transact(steps: readonly Step[], options: KeyCallOptions = {}): Promise<AtomicResult | undefined> {
+    const jobs = jobsAmong(steps);
+    const result = this.#transact(steps, jobs, options);
+    const fail = (error: unknown): void => {
+      for (const job of jobs) job.settle({ error });
+    };
+    if (jobs.length > 0)
+      result.then((done) => {
+        if (done === undefined) fail(new HearsayError("aborted", "a check of the transaction has failed"));
+        else for (const [at, job] of jobs.entries()) job.settle({ id: done.ids[at]! });
+      }, fail);
+    return result;
   }
 
   /** Deletes the keys with a prefix, in steps. A key that is written meanwhile may stay. `waitMs` applies to each step. */
@@ -219,6 +256,22 @@ export class StoreClient {
     await this.queue.close();
   }
 
+  async #transact(
+    steps: readonly Step[],
+    jobs: readonly StagedJob[],
+    options: KeyCallOptions,
+  ): Promise<AtomicResult | undefined> {
+    const send = async (): Promise<ResultOf<"transact">> => {
+      for (const { intercepting } of jobs) if (intercepting !== undefined) await intercepting;
+      const [args, records] = commandOf(steps);
+      return await this.send("transact", { ...args, evicts: this.#evicts }, options, { records });
+    };
+    const bytes = checkedSizeOf(steps, this.valueMaxBytes);
+    const result = await this.openCalls.run(bytes, send, keysWrittenBy(steps));
+    if (result.refusal === "queue-full") throw new HearsayError("busy", result.reason!);
+    return this.#valueOf(result);
+  }
+
   #incrementOf(key: string, options: Forwarded<IncrementOptions>): ArgsOf<"incrementKey"> {
     const by = integer("by", options.by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER) ?? 1;
     return {
@@ -238,7 +291,7 @@ export class StoreClient {
     const { key } = args;
     const after = name === "getKey" ? this.openCalls.writesOf(key) : undefined;
     const send = () => this.send(name, args, options, { boundBytes: argsBytes + 6 * key.length, after });
-    return this.openCalls.run(key.length, send, name === "getKey" ? undefined : key);
+    return this.openCalls.run(key.length, send, name === "getKey" ? [] : [key]);
   }
 
   /** @throws HearsayError `too-large` */

@@ -1,4 +1,6 @@
 /** The public types of `hearsay/keys`. */
+import type { PayloadOf } from "../../peer/api/topics/topic-types.ts";
+import type { JobOptions } from "../queue/types.ts";
 
 /** Options of `openKeys`. */
 export interface KeysOptions {
@@ -81,6 +83,64 @@ export type Defined<Given, Known> = Given & {
       : unknown
     : never;
 };
+
+/** A step of {@link Keys.atomic} that only makes a condition. */
+export interface CheckStep {
+  /** The key. */
+  readonly check: string;
+  /** The version that it must have. 0 stands for an absent key. */
+  readonly version: number;
+}
+
+/** A step of {@link Keys.atomic} that writes a key, as {@link Keys.set} does. */
+export interface SetStep<Value = unknown> extends Omit<SetOptions, keyof KeyCallOptions> {
+  /** The key. */
+  readonly set: string;
+  /** Its new value. */
+  readonly value: Value;
+}
+
+/** A step of {@link Keys.atomic} that deletes a key, which may be absent. */
+export interface DeleteStep extends Omit<DeleteOptions, keyof KeyCallOptions> {
+  /** The key. */
+  readonly delete: string;
+}
+
+/** The queue to which a transaction adds a job: a `Queue` from `openQueue`, in the same deployment as the keys. */
+export interface TargetQueue<Payload = unknown> {
+  /** The name that was passed to `openQueue`. */
+  readonly name: string;
+  /** Tells the compiler the type of the payloads. @throws HearsayError as `Queue.addJson` does */
+  addJson(data: Payload): Promise<string>;
+}
+
+/** A step of {@link Keys.atomic} that adds a job, as `Queue.add` does, also with the `defaults` of the queue's handle. */
+// biome-ignore lint/suspicious/noExplicitAny: the default must fit a queue with any type of payload.
+export interface AddStep<Payload = any> extends JobOptions {
+  /** The queue. */
+  readonly add: TargetQueue<Payload>;
+  /**
+   * The job's payload. The compiler passes no type from one field of an object to the next, so it compares JSON with the
+   * queue's type only if you name the type, as in `json<Order>(order)`.
+   */
+  readonly payload: PayloadOf<Payload>;
+}
+
+/** Any step of {@link Keys.atomic}. */
+export type AtomicStep<Value = unknown> = CheckStep | SetStep<Value> | DeleteStep | AddStep;
+
+/** A step as the caller passes it: without unknown fields, and with the payload that its own queue takes. */
+type ExactStep<Step> = Step extends { readonly add: TargetQueue<infer Payload> }
+  ? Defined<Step, AddStep> & AddStep<Payload>
+  : Defined<Step, Step extends SetStep ? SetStep : Step extends DeleteStep ? DeleteStep : CheckStep>;
+
+/** What {@link Keys.atomic} has done. */
+export interface AtomicResult {
+  /** The version of each key that it has set. It is higher than all earlier versions of the store. */
+  readonly version: number;
+  /** For each step with `add`, in order: the ID of its job, or of the job that has its `key` or `dedupeKey`. */
+  readonly ids: string[];
+}
 
 /** Options of {@link Keys.lock}. */
 export interface LockOptions {
@@ -215,6 +275,23 @@ export interface Keys<Value = unknown> extends AsyncDisposable {
   list<Read extends Value = Value, Options extends ListOptions = ListOptions>(
     ...options: [] | [options: Defined<Options, ListOptions> | string]
   ): AsyncGenerator<KeyEntry<Read>, void, void>;
+  /**
+   * Runs a transaction: all steps take effect together, or none does. A step is `{ check: key, version }`,
+   * `{ set: key, value }`, `{ delete: key }` or `{ add: queue, payload }`.
+   *
+   * Each `version` and `ifVersion` is compared with the store as it was before the transaction. Of several writes to one
+   * key, the last counts. A job that is a duplicate is left out, as by `add`, and fails nothing. The call resolves once
+   * the `copies` of the store and of each queue have it. While a queue lacks copies, later calls overtake it.
+   *
+   * @param steps - at most 1,000. Their keys, values and jobs, plus 320 bytes for each step, may be as large as one value
+   * @returns undefined if a version did not match
+   * @throws HearsayError as a rejection: `bad-option` for a queue in memory or of another deployment; `busy` if the store
+   *   or a queue is full; `too-large`
+   */
+  atomic<Steps extends readonly AtomicStep<Value>[] | []>(
+    steps: Steps & { readonly [At in keyof Steps]: ExactStep<Steps[At]> },
+    options?: KeyCallOptions,
+  ): Promise<AtomicResult | undefined>;
   /**
    * Takes a lock. Waiting processes take turns. Locks have names of their own, apart from keys, and are not reentrant.
    *

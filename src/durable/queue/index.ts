@@ -22,6 +22,7 @@ export type {
   JobInfo,
   JobListState,
   JobName,
+  JobOptions,
   LocalQueue,
   PurgeOptions,
   Queue,

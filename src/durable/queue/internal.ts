@@ -31,6 +31,7 @@ export { type FactoryQueues, keepInMemory } from "./entry/keep-in-memory.ts";
 export { checkNotStore, listQueuesAndStores } from "./entry/open-queue.ts";
 export { recoverQueue } from "./entry/recover-queue.ts";
 export { refuseFolder } from "./entry/removed-options.ts";
+export { type StagedJob, stageJob } from "./entry/staged-job.ts";
 export { checkedScheduleName, checkedSettings, timingOf } from "./entry/stored-options.ts";
 export {
   checkHasReplica,
@@ -68,7 +69,7 @@ export { databaseLabel, isDatabaseLabel } from "./model/entries.ts";
 export { type EventHead, idsPerMs } from "./model/events.ts";
 export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.ts";
 export { footprintOf } from "./model/footprint.ts";
-export { lockPrefix, type ValueRecord } from "./model/key-records.ts";
+export { lockPrefix, type RawValueRecord, type ValueRecord } from "./model/key-records.ts";
 export type { MissingJobs } from "./model/missing-jobs.ts";
 export {
   type AttributeRecord,
@@ -134,6 +135,7 @@ export {
   type Refusal,
   type ResultOf,
   type Selection,
+  type TransactionStep,
 } from "./protocol/commands.ts";
 export { nextDueAt } from "./schedules/timing.ts";
 export type { Claims, Grant } from "./worker/claims.ts";

@@ -9,7 +9,7 @@ import { checkedBackoff } from "../../peer/api/options/retry-backoff.ts";
 import { checkTopic, isBroad } from "../../peer/api/topics/topic.ts";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.ts";
 import { asBuffer } from "./protocol/codec.ts";
-import type { AddDefaults, AddOptions, JobListState, QueueCallOptions, QueueOptions } from "./types.ts";
+import type { AddDefaults, AddOptions, JobListState, JobOptions, QueueCallOptions, QueueOptions } from "./types.ts";
 
 const nameMaxBytes = 200;
 /** The limit for a key, in bytes of UTF-8. */
@@ -49,6 +49,15 @@ const jobOptions = {
   keepResultMs: true,
 } as const;
 
+const stepOptions = {
+  delayMs: true,
+  key: true,
+  replace: true,
+  dedupeKey: true,
+  group: true,
+  ...jobOptions,
+} satisfies Known<JobOptions>;
+
 /** The names of the options of each call. */
 export const optionsOf = {
   open: {
@@ -62,16 +71,8 @@ export const optionsOf = {
   call: { waitMs: true, signal: true } satisfies Known<QueueCallOptions>,
   job: jobOptions,
   defaults: { ...jobOptions, delayMs: true } satisfies Known<AddDefaults>,
-  add: {
-    delayMs: true,
-    key: true,
-    replace: true,
-    dedupeKey: true,
-    group: true,
-    ...jobOptions,
-    waitMs: true,
-    signal: true,
-  } satisfies Known<AddOptions>,
+  step: stepOptions,
+  add: { ...stepOptions, waitMs: true, signal: true } satisfies Known<AddOptions>,
 } as const;
 
 /** The error for a value that an option does not allow. */

@@ -128,6 +128,9 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly keepResultMs?: number | undefined;
 }
 
+/** The options of a job in a transaction: those of {@link Queue.add}, without the ones of the call itself. */
+export type JobOptions = Omit<AddOptions, keyof QueueCallOptions>;
+
 /** The payload of a job that a queue hands out. An untyped queue's job fits any annotation, such as `Job<Mail>`. */
 // biome-ignore lint/suspicious/noExplicitAny: the data of an untyped queue is read like the result of `JSON.parse`.
 type JobData<Value> = unknown extends Value ? any : Value;

@@ -4,6 +4,7 @@ import type { Reply } from "../../peer/api/calls/inbound-call.ts";
 import { HearsayError } from "../../peer/api/errors.ts";
 import { noteOf } from "../../peer/api/messages/message-note.ts";
 import { jsonText, PayloadCopies } from "../../peer/api/messages/payload.ts";
+import type { StagedJob } from "../keys/internal.ts";
 import type { Result } from "./copy.ts";
 import type { Effects } from "./effects.ts";
 import { inbound } from "./protocol.ts";
@@ -36,14 +37,17 @@ export class HandlerRunner {
 
   /** Each call parses the state anew. So a throw undoes its changes, and a move changes nothing about what it sees. */
   run(question: ShardQuestion, before: string | undefined): Outcome | Promise<Outcome> {
-    const { runtime, handler, timeoutMs } = this.#sources;
+    const { runtime, store, handler, timeoutMs } = this.#sources;
     const call = question as { -readonly [Name in keyof StatefulCall]: StatefulCall[Name] };
     const effects: (() => unknown)[] = [];
+    const jobs: StagedJob[] = [];
     let isOver = false;
     const fail = (error: unknown): Outcome => {
       isOver = true;
+      for (const job of jobs) job.settle({ error });
       return {
         text: before,
+        jobs: [],
         reveal() {
           throw error;
         },
@@ -52,16 +56,21 @@ export class HandlerRunner {
     const succeed = (result: Awaited<Result>): Outcome => {
       isOver = true;
       const [reply, text] = [this.#checkedReply(result), this.#checkedState(call.state)];
+      if (jobs.length > 0) store.checkSize(question.key, text, jobs);
       const reveal = (): Awaited<Result> => {
         for (const effect of effects) this.#sources.effects.start(question, effect);
         return reply;
       };
-      return { text, hasEffects: effects.length > 0, reveal };
+      return { text, jobs, hasEffects: effects.length > 0, reveal };
     };
     call.whenStored = (effect) => {
       if (typeof effect !== "function") throw new HearsayError("bad-option", "whenStored needs a function");
       if (isOver) throw new HearsayError("closed", "whenStored was called after the handler had ended");
       effects.push(effect);
+    };
+    call.add = (queue, payload, options = {}) => {
+      if (isOver) throw new HearsayError("closed", "add was called after the handler had ended");
+      jobs.push(store.stage(queue, payload, options));
     };
     try {
       call.state = before === undefined ? undefined : JSON.parse(before);

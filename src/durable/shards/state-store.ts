@@ -1,6 +1,15 @@
 /** The store that has the states of `serve`, and what callers are told when it fails. */
 import { HearsayError } from "../../peer/api/errors.ts";
-import { openStore, type StoreClient } from "../keys/internal.ts";
+import {
+  bytesOfSteps,
+  checkedSizeOf,
+  type JobOptions,
+  type KeyStep,
+  openStore,
+  type StagedJob,
+  type StoreClient,
+  stepsMax,
+} from "../keys/internal.ts";
 import { callFailure } from "./protocol.ts";
 import type { Reporter } from "./reporter.ts";
 import type { Runtime, ShardCounts } from "./runtime.ts";
@@ -9,6 +18,10 @@ import type { Runtime, ShardCounts } from "./runtime.ts";
 const readMaxMs = 5_000;
 const replaced = "another host has changed the state meanwhile, so this call has changed nothing";
 const overtaken = "another host has changed the state since, so this call skips whenStored. It may have taken effect";
+
+function stepOf(key: string, text: string | undefined, ifVersion?: number): KeyStep {
+  return text === undefined ? { do: "delete", key, ifVersion } : { do: "set", key, text, ifVersion };
+}
 
 /** Reads and writes states as JSON texts. Each write names the version that it replaces. */
 export class StateStore {
@@ -66,8 +79,47 @@ export class StateStore {
     if (now !== version) throw this.failure("gone", `in the store ${this.#name}, ${overtaken}`);
   }
 
+  /** Prepares a job for {@link writeWithJobs}. A state must have been read. */
+  stage(queue: unknown, payload: unknown, options: JobOptions): StagedJob {
+    return this.#client!.stage(queue, payload, options);
+  }
+
+  /** @throws an error for the caller, unless a state and its jobs fit into one transaction */
+  checkSize(key: string, text: string | undefined, jobs: readonly StagedJob[]): void {
+    try {
+      checkedSizeOf([stepOf(key, text), ...jobs], this.stateMaxBytes);
+    } catch (cause) {
+      this.#failed(cause as HearsayError);
+    }
+  }
+
+  /** How many of the first outcomes can share a write: their jobs and the last one's state must fit a transaction. */
+  countSharing(key: string, outcomes: readonly { text: string | undefined; jobs: readonly StagedJob[] }[]): number {
+    let [steps, bytes] = [1, 0];
+    for (const [at, { text, jobs }] of outcomes.entries()) {
+      steps += jobs.length;
+      if (steps === 1) continue;
+      bytes += bytesOfSteps(jobs);
+      if (at > 0 && (steps > stepsMax || bytes + bytesOfSteps([stepOf(key, text)]) > this.stateMaxBytes)) return at;
+    }
+    return outcomes.length;
+  }
+
+  /** Like {@link write}, or like {@link check} if the state is unchanged, in one transaction with some jobs. */
+  writeWithJobs(
+    key: string,
+    { text, version, isChanged }: { text: string | undefined; version: number; isChanged: boolean },
+    jobs: readonly StagedJob[],
+  ): Promise<number> {
+    const step: KeyStep = isChanged ? stepOf(key, text, version) : { do: "check", key, ifVersion: version };
+    return this.#client!.transact([step, ...jobs]).then(
+      (done) => this.#confirmed(done && (step.do === "set" ? done.version : step.do === "check" ? version : 0)),
+      this.#failed,
+    );
+  }
+
   /** Counts and reports a write that has failed. @returns the error for its callers */
-  failure(code: "gone" | "busy" | "too-large", what: string, cause?: unknown): Error {
+  failure(code: "gone" | "busy" | "too-large" | "bad-option", what: string, cause?: unknown): Error {
     this.#counts.failedWrites++;
     return callFailure(code, this.#report(code, what, cause).message);
   }
@@ -82,7 +134,7 @@ export class StateStore {
   };
 
   readonly #failed = (cause: HearsayError): never => {
-    if (cause.code === "busy" || cause.code === "too-large")
+    if (cause.code === "busy" || cause.code === "too-large" || cause.code === "bad-option")
       throw this.failure(cause.code, `the store ${this.#name} has refused the state, so it is unchanged`, cause);
     throw this.failure("gone", `the store ${this.#name} has not confirmed the call, which may take effect`, cause);
   };

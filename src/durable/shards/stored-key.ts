@@ -6,6 +6,7 @@
 
 import { AnswerError } from "../../peer/api/errors.ts";
 import { Queue } from "../../protocol/core/collections/queue.ts";
+import type { StagedJob } from "../keys/internal.ts";
 import type { Result } from "./copy.ts";
 import { givenUpRefusal, isGivenUp, refusal } from "./held-calls.ts";
 import type { Runtime } from "./runtime.ts";
@@ -30,6 +31,8 @@ const afterTimeoutMs = 250;
 export interface Outcome {
   /** The state as JSON. */
   readonly text: string | undefined;
+  /** The jobs that must be stored together with the state. */
+  readonly jobs: readonly StagedJob[];
   /** Whether the handler has timed out. It may still be running. */
   readonly isLate?: boolean;
   /** Whether the handler has called `whenStored`. */
@@ -65,6 +68,11 @@ interface Loaded {
   /** The calls that have run, and wait for the next write. */
   readonly finished: [Call, Outcome][];
   failure?: unknown;
+}
+
+function reject([{ reply }, { jobs }]: readonly [Call, Outcome], error: unknown): void {
+  for (const job of jobs) job.settle({ error });
+  reply.reject(error);
 }
 
 /** The calls and the state of one key. */
@@ -141,7 +149,7 @@ export class StoredKey {
     const finish = (outcome: Outcome): void => {
       loaded.text = outcome.text;
       if (loaded.failure === undefined) loaded.finished.push([call, outcome]);
-      else call.reply.reject(loaded.failure);
+      else reject([call, outcome], loaded.failure);
       if (loaded.failure === undefined && !this.#isWriting) void this.#write(loaded);
       if (outcome.isLate && this.#waiting.size > 0) this.#sources.runtime.after(afterTimeoutMs, () => this.#continue());
       else this.#continue();
@@ -157,14 +165,18 @@ export class StoredKey {
     const { runtime, store } = this.#sources;
     this.#isWriting = true;
     while (loaded.finished.length > 0) {
-      const batch = loaded.finished.splice(0);
-      const { text, version } = loaded;
+      const outcomes = loaded.finished.map(([, outcome]) => outcome);
+      const batch = loaded.finished.splice(0, store.countSharing(this.#key, outcomes));
+      const jobs = batch.flatMap(([, outcome]) => outcome.jobs);
+      const [{ text }, { version }] = [batch.at(-1)![1], loaded];
       const [startedAt, calls] = [runtime.peer.now(), this.#calls];
       try {
         const isChanged = text !== loaded.storedText;
         // A check that began after these calls had arrived has already shown that they saw the latest state.
-        if (isChanged || batch.at(-1)![0].number > loaded.checkedCalls) {
-          loaded.version = await (isChanged ? store.write(this.#key, text, version) : store.check(this.#key, version));
+        if (isChanged || jobs.length > 0 || batch.at(-1)![0].number > loaded.checkedCalls) {
+          const key = this.#key;
+          if (jobs.length > 0) loaded.version = await store.writeWithJobs(key, { text, version, isChanged }, jobs);
+          else loaded.version = await (isChanged ? store.write(key, text, version) : store.check(key, version));
           [loaded.storedText, loaded.checkedAt, loaded.checkedCalls] = [text, startedAt, calls];
         }
         // If this host has stalled since, a successor may have stored a later state, and run the functions of its
@@ -173,7 +185,7 @@ export class StoredKey {
           await store.checkStillLatest(this.#key, loaded.version);
       } catch (error) {
         [loaded.failure, this.#loaded] = [error, undefined];
-        for (const [{ reply }] of [...batch, ...loaded.finished.splice(0)]) reply.reject(error);
+        for (const finished of [...batch, ...loaded.finished.splice(0)]) reject(finished, error);
         break;
       }
       for (const [{ reply }, outcome] of batch) {

@@ -3,7 +3,9 @@
 import type { Question, Reply } from "../../peer/api/calls/inbound-call.ts";
 import type { RequestOptions } from "../../peer/api/outbound/call-options.ts";
 import type { Answer } from "../../peer/api/outbound/unicast.ts";
+import type { PayloadOf } from "../../peer/api/topics/topic-types.ts";
 import type { PeerState } from "../../protocol/core/model/record.ts";
+import type { JobOptions, TargetQueue } from "../keys/internal.ts";
 
 /** Options of `openShards`. */
 export interface ShardsOptions {
@@ -109,6 +111,18 @@ export interface StatefulCall<State = unknown> extends ShardQuestion {
    * @throws HearsayError `closed` once the handler has ended
    */
   whenStored(effect: () => unknown): void;
+  /**
+   * Adds a job in one transaction with the state, even an unchanged one. So the job exists if and only if the call has
+   * taken effect, whatever crashes. A key's jobs are added in the order of its calls. With `delayMs`, it is a timer.
+   *
+   * The limits of `Keys.atomic` apply to the state and the jobs of a call together. If the queue is full, the call
+   * fails with `busy`, and so do the key's calls that would have shared its write. If the queue belongs to another
+   * deployment, they fail with `bad-option`.
+   *
+   * @throws HearsayError `bad-option`, also for a queue in memory; `bad-payload`, `too-large`; `closed` once the handler
+   *   has ended
+   */
+  add<Payload>(queue: TargetQueue<Payload>, payload: NoInfer<PayloadOf<Payload>>, options?: JobOptions): void;
 }
 
 /**
@@ -195,7 +209,7 @@ export interface Shards {
    * @param payload - the request's body. With the key, it must be smaller than `maxPayloadBytes`. Default: empty
    * @throws HearsayError as a rejection: `no-responder` if no process has hosted the shards within the timeout, or none
    *   does while this peer drains; `failed` with the message of the shard's error; `gone` if the host has died or closed, or
-   *   the store of `serve` has not confirmed the call, so that it may have taken effect; `busy` if that store is full;
+   *   the store of `serve` has not confirmed the call, so that it may have taken effect; `busy` if that store, or a queue that the call adds to, is full;
    *   `timeout`, `bad-payload`, `too-large`, `bad-option`, `aborted`, `closed`
    */
   request(key: string, payload?: Uint8Array | string, options?: ShardRequestOptions): Promise<Answer>;

@@ -14,6 +14,8 @@ import type { LockRow } from "./tables.ts";
 export type Commands = Batch & {
   /** The numbers of the `takeLock` commands that must not get a free lock, because another caller has waited longer. */
   readonly behind?: readonly number[] | undefined;
+  /** The queues that lack copies, so that no transaction may add to them. */
+  readonly shortages?: readonly (readonly [queue: string, reason: string])[] | undefined;
 };
 
 /** What the lease of the lock with this name and token has left. At 0, the lock ends. */

@@ -10,7 +10,7 @@ import { bytesOfKey, hasExpired, type KeyRow, keyOfBytes } from "./tables.ts";
 const locksMax = 50_000;
 
 /** The result of a write whose `ifVersion` does not match. */
-const unchanged = { value: null } as const;
+export const unchanged = { value: null } as const;
 /** The sender repeats the command in its next request, and that entry deletes more keys. */
 const deferred = { refusal: "deferred" } as const;
 
@@ -25,44 +25,54 @@ type Names =
   | "releaseLock"
   | "erase";
 
-function matches(old: KeyRow | undefined, ifVersion: number | undefined): boolean {
+/** Whether a key has the version that a write asks for. */
+export function matches(old: KeyRow | undefined, ifVersion: number | undefined): boolean {
   return ifVersion === undefined || ifVersion === (old?.version ?? 0);
 }
 
-function expiryIn({ now }: StoreWriter, ttlMs: number | undefined): number {
+/** When a key that is written now expires. 0 for never. */
+export function expiryIn({ now }: StoreWriter, ttlMs: number | undefined): number {
   return ttlMs === undefined ? 0 : now + ttlMs;
 }
 
-function fits(store: StoreWriter, shape: Shape, old: KeyRow | undefined): boolean {
-  return store.fits(budgetBytesOf(shape) - budgetBytesOf(old), diskBytesOf(shape) - diskBytesOf(old));
+/** How much a store grows, toward `maxBytes` and on the disk, if some keys replace others. */
+function growthOf(written: readonly Shape[], replaced: readonly KeyRow[]): [bytes: number, diskBytes: number] {
+  const change = (bytesOf: (shape: Shape) => number): number => sumOf(written, bytesOf) - sumOf(replaced, bytesOf);
+  return [change(budgetBytesOf), change(diskBytesOf)];
+}
+
+function sumOf(shapes: readonly Shape[], bytesOf: (shape: Shape) => number): number {
+  return shapes.reduce((sum, shape) => sum + bytesOf(shape), 0);
 }
 
 /**
  * Expired keys give up their space before a write evicts others, or is refused.
  *
- * @returns undefined if the key may be written
+ * @param spared - the keys that must not be evicted
+ * @returns undefined if the keys may be written
  */
-function refusalOf(
+export function refusalOf(
   store: StoreWriter,
-  shape: Shape,
-  old: KeyRow | undefined,
+  written: readonly Shape[],
+  replaced: readonly KeyRow[],
   evicts = false,
+  spared = replaced,
 ): CommandResult<never> | undefined {
+  const growth = growthOf(written, replaced);
   if (evicts) store.prepareEviction();
-  if (fits(store, shape, old)) return undefined;
+  if (store.fits(...growth)) return undefined;
   const isSwept = store.deleteExpired();
-  if (fits(store, shape, old)) return undefined;
+  if (store.fits(...growth)) return undefined;
   if (!isSwept) return deferred;
   if (!evicts) {
     store.noteRefusal();
     return { refusal: "busy", reason: store.whyFull };
   }
-  const bytes = budgetBytesOf(shape);
-  const hasRoom = store.evict(bytes - budgetBytesOf(old), diskBytesOf(shape) - diskBytesOf(old), old ? [old] : []);
+  const hasRoom = store.evict(...growth, spared);
   if (hasRoom === undefined) return deferred;
-  return hasRoom
-    ? undefined
-    : { refusal: "busy", reason: `no eviction makes room for ${bytes} bytes: ${store.whyFull}` };
+  if (hasRoom) return undefined;
+  const bytes = sumOf(written, budgetBytesOf);
+  return { refusal: "busy", reason: `no eviction makes room for ${bytes} bytes: ${store.whyFull}` };
 }
 
 /** Deletes as many keys with a prefix as one change may. @returns where to go on, or null after the last key */
@@ -89,8 +99,7 @@ function importKeys(
     return { key: bytesOfKey(key), value, valueBytes: value.length, version, expiresAt };
   });
   // A page that was put off halfway would count its first keys as present the next time, so the space is freed first.
-  const sumOf = (bytesOf: (shape: Shape) => number): number => keys.reduce((sum, one) => sum + bytesOf(one), 0);
-  if (!store.fits(sumOf(budgetBytesOf), sumOf(diskBytesOf)) && !store.deleteExpired()) return deferred;
+  if (!store.fits(...growthOf(keys, [])) && !store.deleteExpired()) return deferred;
   const imported: KeyImportCounts = { written: 0, present: 0, differing: 0 };
   store.raiseVersions(floor);
   for (const one of keys) {
@@ -102,7 +111,7 @@ function importKeys(
       // A store that was begun anew under a slow clock has given the key a lower version than it once had.
       if (old.version < version) store.write(key, oldValue!, old.expiresAt, old);
       imported[isSame ? "present" : "differing"]++;
-    } else if (fits(store, one, old)) {
+    } else if (store.fits(...growthOf([one], old ? [old] : []))) {
       store.write(key, value, expiresAt, old);
       imported.written++;
     } else return { value: { imported, whyFull: store.whyFull } };
@@ -120,7 +129,7 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       const old = store.read(key);
       if (!matches(old, ifVersion)) return unchanged;
       const expiresAt = expiryIn(store, ttlMs);
-      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old, evicts);
+      const refusal = refusalOf(store, [{ key, valueBytes: value.length, expiresAt }], old ? [old] : [], evicts);
       return refusal ?? { value: store.write(key, value, expiresAt, old) };
     },
 
@@ -144,7 +153,7 @@ export function commandsOf(store: StoreWriter, behind: readonly number[] = []): 
       }
       const value = Buffer.from(String(sum));
       const expiresAt = old?.expiresAt ?? expiryIn(store, ttlMs);
-      const refusal = refusalOf(store, { key, valueBytes: value.length, expiresAt }, old, evicts);
+      const refusal = refusalOf(store, [{ key, valueBytes: value.length, expiresAt }], old ? [old] : [], evicts);
       if (refusal !== undefined) return refusal;
       const version = store.write(key, value, expiresAt, old);
       return { value: withState ? [sum, version, expiresAt && expiresAt - store.now] : sum };

@@ -1,13 +1,15 @@
 /** The state machine of all stores of a deployment. Its heap holds one row for each store, and no key or lock. */
 import type { EntryContext, Resource, StateMachine } from "../../deployment/service.ts";
 import { applyBatch, type ReplyLimits } from "../../queue/machine/batches.ts";
+import type { RawValueRecord } from "../../queue/model/key-records.ts";
 import { pageMaxBytes } from "../../queue/model/pages.ts";
-import type { CommandResult } from "../../queue/protocol/commands.ts";
+import type { CommandResult, Handlers } from "../../queue/protocol/commands.ts";
 import type { Sql } from "../../storage/types.ts";
 import { decodeChange, type KeyChange, type KeyOutcome } from "./changes.ts";
 import { commandsOf, keepUp, restore } from "./commands.ts";
 import { StoreWriter } from "./store-writer.ts";
 import { createTables, type StoreRow, Tables } from "./tables.ts";
+import { transact } from "./transactions.ts";
 import { Views } from "./views.ts";
 import { WriteOrder } from "./write-order.ts";
 
@@ -47,9 +49,19 @@ export class KeyMachine implements StateMachine<KeyChange, KeyOutcome> {
     const store = new StoreWriter(this, resource, state, context.now);
     let results: readonly CommandResult[] = [];
     switch (change.op) {
-      case "commands":
-        results = applyBatch(change, commandsOf(store, change.behind), replyLimits, context);
+      case "commands": {
+        const transactions: Handlers<"transact"> = {
+          transact: (args, { records }) =>
+            transact(store, context, change.shortages ?? [], args, records as RawValueRecord[]),
+        };
+        results = applyBatch(
+          change,
+          Object.assign(commandsOf(store, change.behind), transactions),
+          replyLimits,
+          context,
+        );
         break;
+      }
       case "upkeep":
         keepUp(store, change);
         break;

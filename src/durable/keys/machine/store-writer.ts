@@ -217,9 +217,9 @@ export class StoreWriter {
     const leastBytes = spared.reduce((sum, row) => sum + budgetBytesOf(row), bytes);
     const leastDiskBytes = spared.reduce((sum, row) => sum + diskBytesOf(row) + diskBytesOfPlace(row), diskBytes);
     if (leastBytes > (limits.maxBytes ?? Number.POSITIVE_INFINITY) || leastDiskBytes > capacityBytes) return false;
-    const sparedKeys = spared.map(({ key }) => key);
-    while (!this.fits(bytes, diskBytes)) {
-      const oldest = this.#order.oldest(this.id, sparedKeys);
+    const sparedKeys = new Set(spared.map(({ key }) => key.toBase64()));
+    for (let oldest: Place | undefined; !this.fits(bytes, diskBytes);) {
+      oldest = this.#order.oldest(this.id, oldest?.version ?? 0, sparedKeys);
       if (oldest === undefined) return eviction.unlistedFrom === null ? false : undefined;
       const row = this.tables.key(this.id, oldest.key);
       if (row?.version !== oldest.version) throw damageIn("key_order");

@@ -31,7 +31,7 @@ const statements = {
   storeAfter: `select ${columns} from key_evictions where store > ? order by store limit 1`,
   putStore: "replace into key_evictions values (?, ?, ?, ?, ?)",
   deleteStore: "delete from key_evictions where store = ?",
-  oldest: "select version, key, checksum from key_order where store = ? order by version, key",
+  oldest: "select version, key, checksum from key_order where store = ? and version >= ? order by version, key",
   add: "insert or ignore into key_order values (?, ?, ?, ?)",
   remove: "delete from key_order where store = ? and version = ? and key = ?",
 } as const;
@@ -95,12 +95,12 @@ export class WriteOrder {
     return this.#run.remove.run(store, version, key).changes > 0;
   }
 
-  /** The first key that is not among `spared`. */
-  oldest(store: number, spared: readonly Uint8Array[]): Place | undefined {
-    for (const row of this.#run.oldest.iterate(store)) {
+  /** The first key from a version on that is not among `spared`, which has each key in base64. */
+  oldest(store: number, from: number, spared: ReadonlySet<string>): Place | undefined {
+    for (const row of this.#run.oldest.iterate(store, from)) {
       const { key, version, checksum } = row as unknown as Place & { readonly checksum: number };
       if (checksum !== checksumOf(store, version, key)) throw damageIn("key_order");
-      if (!spared.some((one) => Buffer.compare(one, key) === 0)) return { key, version };
+      if (!spared.has(key.toBase64())) return { key, version };
     }
     return undefined;
   }

@@ -7,7 +7,7 @@
 import type { ContextOf, Proposal, Server, Service, Summary } from "../../deployment/service.ts";
 import { type Batch, encodeResults, readBatch, replyLimitsOf } from "../../queue/machine/batches.ts";
 import { gapOf } from "../../queue/model/missing-jobs.ts";
-import { isStore } from "../../queue/model/store-name.ts";
+import { isStore, titleOf } from "../../queue/model/store-name.ts";
 import type { ArgsOf, CommandResult, Handlers, ResultOf } from "../../queue/protocol/commands.ts";
 import { encodeMessage, type Refusal } from "../../queue/protocol/messages.ts";
 import { decodeChange, type KeyChange, type KeyOutcome, type LeaseChange, proposalOf } from "../machine/changes.ts";
@@ -31,6 +31,12 @@ function refusalOf(reason: string | undefined): Uint8Array {
 const isTake = ({ name }: Command): boolean => name === "takeLock";
 const isAboutLock = ({ name }: Command): boolean => name === "takeLock" || name === "releaseLock";
 const lockArgsOf = ({ args }: Command): ArgsOf<"takeLock"> => args as ArgsOf<"takeLock">;
+
+/** The queues to which some commands add jobs. */
+function queuesOf(commands: readonly Command[]): string[] {
+  const all = commands.flatMap(({ name, args }) => (name === "transact" ? (args as ArgsOf<"transact">).queues : []));
+  return all.length < 2 ? all : [...new Set(all)];
+}
 
 class KeyServer implements Server {
   readonly #machine: KeyMachine;
@@ -151,7 +157,10 @@ class KeyServer implements Server {
         this.#leases.endThoseOf(exited, directory);
     }
     if (this.#refuseForCopies(reply)) return;
-    if (this.#isOnlyWaiting(batch)) context.read(() => this.#poll(batch, request, reply));
+    // A queue that has just been opened is about to be created. Until then the whole batch waits, which keeps its order.
+    const unknown = queuesOf(batch.commands).find((name) => context.copiesOf(name) === undefined);
+    if (unknown !== undefined) reply(refusalOf(`no data directory stores ${titleOf(unknown)}`));
+    else if (this.#isOnlyWaiting(batch)) context.read(() => this.#poll(batch, request, reply));
     else this.#propose(batch, request, reply);
   }
 
@@ -195,7 +204,9 @@ class KeyServer implements Server {
       else if (this.#lines.isBehind(name, claim)) behind.push(command.number);
     }
     this.#leases.flush();
-    const proposal = behind.length === 0 ? { bytes: request, change: batch } : proposalOf({ ...batch, behind });
+    const shortages = this.#shortagesOf(batch);
+    const isAsSent = behind.length + shortages.length === 0;
+    const proposal = isAsSent ? { bytes: request, change: batch } : proposalOf({ ...batch, behind, shortages });
     this.#send(proposal, (outcome) => {
       const results =
         outcome instanceof Error
@@ -203,7 +214,17 @@ class KeyServer implements Server {
           : this.#afterLockResults(batch, outcome.results);
       for (const name of new Set(batch.commands.filter(isAboutLock).map((one) => lockArgsOf(one).name)))
         this.#wakeIfFree(name);
-      this.#context.whenCopied(() => reply(encodeResults(results)));
+      const queues = queuesOf(batch.commands.filter((_, at) => results[at]?.value));
+      this.#context.whenCopied(() => reply(encodeResults(results)), queues);
+    });
+  }
+
+  /** A shortage can last long, and must not hold up the sender's other calls. So only its transactions are refused. */
+  #shortagesOf({ commands }: Batch): [queue: string, reason: string][] {
+    return queuesOf(commands).flatMap((name): [string, string][] => {
+      const found = this.#context.copiesOf(name);
+      if (typeof found !== "object" || found.missingCopies === 0) return [];
+      return [[name, `${titleOf(name)} needs ${found.copies} copies, and lacks ${found.missingCopies}`]];
     });
   }
 

@@ -3,6 +3,7 @@
 import { HearsayError } from "../../../peer/api/errors.ts";
 import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
 import { abortable, type Wait } from "../../../peer/api/scheduling/waiting.ts";
+import { repeatDelayMs } from "../group/condition.ts";
 import type { Group } from "../group/group.ts";
 import { type JobRecord, type QueueRecord, recordBytes } from "../model/records.ts";
 import { titleOf } from "../model/store-name.ts";
@@ -18,6 +19,7 @@ import {
 } from "../protocol/commands.ts";
 import type { QueueCallOptions, RecoveryOptions, RecoveryResult } from "../types.ts";
 import { errorOf, queueClosedError } from "./errors.ts";
+import type { JobNumbers } from "./job-numbers.ts";
 import { Lane } from "./lane.ts";
 import { PendingNotes } from "./pending-notes.ts";
 import { Producer, type ResolvesWith } from "./producer.ts";
@@ -42,6 +44,7 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   incrementKey: "increment",
   expireKey: "expire",
   clearKeys: "clear",
+  transact: "a transaction",
   listLocks: "a list of locks",
   exportKeys: "export",
   importKeys: "import",
@@ -86,6 +89,7 @@ export function afterElapsed(schedule: Schedule, delayMs: number, code: () => vo
 /** Sends the commands of all handles of a queue through its lanes, and turns refusals and timeouts into errors. */
 export class Client {
   readonly lanes: Readonly<Record<LaneName, Lane>>;
+  readonly jobNumbers: JobNumbers;
   readonly #group: Group;
   /** The functions that reject open calls, with the handles that have made them. */
   readonly #calls = new Map<(error: unknown) => void, object>();
@@ -115,6 +119,7 @@ export class Client {
       change: lane("change"),
       work: lane("work"),
     };
+    this.jobNumbers = sender.jobNumbers;
     this.#producer = new Producer(group, this.lanes.add, sender.jobNumbers);
     this.#notifySoon = group.schedule.once(() => group.changes.notify());
   }
@@ -175,19 +180,23 @@ export class Client {
     args: ArgsOf<Name>,
     options: CommandOptions = {},
   ): Promise<ResultOf<Name>> {
-    const { queue, changes } = this.#group;
+    const { queue, changes, schedule } = this.#group;
     if (changes.isEnded) return Promise.reject(queueClosedError(queue));
     const { records } = options;
-    return this.wait(owner, options.callName ?? callNameOf(name), options, ({ resolve, reject }) => {
+    return this.wait(owner, options.callName ?? callNameOf(name), options, ({ resolve, reject }, _restart, explain) => {
       const isNote = (name === "annotate" || name === "log") && records?.length === 1;
       const bytes = isNote ? recordBytes(records[0]!) : 0;
       const endNote =
         isNote && bytes < this.#group.jobMaxBytes
           ? this.#notes.add(name, (args as OfJob).job, { bytes, supersede: () => resolve({}) })
           : undefined;
+      let retries = 0;
       const onResult = (result: CommandResult): void => {
         const error = errorOf(queue, result);
-        if (error === undefined) resolve(result as ResultOf<Name>);
+        if (result.refusal === "unready") {
+          explain(result.reason!);
+          giveUp = schedule.after(repeatDelayMs(retries++), send);
+        } else if (error === undefined) resolve(result as ResultOf<Name>);
         else reject(error);
       };
       let giveUp: (() => void) | undefined;
@@ -220,26 +229,30 @@ export class Client {
   /**
    * Gives a call its timeout and signal.
    *
-   * @param start - begins the call, and returns the function that ends it. `restart` begins the timeout again
+   * @param start - begins the call, and returns the function that ends it. `restart` begins the timeout again, and
+   *   `explain` gives the cause for its error
    */
   wait<Value>(
     owner: object,
     op: string,
     options: QueueCallOptions,
-    start: (wait: Wait<Value>, restart: () => void) => () => void,
+    start: (wait: Wait<Value>, restart: () => void, explain: (cause: string) => void) => () => void,
   ): Promise<Value> {
     const group = this.#group;
     const waitMs = waitMsOf(options);
     return abortable(options.signal, (wait) => {
       let cancelTimeout: (() => void) | undefined;
+      let cause: string | undefined;
       const restart = (): void => {
         cancelTimeout?.();
         cancelTimeout = afterElapsed(group.schedule, waitMs, () => {
           const what = `${op} on ${titleOf(group.queue)} timed out after ${waitMs} ms`;
-          wait.reject(new HearsayError("timeout", `${what}: ${this.explain()}`));
+          wait.reject(new HearsayError("timeout", `${what}: ${cause ?? this.explain()}`));
         });
       };
-      const stop = start(wait, restart);
+      const stop = start(wait, restart, (text) => {
+        cause = text;
+      });
       restart();
       this.#calls.set(wait.reject, owner);
       return () => {

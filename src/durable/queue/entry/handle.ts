@@ -1,6 +1,7 @@
 /** What `openQueue` returns. */
 
 import { HearsayError } from "../../../peer/api/errors.ts";
+import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import { checkedCount, limit } from "../../../peer/api/options/limits.ts";
 import { checkNarrowing } from "../../../peer/api/options/narrowing.ts";
 import { checkNames, choice } from "../../../peer/api/options/option-names.ts";
@@ -15,7 +16,7 @@ import type { Endpoint } from "../endpoint/endpoint.ts";
 import type { HeldReplica } from "../endpoint/hosted-name.ts";
 import { describeOpenWork } from "../endpoint/open-work.ts";
 import { attributeRecords } from "../model/attributes.ts";
-import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "../model/records.ts";
+import { durationMaxMs, type EntryRecord, type JobRecord, processOf, type StateRecord } from "../model/records.ts";
 import type { ScheduleEntry } from "../model/schedule-entry.ts";
 import { titleOf } from "../model/store-name.ts";
 import { viewsOf } from "../model/views.ts";
@@ -58,6 +59,7 @@ import type {
 } from "../types.ts";
 import { DeadLetter, JobSnapshot } from "../worker/jobs.ts";
 import { recoverKey } from "./recover-queue.ts";
+import { StagedJob, stageKey } from "./staged-job.ts";
 import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.ts";
 
 /**
@@ -316,6 +318,20 @@ export class QueueHandle<Value, Result = unknown> implements Queue<Value, Result
 
   async status(options: QueueCallOptions = {}): Promise<QueueStatus> {
     return (await this.#sender(options)("status", {})).value!.status;
+  }
+
+  [stageKey](hooks: ExtensionHooks, payload: PayloadOf<Value>, options: AddOptions): StagedJob {
+    const { group } = this.#endpoint;
+    const refusal = (cause: string): HearsayError =>
+      new HearsayError("bad-option", `${titleOf(this.name)} ${cause}, so a transaction can't add to it`);
+    checkNames(options, optionsOf.step);
+    this.#mustBeOpen();
+    if (this.#replica !== undefined || group.leader?.replica.hasFile === false) throw refusal("is kept in memory");
+    if (hooks !== group.hooks && hooks.peer(processOf(group.self).id) === undefined)
+      throw refusal("was opened in another network");
+    return new StagedJob(this.#endpoint, payload, options, (checked) =>
+      jobOf(group.self, payload, withDefaults(checked, this.#defaults), group.jobMaxBytes),
+    );
   }
 
   [recoverKey](options: RecoveryOptions): Promise<RecoveryResult> {

@@ -69,7 +69,7 @@ function fitsBesideBulks(view: View, own: Bulk | undefined, demand: Readonly<Dem
 export function refusalOfTransaction(view: View, records: readonly JobRecord[]): CommandResult<never> | undefined {
   if (isAddingBulk(view.queue.state)) return { refusal: "deferred" };
   if (fitsBesideBulks(view, undefined, demandOf(view, records, new Set()))) return undefined;
-  return { refusal: "busy", reason: `the queue ${JSON.stringify(view.resource.name)} is full: ${whyFull(view)}` };
+  return { refusal: "queue-full", reason: `the queue ${JSON.stringify(view.resource.name)} is full: ${whyFull(view)}` };
 }
 
 function refusalOf(step: Step, own: Bulk | undefined, demand: Readonly<Demand>): CommandResult<never> | undefined {

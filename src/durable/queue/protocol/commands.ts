@@ -382,6 +382,14 @@ interface Signatures {
   expireKey: [KeyWrite & { key: string }, number | null];
   /** Deletes some keys. The value is the next command's `after`, or null if none is left. */
   clearKeys: [{ prefix: string; after: string | undefined }, string | null];
+  /**
+   * Carries a record for each step: a key with its value, or a job as a page of its own. `ids` are those of the jobs, or
+   * of their duplicates.
+   */
+  transact: [
+    { steps: readonly TransactionStep[]; queues: readonly string[]; evicts?: boolean | undefined },
+    { version: number; ids: string[] } | null,
+  ];
   /** Replies with a page of the keys as they were at `now`. `floor` is the highest version at that time. */
   exportKeys: [
     { cursor: KeyCursor | undefined },
@@ -445,6 +453,11 @@ export interface KeyImportCounts {
   differing: number;
 }
 
+/** A step of `transact`. `queue` is an index into its `queues`. */
+export type TransactionStep =
+  | ({ readonly do: "check" | "set" | "delete" } & Readonly<Omit<KeyWrite, "evicts">>)
+  | { readonly do: "add"; readonly queue: number };
+
 interface KeyWrite {
   ifVersion?: number | undefined;
   ttlMs?: number | undefined;
@@ -469,7 +482,9 @@ export const errorRefusals = ["busy", "too-large", "bad-option", "failed", "time
 
 /**
  * Why a command has had no effect. `unattached`: the leader has no session with this worker yet. `deferred`: its result
- * would not fit into the reply, or it must wait for a bulk, so it is left for the next request.
+ * would not fit into the reply, or it must wait for a bulk, so it is left for the next request. `unready`: a queue
+ * of a transaction lacks copies, so the client sends the command again later, and others go ahead of it.
+ * `queue-full`: like `busy`, but about such a queue instead of the store.
  */
 export type Refusal =
   | (typeof errorRefusals)[number]
@@ -480,7 +495,9 @@ export type Refusal =
   | "claimed"
   | "scheduled"
   | "unattached"
-  | "deferred";
+  | "deferred"
+  | "unready"
+  | "queue-full";
 
 /** What the leader replies to a command: a value and records, or a refusal. */
 export interface CommandResult<Value = unknown> {
@@ -586,6 +603,7 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   incrementKey: "change",
   expireKey: "change",
   clearKeys: "change",
+  transact: "change",
   exportKeys: "read",
   importKeys: "change",
   takeLock: "change",
