@@ -100,3 +100,24 @@ test.skipIf(!hasBrowser())("a deployment's voters are shown once, also on a phon
   await expect.poll(voters).toEqual([expect.stringContaining("3 voters, survives no further failure")]);
   expect(await page.locator(".stores").evaluate((view) => view.scrollWidth - view.clientWidth)).toBe(0);
 });
+
+test.skipIf(!hasBrowser())("a queue's page shows groups as text, and adds a job to one", async () => {
+  const [{ createPeer }, { serveAdmin }, { openQueue }] = await Promise.all(
+    ["index.js", "admin/index.js", "queue/index.js"].map(built),
+  );
+  const peer = closedAtEnd(await createPeer({ dataDir: tempFolder() }));
+  const group = "<b>ann</b>";
+  await (await openQueue(peer, "mail")).add("first", { group, key: "first" });
+  const { page } = await watchedPage(closedAtEnd(await launchBrowser()));
+  await page.goto(`${(await serveAdmin(peer)).url}#/queues`);
+  await page.getByRole("link", { name: "mail" }).first().click();
+  await page.getByRole("button", { name: "Add a job" }).click();
+  await page.getByLabel("Group").fill(group);
+  await page.getByRole("button", { name: "Add", exact: true }).click();
+  await expect.poll(() => page.locator(".figures").innerText()).toMatch(/Groups\s+1\s+Blocked\s+1$/);
+  await expect
+    .poll(() => page.locator(".job-title").allInnerTexts())
+    .toEqual(Array(2).fill(expect.stringContaining(`group ${group}`)));
+  await page.getByRole("link", { name: "first" }).click();
+  await expect.poll(() => page.locator(".job-facts").innerText()).toContain(group);
+});

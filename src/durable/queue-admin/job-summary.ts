@@ -5,6 +5,7 @@ const names = [
   "id",
   "key",
   "name",
+  "group",
   "state",
   "priority",
   "attempts",

@@ -127,6 +127,7 @@ function bullmqParts(name: string, payload: string | Uint8Array, options: AddOpt
   const { key, dedupeKey, delayMs, priority, attempts, backoff, timeoutMs } = options;
   if ((timeoutMs ?? backoff?.maxMs) !== undefined)
     throw new HearsayError("bad-option", "a BullMQ job has neither a timeout nor a longest backoff");
+  if (options.group !== undefined) throw new HearsayError("bad-option", "a BullMQ job can't have a group");
   try {
     JSON.parse(Buffer.from(payload).toString());
   } catch (cause) {

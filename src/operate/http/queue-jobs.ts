@@ -28,8 +28,8 @@ export async function jobPage<Job, Answer>(
 }
 
 /** A job of the dead-letter list, with the start of its payload. */
-export function failedJobOf({ id, attempts, error, addedAt, failedAt, payload }: FailedJob): FailedJobAnswer {
-  return { id, attempts, error, addedAt, failedAt, ...previewOf(payload) };
+export function failedJobOf({ id, group, attempts, error, addedAt, failedAt, payload }: FailedJob): FailedJobAnswer {
+  return { id, group, attempts, error, addedAt, failedAt, ...previewOf(payload) };
 }
 
 /**

@@ -24,6 +24,8 @@ const leaderGauges: readonly LeaderGauge<QueueStatus>[] = [
   ["own_usage_ratio", "The share of the capacity that this queue alone takes.", (status) => status.ownUsage],
   // Completed jobs have their own metric. As a state of `jobs`, they would count as backlog in existing sums.
   ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs }) => completedJobs],
+  ["groups", "Groups that have an unfinished job.", ({ groups = 0 }) => groups],
+  ["blocked_jobs", "Waiting jobs that wait for another job of their group.", ({ blockedJobs = 0 }) => blockedJobs],
   ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],
   ["workers", "Processes that can be given jobs.", ({ workers }) => workers],
 ];

@@ -107,6 +107,8 @@ export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSampl
     isPaused,
     counts,
     completedJobs: status.completedJobs,
+    groups: status.groups,
+    blockedJobs: status.blockedJobs,
     doubtfulJobs: status.doubtfulJobs,
     oldestWaitingMs,
     addedPerS: perS("added"),

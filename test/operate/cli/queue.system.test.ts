@@ -50,6 +50,27 @@ test("jobs are added to a paused queue, listed, and run by priority when it resu
   await expect.poll(() => seen).toEqual([`urgent ${urgent.stdout}`, `plain ${plain.stdout}`]);
 });
 
+test("groups are shown as text, and keep their order through an export and an import", async () => {
+  const { peer, run } = await service();
+  const group = "a\x1b[2Jb";
+  const [queue, copy] = await Promise.all(
+    ["mail", "copy"].map((name) => openQueue(peer, name, { store: true, copies: 1 })),
+  );
+  await queue!.add("1", { group, delayMs: 3_600_000, key: "first" });
+  await run(["add", "mail", "2", "--group", group]);
+  await queue!.add("3", { group });
+  expect((await run(["status", "mail"])).stdout).toContain("groups    1, which hold back 2 waiting jobs\n");
+  expect((await run(["show", "mail", "first"])).stdout).toContain("  group:    a\\x1b[2Jb\n");
+  expect((await run(["jobs", "mail", "waiting", "--json"])).lines()).toMatchObject([{ group }, { group }]);
+  const seen: string[] = [];
+  copy!.work((job) => seen.push(job.text()), { concurrency: 3 });
+  const { stdout } = await run(["export", "mail"]);
+  expect(await run(["import", "copy", "-"], stdout)).toMatchObject({ code: 0 });
+  expect(await copy!.status()).toMatchObject({ groups: 1, blockedJobs: 2 });
+  await copy!.promote("first");
+  await expect.poll(() => seen).toEqual(["1", "2", "3"]);
+});
+
 test("failed jobs are printed as text, removed and retried", async () => {
   const { peer, run } = await service();
   const odd = "a\x1b[2J\nb";

@@ -370,3 +370,22 @@ test("a history step has its final backlog and its finished jobs, and time witho
   expect(history.read("1h", 22_000).steps).toEqual([{ at: 0, waiting: 0, delayed: 0, completed: 8, failed: 1 }]);
   expect(history.read("5m", 400_000)).toMatchObject({ steps: [], failovers: [] });
 });
+
+test("the status, the metrics and the jobs of a queue show its groups", async () => {
+  const { queue, second, list, failed, read, act } = await queueScene();
+  const stop = queue.work(() => Promise.reject(new Error("no")));
+  await act("add", { text: "1", group: "ann", attempts: 1 });
+  await expect.poll(() => queue.count("failed")).toBe(1);
+  stop();
+  await queue.pause();
+  for (const text of ["2", "3"]) await act("add", { text, key: text, group: "ann" });
+  await queue.add("4");
+  expect(await list()).toMatchObject([{ status: { counts: { waiting: 3 }, groups: 1, blockedJobs: 1 } }]);
+  expect((await failed()).jobs).toMatchObject([{ text: "1", group: "ann" }]);
+  expect((await read("jobs", { state: "waiting" })).jobs.map(({ group }) => group)).toEqual(["ann", "ann", undefined]);
+  expect(await read("job", { job: "3" })).toMatchObject({ group: "ann" });
+  expect(await act("add", { text: "{}", name: "welcome", group: "ann" })).toMatchObject({ status: 400 });
+  const registry = new Registry();
+  registerMetrics(second.peer, registry);
+  await expect.poll(() => registry.metrics()).toMatch(/^hearsay_queue_blocked_jobs\{.*\} 1$/m);
+});

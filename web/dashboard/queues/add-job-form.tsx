@@ -27,6 +27,7 @@ export function AddJobForm({ queue, actionClient, close }: QueueProps & { close(
       text: text("payload") ?? (text("jobName") === undefined ? "" : "{}"),
       name: text("jobName"),
       key: text("key"),
+      group: text("group"),
       delayMs: number("delay", 1_000),
       priority: number("priority"),
       attempts: number("attempts"),
@@ -50,6 +51,12 @@ export function AddJobForm({ queue, actionClient, close }: QueueProps & { close(
         Key
         <input name="key" placeholder="none" autocapitalize="off" />
       </label>
+      {isBullmq ? null : (
+        <label>
+          Group
+          <input name="group" placeholder="none" autocapitalize="off" />
+        </label>
+      )}
       <label>
         Delay in seconds
         <input name="delay" inputMode="decimal" aria-invalid={faults.delay !== undefined} placeholder="0" />

@@ -9,10 +9,11 @@ export function JobButtons({ job, queue, actionClient }: QueueProps & { readonly
   const { state, key } = job;
   const act = (action: JobAction) => () => actionClient.jobs(action, queue, [job]);
   const warning = `${state === "running" ? `It is running. ${handlerGoesOn} ` : ""}This can’t be undone.`;
+  const exception = job.group ? ", but after the earlier jobs of its group" : "";
   return (
     <div class="queue-buttons">
       {state === "waiting" || state === "delayed" ? (
-        <GuardedButton title="Start it before the other jobs of its priority" run={act("promote")}>
+        <GuardedButton title={`Start it before the other jobs of its priority${exception}`} run={act("promote")}>
           Run now
         </GuardedButton>
       ) : null}

@@ -17,6 +17,7 @@ export function JobRow(props: QueueProps & { readonly job: JobAnswer }) {
     duration && `took ${duration}`,
     job.worker && `on ${peerName(job.worker)}`,
     job.attempts > 0 && attemptsText(job),
+    job.group && `group ${printableText(startOf(job.group, 40))}`,
     job.priority && `priority ${job.priority}`,
     job.state === "running" && job.progress && `progress ${printableText(startOf(job.progress, 40))}`,
   ];

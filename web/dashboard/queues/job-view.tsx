@@ -83,6 +83,7 @@ function Facts({ job }: { readonly job: JobDetailsAnswer }) {
     ["Started", time(job.startedAt)],
     ["Finished", time(job.finishedAt)],
     ["Duration", durationText(job)],
+    ["Group", job.group && printableText(job.group)],
     ["Priority", String(job.priority)],
     ["ID", job.id],
   ];

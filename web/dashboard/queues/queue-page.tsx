@@ -99,10 +99,16 @@ const figures: readonly (readonly [label: string, valueOf: (status: QueueStatusA
   ["Failed", ({ failedPerS }) => formatRate(failedPerS)],
 ];
 
+/** Most queues have no groups. */
+const groupFigures: typeof figures = [
+  ["Groups", ({ groups = 0 }) => formatNumber(groups)],
+  ["Blocked", ({ blockedJobs = 0 }) => formatNumber(blockedJobs)],
+];
+
 function Figures({ status }: { readonly status: QueueStatusAnswer | undefined }) {
   return (
     <dl class="figures">
-      {figures.map(([label, read]) => (
+      {(status?.groups ? [...figures, ...groupFigures] : figures).map(([label, read]) => (
         <div key={label}>
           <dt>{label}</dt>
           <dd>{status === undefined ? "–" : read(status)}</dd>

@@ -132,6 +132,7 @@ function addCommand(): Command {
       "--dedupe-key <key>",
       "add nothing while a job with this key is waiting, delayed or running (default: none)",
     )
+    .option("--group <name>", "run it only after the earlier jobs of this group have finished (default: none)")
     .option("--attempts <count>", "maximum number of attempts (default: 20)", countValue(1, 1_000_000))
     .option("--backoff <time>", "delay before the first retry (default: 1s)", durationValue(1, day))
     .option("--max-backoff <time>", "longest delay between attempts (default: 1m)", durationValue(1, day))

@@ -48,6 +48,8 @@ export const queueStatusSchema = z
     isPaused: z.boolean(),
     counts: z.object({ waiting: count, delayed: count, running: count, failed: count }),
     completedJobs: count.describe("retained completed jobs"),
+    groups: count.optional().describe("groups that have an unfinished job"),
+    blockedJobs: count.optional().describe("the waiting jobs that wait for another job of their group"),
     doubtfulJobs: count.describe("jobs that may already have run"),
     oldestWaitingMs: milliseconds.describe("how long the oldest waiting job has been due; 0 if none is waiting"),
     addedPerS: perS.describe("since the previous round; null after a minute without one, or a change of leader"),
@@ -136,6 +138,10 @@ export const failedJobsQuerySchema = z.strictObject({
 export const failedJobSchema = z
   .object({
     id: z.string(),
+    group: z
+      .string()
+      .optional()
+      .describe("the jobs of a group run one at a time, in the order in which they were added"),
     attempts: count,
     error: z.string().describe("the message of the last error"),
     addedAt: time,
@@ -350,6 +356,7 @@ export const addJobRequestSchema = z
     delayMs: milliseconds.optional(),
     priority: z.int32().optional().describe("the lowest number starts first"),
     dedupeKey: z.string().optional(),
+    group: z.string().optional().describe("it runs only after the earlier jobs of this group have finished"),
     attempts: z.int().min(1).optional(),
     backoff: z.strictObject({ initialMs: milliseconds.optional(), maxMs: milliseconds.optional() }).optional(),
     timeoutMs: milliseconds.optional().describe("timeout of each attempt"),

@@ -18,6 +18,7 @@ export interface AddCommandOptions extends ObserverOptions {
   readonly delay?: number;
   readonly priority?: number;
   readonly dedupeKey?: string;
+  readonly group?: string;
   readonly attempts?: number;
   readonly backoff?: number;
   readonly maxBackoff?: number;
@@ -48,6 +49,7 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
         delayMs,
         priority,
         dedupeKey,
+        group: options.group,
         attempts,
         backoff,
         timeoutMs,

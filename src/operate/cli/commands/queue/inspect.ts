@@ -35,6 +35,8 @@ export function runStatus(name: string, options: ObserverOptions): Promise<numbe
     for (const [label, read] of Object.entries(columns)) field(label, read(status));
     printReplicas(status, field);
     field("completed", status.completedJobs!);
+    if (status.groups)
+      field("groups", `${status.groups}, which hold back ${counted(status.blockedJobs!, "waiting job")}`);
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
     field("format", status.format!);
@@ -54,10 +56,11 @@ export function runFailed(
   return readObserverQueue(name, options, async (queue, output) => {
     let printed = 0;
     for await (const job of queue.failed({ waitMs: options.timeout, doubtful: options.doubtful })) {
-      const { id, name: jobName, attempts, error, addedAt, failedAt, headers } = job;
-      output.jsonLine({ id, name: jobName, attempts, error, addedAt, failedAt, headers, ...payloadFields(job) });
+      const { id, name: jobName, group, attempts, error, addedAt, failedAt, headers } = job;
+      output.jsonLine({ id, name: jobName, group, attempts, error, addedAt, failedAt, headers, ...payloadFields(job) });
       output.line(`${printable(id)}  ${new Date(failedAt).toISOString()}  ${counted(attempts, "attempt")}`);
       if (jobName) output.line(`  name:    ${printable(jobName)}`);
+      if (group) output.line(`  group:   ${printable(group)}`);
       output.line(`  error:   ${options.doubtful ? doubtText : printable(error)}`);
       output.line(`  payload: ${previewOf(job)}`);
       if (++printed === options.limit) break;

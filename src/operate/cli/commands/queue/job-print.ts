@@ -43,6 +43,7 @@ export function jobText(job: JobInfo, peer: Peer): string[] {
   const values = {
     key: key && printable(key),
     name: job.name && shortened(job.name),
+    group: job.group && printable(job.group),
     priority: priority || undefined,
     worker: job.worker && printable(workerText(job.worker, peer)),
     started: job.startedAt && timeText(job.startedAt),
