@@ -148,7 +148,9 @@ describe("a deployment", () => {
     network.partition(peers.slice(3));
     await network.advance(60_000);
     const [major, minor] = [await open(peers[0]!), await open(peers[4]!)];
-    expect(await refusalOf(minor)).toContain("waits for a majority of its 3 voters");
+    expect(await refusalOf(minor)).toMatch(
+      /its voters \(last seen at \S+, \S+, \S+\), because no running data directory has a vote/,
+    );
     const id = await until(major.add("charge", { key: "42" }));
     network.heal();
     expect(await until(minor.add("charge", { key: "42", waitMs: 110_000 }))).toBe(id);

@@ -107,6 +107,11 @@ export function describeShortage(
         `start the other machines with their data directories, and check HEARSAY_PEERS or HEARSAY_SEEDS. ${undo}If ${undo ? "the missing voters'" : "their"} data is gone for good, run: ${recover}`,
     );
   }
-  const text = `waits for a majority of its ${voters} voters, because ${causes.join(" and ")}`;
+  // A directory that has passed on its vote knows only the voters of that moment, which may have been in the middle of a
+  // change. Their number would then be one that the deployment has never had at rest.
+  const text =
+    absent.length === voters
+      ? `waits for a majority of its voters (last seen at ${absent.join(", ")}), because no running data directory has a vote`
+      : `waits for a majority of its ${voters} voters, because ${causes.join(" and ")}`;
   return { text, remedy: remedies.join(", or ") };
 }

@@ -90,7 +90,7 @@ function reportAsides(directory: string, { isRunning }: DirectoryUse, findings: 
       if (isRunning) continue;
       findings.problem("queues", {
         cause: "damaged-file",
-        text: `the data directory has had damaged files (${path}), so jobs and writes that no other replica had may be lost`,
+        text: `the data directory has had damaged files (${path}), so jobs and writes that no other replica had may be lost, unless the event file-damaged has said that nothing is lost`,
         remedy: "check the disk and the data. Then move or delete that folder, which ends this report",
       });
       continue;
