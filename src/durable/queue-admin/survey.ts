@@ -9,16 +9,19 @@ import {
   Directory,
   damageOf,
   disagreementOf,
+  type Endpoint,
   listQueuesWithin,
   memberOf,
   ownServicesOf,
   publishedForMs,
   queuePrefix,
   Requests,
+  registryOf,
   replicasOf,
   shortageOf,
   type Trouble,
   troublesOf,
+  upgradeTroubleOf,
   visitQueue,
   withVisitor,
 } from "../queue/internal.ts";
@@ -35,7 +38,10 @@ export type SurveyedTrouble = Trouble<QueueTroubleCause | "no-answer" | "damaged
 
 /** One queue, with its leader's status or the reason why there is none. */
 export type SurveyedQueue = QueueListing &
-  ({ readonly status: QueueStatus; readonly error: null } | { readonly status: null; readonly error: string });
+  ({ readonly status: QueueStatus; readonly error: null } | { readonly status: null; readonly error: string }) & {
+    /** Set if the leader has answered, but has yet to import the queue from the files of an earlier release. */
+    readonly importWait?: string | undefined;
+  };
 
 /**
  * The queues that have a replica or a worker, sorted by name.
@@ -68,12 +74,16 @@ export function unopenedQueues(peer: Peer): Map<string, SurveyedTrouble> {
  */
 export async function surveyQueue(peer: Peer, listing: QueueListing, waitMs: number): Promise<SurveyedQueue> {
   if (listing.replicas === 0) return { ...listing, status: null, error: "no replica is running" };
+  let importWait: string | undefined;
+  const read = (queue: Queue): Promise<QueueStatus> =>
+    queue.status({ waitMs }).finally(() => {
+      importWait = registryOf<Endpoint>(peer).byName.get(listing.name)?.group.importWait;
+    });
   try {
-    const status = await withVisitor(peer, listing.name, (queue) => queue.status({ waitMs }));
-    return { ...listing, status, error: null };
+    return { ...listing, status: await withVisitor(peer, listing.name, read), error: null };
   } catch (error) {
     if (!(error instanceof HearsayError) || error.code === "closed") throw error;
-    return { ...listing, status: null, error: error.message };
+    return { ...listing, status: null, error: error.message, importWait };
   }
 }
 
@@ -98,7 +108,7 @@ export function withQueue<Result>(
  */
 export function surveyedTroubles(
   peer: Peer,
-  { name, replicas, status, error }: SurveyedQueue,
+  { name, replicas, status, error, importWait }: SurveyedQueue,
   services?: readonly string[],
 ): SurveyedTrouble[] {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
@@ -107,6 +117,7 @@ export function surveyedTroubles(
     const others = [missingVoterOf(status), damageOf(status)].filter((trouble) => trouble !== undefined);
     return [...withDisagreement(peer, name, troubles), ...others];
   }
+  if (importWait !== undefined) return [upgradeTroubleOf(importWait)];
   const remedy = "check that its replicas are neither frozen nor cut off, and read their logs";
   return [shortageOf(name, replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
 }

@@ -60,6 +60,7 @@ export {
   storedJobsOf,
   type Trouble,
   troublesOf,
+  upgradeTroubleOf,
 } from "./health/troubles.ts";
 export { localQueues, noteWorker, registryOf, upgradeWaitOf } from "./local-queues.ts";
 export { type Activity, type ActivitySample, activitySteps, activityStepsMs, thinned } from "./model/activity.ts";
@@ -101,6 +102,7 @@ export {
 } from "./model/records.ts";
 export type { ScheduleEntry } from "./model/schedule-entry.ts";
 export {
+  commandFor,
   contentOf,
   isStore,
   queueOfStore,

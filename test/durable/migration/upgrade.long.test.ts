@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { openBackup } from "../../../src/durable/engine/rescue/backup.ts";
 import { listQueues } from "../../../src/durable/queue/index.ts";
+import { surveyedTroubles, surveyQueue } from "../../../src/durable/queue-admin/survey.ts";
 import { seededRandom } from "../../../src/protocol/core/random.ts";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
 import { release } from "./release-2.0.ts";
@@ -121,6 +122,14 @@ describe.skipIf(release === undefined)("three directories", () => {
     await expect(count(world, "a", "single", 5_000)).rejects.toThrow(
       /still in the files of an earlier release.*queue recover single/,
     );
+    const survey = await world.until(surveyQueue(world.at("b"), { name: "single", replicas: 2, workers: 0 }, 3_000));
+    expect(surveyedTroubles(world.at("b"), survey)).toEqual([
+      {
+        cause: "missing-copies",
+        text: expect.stringContaining("its import waits for 1 more of its 3 replicas"),
+        remedy: expect.stringMatching(/^Start those machines .*queue recover single$/),
+      },
+    ]);
     world.start("c");
     expect(await count(world, "a", "single")).toBe(3);
   });

@@ -2,7 +2,7 @@
 import { execFile, fork } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -185,6 +185,23 @@ describe.skipIf(!hasRelease(lastRelease))("an upgrade from the last release", { 
     expect((await back.call("read", "mail")).jobs).toHaveLength(21);
   });
 
+  test("lets `queue recover` end the wait of one queue's import, but only by its name", async () => {
+    // Any replica of this folder may have continued its queue alone, and the others are missing.
+    const dataDir = tempFolder();
+    cpSync("test/released/1.2/folders/a", dataDir, { recursive: true });
+    const next = await start("new", { dataDir });
+    await expect.poll(() => next.call("add", "bull:orders", 500).catch(String), patience).toContain("import waits for");
+
+    const recover = (...words: string[]) =>
+      hearsay("queue", "recover", ...words, "--timeout", "5s", "--data-dir", dataDir);
+    await expect(recover("--yes")).rejects.toThrow("run: hearsay queue recover bull:orders");
+    await expect(recover("bull:orders")).rejects.toThrow(/imports the most advanced copy.*pass --yes/s);
+    expect((await recover("bull:orders", "--yes")).stdout).toContain("Recovered bull:orders");
+    expect((await hearsay("queue", "show", "bull:orders", "failed-job", "--data-dir", dataDir)).stdout).toContain(
+      "failed",
+    );
+  });
+
   test("waits for an old process on its own directory, and goes on when that has stopped", async () => {
     const dataDir = tempFolder();
     const old = await start("old", { dataDir });
@@ -245,6 +262,9 @@ describe.skipIf(!hasRelease(lastRelease))("an upgrade from the last release", { 
       ["queue", "keys"].map((kind) => hearsay(kind, "export", "mail", "--data-dir", dataDir)),
     );
     expect(exported.map(({ stdout }) => stdout.match(/mail \d+ \./g)!.length)).toEqual([20, 20]);
+    await expect(hearsay("backup", join(tempFolder(), "backup"), "--data-dir", dataDir)).rejects.toThrow(
+      "has the files of an earlier release",
+    );
     expect([dataFilesIn(dataDir), readdirSync(dataDir), formatOf(dataDir)]).toEqual([...files, 1]);
   });
 });

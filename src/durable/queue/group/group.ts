@@ -79,6 +79,8 @@ export class Group {
   readonly members: readonly Member[] = [];
   /** In order of their ranks. */
   readonly replicas: readonly ReplicaMember[] = [];
+  /** Why the leader has refused the last call of `status`. It does so only until it has imported an earlier release's file. */
+  readonly importWait: string | undefined;
   readonly #peer: Peer;
   readonly #topic: string;
   readonly #presence: Presence;
@@ -203,11 +205,11 @@ export class Group {
       await this.schedule.slices.turnIfOver();
       const { hosted } = this.#listener;
       if (hosted !== undefined && !this.changes.isEnded && isForServer(request))
-        return this.#askUnlessReplaced(to, hosted.forward(encodeMessage(request), to.id) as Promise<Bytes>);
+        return this.#askUnlessReplaced(to, request, hosted.forward(encodeMessage(request), to.id) as Promise<Bytes>);
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
     return to.name === this.leader?.name
-      ? this.#askUnlessReplaced(to, this.#send(to, request))
+      ? this.#askUnlessReplaced(to, request, this.#send(to, request))
       : this.#ask(to, request);
   }
 
@@ -309,12 +311,16 @@ export class Group {
    */
   #askUnlessReplaced<Message extends object>(
     to: Member,
+    request: Request,
     answering: Promise<Bytes | undefined>,
   ): Promise<Message | undefined> {
     return new Promise((resolve) => {
       const end = (answer?: Bytes): void => {
         this.#leaderCalls.delete(call);
-        resolve(decodeAnswer(answer));
+        const reply = decodeAnswer<Reply>(answer);
+        if (request.op === "commands" && request.lane === "status")
+          this.#writable.importWait = reply?.ok ? undefined : reply?.reason;
+        resolve(reply as Message | undefined);
       };
       const call = { leader: to.name, giveUp: end, ticks: 0 };
       if (to.name === this.leader?.name) this.#leaderCalls.add(call);

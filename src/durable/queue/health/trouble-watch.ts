@@ -13,7 +13,7 @@ import { describeShortage, ownServicesOf, runningReplicasOf } from "../group/vot
 import { contentOf, storeOfQueue, titleOf } from "../model/store-name.ts";
 import type { QueueStatus } from "../types.ts";
 import { LastingTroubles } from "./lasting-troubles.ts";
-import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.ts";
+import { disagreementOf, shortageOf, type Trouble, troublesOf, upgradeTroubleOf } from "./troubles.ts";
 
 /**
  * The delay between a change and the next sample. A process reports a trouble after at most two such delays (the
@@ -139,7 +139,10 @@ export class TroubleWatch {
     const entry = this.#presence.list().find(({ key, peer }) => key === presenceKey && peer.id === leader?.id);
     const published = entry === undefined ? [] : knownTroubles(entry.payload);
     const isExplained = (leader?.replica.shortage ?? leader?.replica.startWait) !== undefined;
-    return shortage === undefined || isExplained ? published : [...published, shortage];
+    if (shortage === undefined || isExplained) return published;
+    // The usual remedy, such as removing the peers, would let this directory begin the upgrade beside the old processes.
+    const { upgradeWait } = this.#group;
+    return [...published, upgradeWait === undefined ? shortage : upgradeTroubleOf(upgradeWait)];
   }
 
   #publish(value: readonly Trouble[] | undefined): void {

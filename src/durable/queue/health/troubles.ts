@@ -65,10 +65,17 @@ export function damageOf({ replicas }: QueueStatus): Trouble<"damaged-file"> | u
   // All queues and stores of a deployment are in the same files, so they get the same words.
   return {
     cause: "damaged-file",
-    text: `has had a damaged file (${places.join(", ")}), so jobs and writes that no other replica had may be lost, and jobs may be repeated`,
+    text: `has had a damaged file (${places.join(", ")}), so jobs and writes that no other replica had may be lost, and jobs may be repeated, unless the event file-damaged has said that nothing is lost`,
     remedy:
       "check the disk, and restore any missing jobs and keys. Then move or delete what was set aside, which ends this report",
   };
+}
+
+/** The trouble of a queue that an upgrade holds back. @param reason - a sentence with the cause, and any with the remedy */
+export function upgradeTroubleOf(reason: string): Trouble<"missing-copies"> {
+  const [cause, ...steps] = reason.split(". ");
+  const remedy = steps.join(". ") || "wait for the import, and read the replicas' logs if it does not end";
+  return { cause: "missing-copies", text: `takes no calls, because ${cause}`, remedy };
 }
 
 /** The trouble of a queue with too few replicas, which any process can tell without a leader. */

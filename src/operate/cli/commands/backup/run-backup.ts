@@ -1,11 +1,14 @@
 /** `hearsay backup`: saves a deployment in one file. */
 import { openBackup } from "../../../../durable/engine/rescue/backup.ts";
 import { encodeBackup } from "../../../../durable/engine/rescue/backup-file.ts";
+import { hasReplicaFiles } from "../../../../durable/engine/rescue/new-directory.ts";
 import { HearsayError } from "../../../../peer/api/errors.ts";
 import { counted } from "../../../../peer/observe/format.ts";
 import { exitAlone, exitFine } from "../../exit-codes.ts";
 import { Failure, usageFailure } from "../../failure.ts";
+import { type ContactOptions, readContacts } from "../../options/contacts.ts";
 import { withProgress } from "../../terminal/output.ts";
+import { CopiedFiles } from "../queue/copied-files.ts";
 import { type ExportCommandOptions, saveFile } from "../queue/export-output.ts";
 import { withProgressReports } from "../queue/progress.ts";
 import { withQueueObserver } from "../queue/queue-observer.ts";
@@ -38,8 +41,18 @@ export function runBackup(file: string, { service, ...options }: ExportCommandOp
       return exitFine;
     } catch (error) {
       if (!(error instanceof HearsayError) || error.code === "closed") throw error;
-      output.jsonLine({ error: error.code, message: error.message });
-      throw error.code === "no-responder" ? new Failure(error.message, exitAlone, error) : error;
+      const isMissing = error.code === "no-responder";
+      const message = (isMissing && service === undefined && (await earlierFilesText(options))) || error.message;
+      output.jsonLine({ error: error.code, message });
+      throw isMissing ? new Failure(message, exitAlone, error) : error;
     }
   });
+}
+
+/** An operator who makes a backup before the upgrade must not be told that the directory has no queues. */
+async function earlierFilesText(options: ContactOptions): Promise<string | undefined> {
+  const { dataDir } = await readContacts(options);
+  if (dataDir === undefined || hasReplicaFiles(dataDir) || new CopiedFiles(dataDir).queues().length === 0)
+    return undefined;
+  return `${dataDir} has the files of an earlier release, which a backup can't read. Until it is upgraded, use hearsay queue export and hearsay keys export`;
 }

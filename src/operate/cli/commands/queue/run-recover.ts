@@ -3,12 +3,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Queue, type QueueStatus, type RecoveryResult, recoverQueue } from "../../../../durable/queue/index.ts";
 import {
   checkHasReplica,
+  commandFor,
+  contentOf,
   Directory,
   describeFirstStartWait,
   isStore,
   listQueuesAndStoresWithin,
   storeOfQueue,
   titleOf,
+  upgradeTroubleOf,
   withVisitor,
 } from "../../../../durable/queue/internal.ts";
 import { countedQueues, deploymentOf, subjectOf } from "../../../../durable/queue-admin/deployments.ts";
@@ -49,7 +52,7 @@ export function runRecover(name: string | undefined, options: RecoverOptions): P
     withObserverQueue(
       name,
       options,
-      (_queue, output, peer) => new Recovery(peer, output, options).run([name], input),
+      (_queue, output, peer) => new Recovery(peer, output, options).runNamed(name, input),
       "recovery",
     ),
   );
@@ -62,7 +65,7 @@ export function runStoreRecover(name: string | undefined, options: RecoverOption
     withObserverStore(
       name,
       options,
-      ({ queue }, output, peer) => new Recovery(peer, output, options).run([queue.name], input),
+      ({ queue }, output, peer) => new Recovery(peer, output, options).runNamed(queue.name, input),
       "recovery",
     ),
   );
@@ -112,6 +115,21 @@ class Recovery {
     this.#options = options;
   }
 
+  /**
+   * An import from the files of an earlier release may wait for directories although the deployment has its majority. Such
+   * a queue has no status yet. It is recovered only by its name, because that also gives up a file that can't be read.
+   */
+  async runNamed(name: string, input: StandardInput): Promise<number> {
+    const wait = await withProgress(this.#output, "waiting for the queues", this.#importWaitOf(name));
+    if (wait === undefined) return await this.run([name], input);
+    const risk = `A recovery imports the most advanced copy that is there, and the ${contentOf(name)} that only the others have are lost`;
+    this.#output.warning(`${titleOf(name)} ${upgradeTroubleOf(wait).text}. ${risk}`);
+    await this.#confirm([name], input, false);
+    await withProgress(this.#output, "recovering", this.#recover([{ name }]));
+    if (this.#failure !== undefined) throw this.#failure;
+    return exitFine;
+  }
+
   async run(names: readonly string[], input: StandardInput): Promise<number> {
     let waiting = await this.#waitingAmong(names);
     if (waiting.length > 0) {
@@ -123,15 +141,27 @@ class Recovery {
     const groups = [...Map.groupBy(waiting, (status) => deploymentOf(status) ?? status).values()];
     for (const [status] of groups) await this.#refuseIfRunning(status!);
     for (const group of groups) this.#output.warning(riskText(group));
-    if (!process.stdin.isTTY && !this.#options.yes && !waiting.every(isFirstStart))
-      throw new Failure("nothing was recovered: without a terminal, pass --yes to accept that", exitFailed);
-    const question = `Recover ${countedQueues(waiting.map(({ name }) => name))}?`;
-    if (process.stdin.isTTY && !this.#options.yes && !(await isConfirmed(input, question)))
-      throw new Failure("nothing was recovered", exitFailed);
+    const waitingNames = waiting.map(({ name }) => name);
+    await this.#confirm(waitingNames, input, waiting.every(isFirstStart));
     await withProgress(this.#output, "recovering", Promise.all(groups.map((group) => this.#recover(group))));
     await this.#warnOfOtherStores(names);
     if (this.#failure !== undefined) throw this.#failure;
     return exitFine;
+  }
+
+  async #confirm(names: readonly string[], input: StandardInput, isHarmless: boolean): Promise<void> {
+    if (this.#options.yes) return;
+    if (!process.stdin.isTTY && !isHarmless)
+      throw new Failure("nothing was recovered: without a terminal, pass --yes to accept that", exitFailed);
+    if (process.stdin.isTTY && !(await isConfirmed(input, `Recover ${countedQueues(names)}?`)))
+      throw new Failure("nothing was recovered", exitFailed);
+  }
+
+  /** What the import of a queue has waited for, if only a recovery or the missing directories can end that. */
+  async #importWaitOf(name: string): Promise<string | undefined> {
+    const listing = { name, replicas: 1, workers: 0 };
+    const { importWait } = await surveyQueue(this.#peer, listing, this.#options.timeout);
+    return importWait?.includes(commandFor(name, "recover")) ? importWait : undefined;
   }
 
   async #visit<Result>(name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
@@ -194,7 +224,7 @@ class Recovery {
     );
   }
 
-  async #recover(group: readonly QueueStatus[]): Promise<void> {
+  async #recover(group: readonly Pick<QueueStatus, "name">[]): Promise<void> {
     const { timeout: waitMs, copies } = this.#options;
     const { name: first } = group[0]!;
     try {
@@ -241,7 +271,7 @@ function riskText(group: readonly QueueStatus[]): string {
   const who =
     absent.length === 0
       ? "its missing replicas"
-      : `${absent.length} of its ${voting!.voters.length} voters (last seen at ${addressesOf(absent)})`;
+      : `${absent.length < voting!.voters.length ? `${absent.length} of its ${voting!.voters.length}` : "all its"} voters (last seen at ${addressesOf(absent)})`;
   const risks = [
     hasQueues && "Jobs that only they had are lost, and jobs that only they saw finished or removed may run again",
     hasStores && "Writes that only they had are lost, and locks that only they knew of are granted again",
