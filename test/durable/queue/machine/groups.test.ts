@@ -134,6 +134,19 @@ test("the job of a crashed worker runs again before the rest of its group, also 
   expect(runs).toEqual(["0", "0", "1", "2"]);
 });
 
+test("after a power failure of the only directory, a job does not run again once the next has started", async () => {
+  const { network, add, replica, runs, disk } = await queueWorld();
+  const first = await replica({ dataDir: "a", copies: 1 });
+  await add(numbers(3), ann);
+  first.work(10);
+  await network.until(() => runs.length === 2);
+  network.crash(first.peer);
+  disk("a").losePower();
+  (await replica({ dataDir: "a", copies: 1 })).work(10);
+  await network.until(() => runs.includes("2"));
+  expect(runs).toEqual(["0", "1", "1", "2"]);
+});
+
 test("an export lists each group in order across its pages, so an import runs it in order", async () => {
   const source = await transferWorld();
   // The IDs of two producers sort differently from the order of their calls.

@@ -9,7 +9,7 @@ import { stepRows } from "../../../../src/durable/queue/machine/step.ts";
 import { statementTexts } from "../../../../src/durable/queue/machine/tables.ts";
 import type { JobRecord, QueueRecord, StateRecord } from "../../../../src/durable/queue/model/records.ts";
 import { jobService } from "../../../../src/durable/queue/server/job-server.ts";
-import { DamageError } from "../../../../src/durable/storage/damage.ts";
+import { checksumOf, DamageError } from "../../../../src/durable/storage/damage.ts";
 import { Replica } from "../../../../tools/checker/key-machine/replica.ts";
 import { atEnd } from "../../../support/cleanup.ts";
 
@@ -61,6 +61,28 @@ test("no statement scans a table or sorts", async () => {
   );
   expect(steps.length).toBeGreaterThan(30);
   expect(steps.filter((step) => /SCAN|TEMP B-TREE/.test(step))).toEqual([]);
+});
+
+test("damage to the index of a group costs a job only its place in an export", async () => {
+  const { replica, restore, exported } = await openQueue();
+  restore([3, 2, 1].map((seq) => job(seq, { settings: '{"group":"ann"}' })));
+  const seqsOf = (records: QueueRecord[]) => records.flatMap((one) => (one.type === "job" ? one.seq : []));
+  expect(seqsOf(exported())).toEqual([3, 2, 1]);
+  replica.storage.sql.exec("update job_names set name = name || 'x' where job = (select min(job) from job_names)");
+  expect(() => exported()).toThrow(DamageError);
+  expect(seqsOf(exported(() => {}))).toEqual([1, 3, 2]);
+});
+
+test("a queue whose state was stored before there were groups takes them", async () => {
+  const { replica, restore, queue } = await openQueue();
+  restore([job(1)]);
+  replica.save();
+  const { groups: _groups, counts, bytes, ...rest } = queue().state;
+  const value = JSON.stringify({ ...rest, counts: counts.slice(0, 11), bytes: bytes.slice(0, 11) });
+  queue().tables.statements.putQueue.run(queue().id, value, checksumOf(queue().id, value));
+  replica.machine.reload();
+  restore([2, 3].map((seq) => job(seq, { settings: '{"group":"ann"}' })));
+  expect([queue().size, queue().waiting, queue().state.groups]).toEqual([3, 2, 1]);
 });
 
 test("a restore keeps jobs as they were, whatever the limits, and repeating it adds nothing", async () => {
