@@ -225,7 +225,7 @@ program
   .option("--rounds <n>", "rounds for each median", integer(1, 100), 3)
   .option("--seconds <n>", "seconds of adding jobs in each round", integer(1, 60), 2)
   .option("--warm-up-seconds <n>", "seconds at full speed before the first round", integer(1, 60), 3)
-  .option("--jobs <n>", "jobs for handover, memory and restart", integer(1_000, 1_000_000), 100_000)
+  .option("--jobs <n>", "jobs for handover, memory, groups and restart", integer(1_000, 1_000_000), 100_000)
   .option(
     "--calls <n>",
     "one-process, api-worker, three-replicas: timed calls in a turn, for each latency",

@@ -5,8 +5,8 @@
  *
  * Each of the three processes keeps 100 calls of `add` in flight, and runs up to 100 jobs at a time. The systems take
  * turns. The part `bullmq` runs BullMQ's own API on both, once without retention and once keeping 1,000 completed jobs.
- * It leaves out a baseline, because that build may have no BullMQ back end. `killed`, `frozen` and `handover` measure
- * only the current build.
+ * It leaves out a baseline, because that build may have no BullMQ back end. `killed`, `frozen`, `handover` and `groups`
+ * measure only the current build.
  */
 
 import { join } from "node:path";
@@ -17,6 +17,7 @@ import { measureColdStart, measureIdle } from "./queue/defaults/many-queues.ts";
 import type { DefaultsPlan } from "./queue/defaults/plan.ts";
 import {
   failoverPause,
+  groupCosts,
   handover,
   lightLoad,
   memoryPerJob,
@@ -38,6 +39,7 @@ export const queueParts = [
   "frozen",
   "handover",
   "memory",
+  "groups",
   "bullmq",
   "one-process",
   "api-worker",
@@ -60,7 +62,7 @@ export interface QueueBenchOptions extends DefaultsPlan {
   /** The duration of each round. */
   readonly seconds: number;
   readonly warmUpSeconds: number;
-  /** The backlog for handover and memory, and the completed jobs at a restart. */
+  /** The backlog for handover, memory and groups, and the completed jobs at a restart. */
   readonly jobs: number;
 }
 
@@ -143,6 +145,28 @@ const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
     }
     return [row("memory per waiting job and copy, beyond its payload, bytes", bytes, ["hearsay", "≤", 500])];
   },
+  async groups(plan) {
+    const { jobs } = plan;
+    // Each job of a single group waits for a sync, so that backlog is shorter.
+    const shapes = [
+      ["no groups", jobs, 0],
+      [`${jobs.toLocaleString("en")} groups of one job`, jobs, jobs],
+      ["100 groups", jobs, 100],
+      ["one group", Math.ceil(jobs / 50), 1],
+    ] as const;
+    const rows: QueueRow[] = [];
+    for (const [shape, count, groups] of shapes) {
+      const [cpuUs, perS] = await withCluster({ ...plan, system: "hearsay", hasFiles: true }, async (cluster) => {
+        await cluster.start(1);
+        return await groupCosts(cluster, count, groups);
+      });
+      rows.push(
+        row(`${shape}: CPU per job, µs`, { hearsay: cpuUs }),
+        row(`${shape}: jobs per second`, { hearsay: perS }),
+      );
+    }
+    return rows;
+  },
   async bullmq(plan) {
     return [
       row("BullMQ's API: jobs per second", await backendRates(plan), ["ratio", "≥", 1.5]),
@@ -207,7 +231,7 @@ async function medianPause(plan: Plan, signal: "SIGKILL" | "SIGSTOP"): Promise<n
   return median(pauses);
 }
 
-function withCluster(options: ClusterOptions, measure: (cluster: Cluster) => Promise<number>): Promise<number> {
+function withCluster<Result>(options: ClusterOptions, measure: (cluster: Cluster) => Promise<Result>): Promise<Result> {
   const cluster = new Cluster(options);
   return measure(cluster).finally(() => cluster.end());
 }

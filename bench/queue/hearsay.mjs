@@ -24,6 +24,25 @@ export async function connect(setup) {
     work: (handle, concurrency) => queue.work((job) => handle(job.json()), { concurrency }),
     stored: async () => Object.values(await queue.counts()).reduce((sum, count) => sum + count),
     isLeader: async () => (await queue.status()).leader === peer.id,
+    /** Adds a backlog to a queue of its own, with the groups in turn, and then runs it. With 0 groups, no job has one. */
+    async runGroups({ jobs, groups, payloadBytes }) {
+      peer.on("queue-trouble", () => {});
+      await using ordered = await openQueue(peer, `${groups} groups`);
+      const add = (number) =>
+        ordered.add(String(number).padEnd(payloadBytes), groups === 0 ? {} : { group: `user-${number % groups}` });
+      for (let from = 0; from < jobs; from += 1_000)
+        await Promise.all(Array.from({ length: Math.min(1_000, jobs - from) }, (_, at) => add(from + at)));
+      const { promise, resolve } = Promise.withResolvers();
+      const [runsOf, startAt] = [new Uint32Array(groups), performance.now()];
+      let [runs, misplaced] = [0, 0];
+      const handle = (job) => {
+        const number = Number(job.text());
+        if (groups > 0 && runsOf[number % groups]++ !== Math.floor(number / groups)) misplaced++;
+        if (++runs === jobs) resolve({ misplaced, runMs: performance.now() - startAt });
+      };
+      ordered.work(handle, { concurrency: 100 });
+      return await promise;
+    },
     drain: () => peer.drain({ timeoutMs: 120_000 }),
     memoryBytes() {
       // The second collection waits until the first has freed its buffers.

@@ -114,3 +114,21 @@ async function finishBacklog(members: readonly ChildProcess[]): Promise<number[]
 function checkCount(what: string, count: number, added: number): void {
   if (count !== added) throw new Error(`${added} jobs were added, but ${count} ${what}`);
 }
+
+/**
+ * What a backlog costs in one process with a data directory: the CPU time to add and run a job, and the rate at which the
+ * jobs run.
+ *
+ * @param groups - 0 for jobs without a group
+ */
+export async function groupCosts(
+  cluster: Cluster,
+  jobs: number,
+  groups: number,
+): Promise<[cpuUs: number, perS: number]> {
+  const cpuBeforeMs = cluster.cpuMs();
+  const plan = { command: "runGroups", jobs, groups, payloadBytes };
+  const { misplaced, runMs } = await order<{ misplaced: number; runMs: number }>(cluster.members[0]!, plan);
+  if (misplaced > 0) throw new Error(`${misplaced} jobs ran out of the order of their groups`);
+  return [(1_000 * (cluster.cpuMs() - cpuBeforeMs)) / jobs, (1_000 * jobs) / runMs];
+}
