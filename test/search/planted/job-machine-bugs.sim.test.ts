@@ -11,10 +11,10 @@ test.each(Object.entries(jobMachineBugs))("the fuzzer finds the planted bug %s",
   const script = join(tempFolder(), "fuzz.mjs");
   await bundle("tools/checker/job-machine/fuzz.ts", script, bug.edits);
   const planted = await import(pathToFileURL(script).href);
-  await expect(planted.fuzz(bug.foundBy)).rejects.toThrow(bug.reports);
+  await expect(planted.fuzz(bug.foundBy, bug.hasGroups)).rejects.toThrow(bug.reports);
 });
 
 test.each([...new Set(Object.values(jobMachineBugs).map(({ foundBy }) => foundBy))])(
   "without a planted bug, the fuzzer passes for seed %i",
-  (randomSeed) => fuzz(randomSeed),
+  (randomSeed) => fuzz(randomSeed).then(() => fuzz(randomSeed, true)),
 );

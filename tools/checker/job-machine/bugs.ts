@@ -6,12 +6,16 @@ export interface JobMachineBug {
   readonly reports: RegExp;
   /** A random seed that reveals it. */
   readonly foundBy: number;
+  /** Whether the run must have groups. */
+  readonly hasGroups?: boolean;
   readonly edits: readonly Edit[];
 }
 
 function bug(reports: RegExp, foundBy: number, file: string, from: string, to: string): JobMachineBug {
   return { reports, foundBy, edits: [{ file: `src/durable/queue/machine/${file}.ts`, from, to }] };
 }
+
+const inGroups = (...args: Parameters<typeof bug>): JobMachineBug => ({ ...bug(...args), hasGroups: true });
 
 /** The bugs, by name. */
 export const jobMachineBugs: Readonly<Record<string, JobMachineBug>> = {
@@ -69,4 +73,7 @@ export const jobMachineBugs: Readonly<Record<string, JobMachineBug>> = {
     "seq: after.job!.seq + 1",
     "seq: after.job!.seq + 2",
   ),
+  "turn-unchecked-at-start": inGroups(/overtakes/, 6, "dispatch", "step.queue.groups.holdBack(job)", "false"),
+  "removed-job-frees-its-group": inGroups(/overlap/, 6, "step", "version, worker, group });", "version, worker });"),
+  "stray-keeps-its-group": inGroups(/is stuck/, 2, "attempts", "queue.groups.changed.add(group);", ";"),
 };

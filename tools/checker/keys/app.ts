@@ -2,13 +2,15 @@
 import { KeysHandle } from "../../../src/durable/keys/handle.ts";
 import { openStore } from "../../../src/durable/keys/open-store.ts";
 import type { KeyEntry, Keys, Lock } from "../../../src/durable/keys/types.ts";
+import { openQueue } from "../../../src/durable/queue/entry/open-queue.ts";
 import { registryOf } from "../../../src/durable/queue/local-queues.ts";
 import { queueOfStore } from "../../../src/durable/queue/model/store-name.ts";
-import type { LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
+import type { Job, LocalQueue, Queue } from "../../../src/durable/queue/types.ts";
 import type { Peer } from "../../../src/peer/api/peer.ts";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
 import type { KeySighting, Result } from "../common/lines.ts";
-import { lockTtlsMs } from "./load.ts";
+import { sturdy } from "../machines/load.ts";
+import { keysOf, lockTtlsMs } from "./load.ts";
 import type { KeyCall } from "./plan.ts";
 
 /** The name of the only store. */
@@ -29,11 +31,22 @@ function sightingOf({ key, value, version, ttlMs }: KeyEntry<Value>): KeySightin
   return { key, value: typeof value === "number" ? value : /^x+$/.test(value[1]) ? value[0] : -1, version, ttlMs };
 }
 
+/** How a process uses the store. */
+export interface Use {
+  /** Calls that it awaits one by one at its start. Such a process runs no jobs. */
+  readonly script?: readonly KeyCall[] | undefined;
+  readonly hasTransactions?: boolean | undefined;
+  /** Gets the queue that holds the store, which an operator needs for a recovery. */
+  opened?(queue: Queue): void;
+}
+
 /** Makes the calls that it is told to, and records what they find. */
 export class KeysApp implements Application {
   readonly #peer: Peer;
   readonly #host: Host;
   readonly #keys: Promise<Keys<Value>>;
+  /** The queue of the transactions, once the store is open. */
+  #events: Queue | undefined;
   /** Resolves when the store is open, and a script has made its calls. */
   readonly #started: Promise<void>;
   /** The last version of each key that this process has seen. */
@@ -44,25 +57,22 @@ export class KeysApp implements Application {
   readonly #shutdown = new AbortController();
   #count = 0;
 
-  /**
-   * The peer must have joined its network.
-   *
-   * @param script - calls that it awaits one by one at its start
-   * @param opened - gets the queue that holds the store, which an operator needs for a recovery
-   */
-  constructor(peer: Peer, host: Host, script: readonly KeyCall[] = [], opened?: (queue: Queue) => void) {
+  /** The peer must have joined its network. */
+  constructor(peer: Peer, host: Host, { script, hasTransactions, opened }: Use) {
     this.#peer = peer;
     this.#host = host;
     host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
     peer.on("storage", ({ code, message }) => host.record({ event: "storage", code, text: message, unsaved: [] }));
     peer.on("queue-trouble", ({ message }) => host.record({ event: "storage", text: message, unsaved: [] }));
-    this.#keys = openStore(peer, storeName).then((client) => {
+    const opening = openStore(peer, storeName);
+    const ready = hasTransactions ? this.#openEvents(script === undefined).then(() => opening) : opening;
+    this.#keys = ready.then((client) => {
       opened?.(client.queue);
       host.record({ event: "ready" });
       return new KeysHandle<Value>(client, peer);
     });
     this.#started = this.#keys.then(
-      () => this.#run(script.map((call) => [call])),
+      () => this.#run((script ?? []).map((call) => [call])),
       (error) => host.record({ event: "failure", text: `openKeys has failed: ${rejectionOf(error).text}` }),
     );
   }
@@ -71,6 +81,48 @@ export class KeysApp implements Application {
     if (command.do === "report") this.#report();
     else if (command.do !== "calls") void this.#shutDown(command.do);
     else if (!this.#shutdown.signal.aborted) void this.#run(command.stages);
+  }
+
+  async #openEvents(works: boolean): Promise<void> {
+    this.#events = await openQueue(this.#peer, "events");
+    this.#peer.on("attempt-failed", () => {});
+    if (works) this.#events.work((job) => this.#work(job), { concurrency: 3 });
+  }
+
+  async #work({ id, attempt, data, signal }: Job): Promise<void> {
+    const { call, waitMs, throws = 0, refuses } = data as KeyCall & { readonly call: string };
+    const run = `${this.#host.number}/run ${++this.#count}`;
+    this.#host.record({ event: "began", call, run, reader: "worker", job: id, attempt });
+    if (waitMs) await this.#host.sleep(waitMs);
+    const isFailing = attempt <= throws || refuses;
+    this.#host.record({ event: isFailing ? "threw" : "returned", run, isAborted: signal.aborted });
+    if (isFailing) throw attempt <= throws ? new Error("not yet") : new this.#host.AnswerError("refused");
+  }
+
+  async #transact(keys: Keys<Value>, plan: KeyCall, call: string): Promise<Result> {
+    const { key = "", value = 0, ifVersion, ttlMs, group, waitMs, throws, refuses, callTimeoutMs } = plan;
+    const payload = JSON.stringify({ call, waitMs, throws, refuses });
+    const done = await keys.atomic(
+      [
+        { add: this.#events!, payload, group, backoff: { initialMs: 1_000, maxMs: 1_000 }, ...sturdy },
+        ...keysOf(plan).map((one) => ({ set: one, value, ttlMs })),
+        ...(ifVersion === undefined ? [] : [{ check: key, version: ifVersion }]),
+      ],
+      { waitMs: callTimeoutMs },
+    );
+    if (done === undefined) return { version: undefined };
+    this.#seen.set(key, done.version);
+    return { version: done.version, job: done.ids[0]! };
+  }
+
+  /** Rejects unless the queue runs out of unfinished jobs in time. */
+  async #awaitJobs(waitMs = 0): Promise<Result> {
+    for (let leftMs = waitMs; ; leftMs -= lookMs) {
+      const { waiting, delayed, running } = await this.#events!.counts({ waitMs });
+      if (waiting + delayed + running === 0) return { count: 0 };
+      if (leftMs <= 0) throw new Error(`${waiting + delayed + running} jobs are left`);
+      await this.#host.sleep(lookMs);
+    }
   }
 
   async #run(stages: readonly (readonly KeyCall[])[]): Promise<void> {
@@ -93,7 +145,10 @@ export class KeysApp implements Application {
     const { kind, key = "", value = 0, bytes, ifVersion, ttlMs, prefix = "", after = "", callTimeoutMs: waitMs } = plan;
     const write = { waitMs, ...(ifVersion !== undefined && { ifVersion }) };
     const keys = await this.#keys;
+    if (plan.group !== undefined) return this.#transact(keys, plan, call);
     switch (kind) {
+      case "count":
+        return this.#awaitJobs(waitMs);
       case "lock":
         return { version: await this.#lock(keys, plan, call) };
       case "list":

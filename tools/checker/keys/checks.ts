@@ -8,6 +8,7 @@ import type { Coverage } from "../queues/model/single-server.ts";
 import { callsOf, resultOf, type StoreRun } from "./conditions.ts";
 import { leasesHold, locksBecomeFree, oneHolderAtATime } from "./lock-checks.ts";
 import { keySubjects, readsAreWellFormed } from "./model.ts";
+import { groupsKeepTheirOrder, jobsFollowTransactions } from "./transactions.ts";
 import { valuesHaveOneVersion, versionsRise } from "./versions.ts";
 
 /** Whether a line reports that a copied or restored disk is filled again. Its files had nothing that the voters lack. */
@@ -61,6 +62,7 @@ export function* violationsOf(run: StoreRun): Iterable<Violation> {
   }
   const checks = [readsAreWellFormed, valuesHaveOneVersion, versionsRise, errorsAreStated, nothingIsSetAside];
   for (const check of [...checks, oneHolderAtATime, locksBecomeFree, leasesHold]) yield* check(run);
+  for (const check of [jobsFollowTransactions, groupsKeepTheirOrder]) yield* check(run);
   yield* databasesAreIdentical(run.history);
 }
 

@@ -21,12 +21,16 @@ import type { StorePlan, StoreWorkload } from "./plan.ts";
 /** The seeds of `machines` from here on have special plans. */
 const ordinarySeeds = 800_000;
 
-/** A seed that is divisible by 3 has shared directories. */
+/**
+ * A seed that is divisible by 3 has shared directories. In `keys`, the seeds from 100,000 to 199,999 have transactions and
+ * groups, and so does every second hundred thousand after them.
+ */
 export function drawStorePlan(store: StoreWorkload, randomSeed: number): StorePlan {
   const dice = new Dice(randomSeed * 613 + store.length);
-  if (randomSeed % 3 === 0) return { ...drawDirectories(dice, loadOf(store, dice)), randomSeed, store };
+  const use = { store, ...(store === "keys" && randomSeed % 200_000 >= 100_000 && { hasTransactions: true }) };
+  if (randomSeed % 3 === 0) return { ...drawDirectories(dice, loadOf(use, dice)), randomSeed, ...use };
   const plan = drawMachines(dice);
-  return { ...plan, randomSeed, store, clients: plan.machines > 1 ? dice.pick([0, 0, 0, 1, 1, 2]) : 0 };
+  return { ...plan, randomSeed, ...use, clients: plan.machines > 1 ? dice.pick([0, 0, 0, 1, 1, 2]) : 0 };
 }
 
 function drawUntil<Drawn>(dice: Dice, draw: (randomSeed: number) => Drawn, suits: (plan: Drawn) => boolean): Drawn {

@@ -3,7 +3,7 @@ import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-direc
 import type { Dice } from "../common/dice.ts";
 import type { ProcessRecord } from "../common/history.ts";
 import type { Load } from "../machines/load.ts";
-import type { KeyCall, StoreWorkload } from "./plan.ts";
+import type { KeyCall, StorePlan } from "./plan.ts";
 
 /** Each write that times out doubles the orders that the model must try, and each `set` hides the loss of the last. */
 const writesPerPair = 8;
@@ -21,6 +21,11 @@ export const lockTtlsMs: Readonly<Record<string, number | undefined>> = { usual:
 /** The part of a key that it shares with the other of its pair. A single key has it to itself. */
 export function pairOf(key: string): string {
   return key.startsWith("pair-") ? key.slice(0, -1) : key;
+}
+
+/** The keys that a write changes. */
+export function keysOf({ key = "", group }: KeyCall): string[] {
+  return group === undefined ? [key] : [`${pairOf(key)}a`, `${pairOf(key)}b`];
 }
 
 /**
@@ -94,7 +99,25 @@ export class LockLoad extends KeyLoad {
   }
 }
 
-/** The load of a workload. */
-export function loadOf(workload: StoreWorkload, dice: Dice): KeyLoad {
-  return workload === "locks" ? new LockLoad(dice) : new KeyLoad(dice);
+/** Most writes to a pair are transactions. Their jobs share two groups, and often wait for a retry of an earlier one. */
+export class TransactionLoad extends KeyLoad {
+  readonly #dice: Dice;
+
+  constructor(dice: Dice) {
+    super(dice);
+    this.#dice = dice;
+  }
+
+  override next(): KeyCall {
+    const dice = this.#dice;
+    const call = super.next();
+    if (call.value === undefined || pairOf(call.key!) === call.key || dice.oneIn(4)) return call;
+    const script = { waitMs: dice.pick([0, 20, 300]), throws: dice.pick([0, 0, 1]), refuses: dice.oneIn(8) };
+    return { ...call, kind: "set", group: dice.pick(["ann", "ann", "bob"]), ...script };
+  }
+}
+
+/** The load of a plan. */
+export function loadOf({ store, hasTransactions }: Pick<StorePlan, "store" | "hasTransactions">, dice: Dice): KeyLoad {
+  return store === "locks" ? new LockLoad(dice) : hasTransactions ? new TransactionLoad(dice) : new KeyLoad(dice);
 }

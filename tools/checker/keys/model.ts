@@ -4,8 +4,9 @@ import type { LineOf } from "../common/history.ts";
 import type { Operation } from "../queues/model/linearize.ts";
 import { type Subject, subjectOf } from "../queues/model/subject.ts";
 import { callsOf, firstWrongTimeMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.ts";
-import { pairOf } from "./load.ts";
+import { keysOf, pairOf } from "./load.ts";
 import type { KeyCall } from "./plan.ts";
+import { evidenceOf } from "./transactions.ts";
 import { Versions } from "./versions.ts";
 
 /** Clocks are read in whole milliseconds. */
@@ -53,6 +54,7 @@ function reading(call: KeyCallRecord, result: LineOf<"settled">, keys: readonly 
 function writing(run: StoreRun, versions: Versions, call: KeyCallRecord): Operation<State> {
   const { kind, key = "", value = 0, ifVersion, ttlMs } = call.plan;
   const result = resultOf(run, call);
+  const evidence = result ?? evidenceOf(run, call);
   const expiry = ttlMs === undefined ? undefined : expiryOf(run, call, ttlMs);
   const outcomes = (old: Entry | undefined): boolean[] => {
     if (ifVersion === undefined) return [true];
@@ -63,6 +65,10 @@ function writing(run: StoreRun, versions: Versions, call: KeyCallRecord): Operat
     if (kind === "delete") return undefined;
     return kind === "set" || old === undefined ? { value, expiry } : { ...old, value: old.value + value };
   };
+  const changed = (state: State): State => ({
+    ...state,
+    ...Object.fromEntries(keysOf(call.plan).map((one) => [one, written(state[one])])),
+  });
   const explains = (
     { version, sum, isFound }: LineOf<"settled">,
     old: Entry | undefined,
@@ -76,11 +82,11 @@ function writing(run: StoreRun, versions: Versions, call: KeyCallRecord): Operat
   return {
     name: call.name,
     from: call.called,
-    to: result,
+    to: evidence === "never" ? undefined : evidence,
     apply: (state) =>
-      outcomes(state[key])
+      (evidence === "never" ? [] : outcomes(state[key]))
         .filter((matches) => (result === undefined ? matches : explains(result, state[key], matches)))
-        .map((matches) => (matches ? { ...state, [key]: written(state[key]) } : state)),
+        .map((matches) => (matches ? changed(state) : state)),
   };
 }
 
@@ -102,7 +108,7 @@ export function keySubjects(whole: StoreRun): Subject[] {
   const reads = callsOf(whole.history, "get", "list");
   const byPair = Map.groupBy(callsOf(whole.history, "set", "delete", "increment"), ({ plan }) => pairOf(plan.key!));
   return Array.from(byPair, ([pair, writes]) => {
-    const keys = [...new Set(writes.map(({ plan }) => plan.key!))];
+    const keys = [...new Set(writes.flatMap(({ plan }) => keysOf(plan)))];
     const run = { ...whole, splits: whole.splitsFor?.(keys) ?? whole.splits };
     const own = reads.filter((call) => resultOf(run, call) && keys.some((key) => covers(call.plan, key)));
     const readings = (call: KeyCallRecord): Operation<State>[] => {
@@ -120,7 +126,7 @@ export function keySubjects(whole: StoreRun): Subject[] {
 
 /** A read returns only keys that it has asked for and that were written, each once and in ascending order. */
 export function* readsAreWellFormed({ history }: StoreRun): Iterable<Violation> {
-  const written = new Set(callsOf(history, "set", "increment").map(({ plan }) => plan.key));
+  const written = new Set(callsOf(history, "set", "increment").flatMap(({ plan }) => keysOf(plan)));
   for (const { name, plan, called, settled } of callsOf(history, "get", "list")) {
     const stray = settled?.found?.find(
       ({ key, value }, index, all) =>

@@ -17,6 +17,11 @@ export interface KeyCall extends Call {
    */
   readonly expects?: "read" | "seen";
   readonly ifVersion?: number;
+  /**
+   * Makes a `set` a transaction. It also writes its value to the other key of its pair, and adds a job to this group,
+   * whose handler follows `waitMs`, `throws` and `refuses`.
+   */
+  readonly group?: string;
   readonly prefix?: string;
   readonly after?: string;
   /** A `lock` is given a signal that aborts after this long. */
@@ -28,6 +33,8 @@ export type StorePlan = (DirectoryPlan | MachinePlan) & {
   readonly store: StoreWorkload;
   /** With machines: the number of further ones that have no data directory. */
   readonly clients?: number;
+  /** Whether some writes are transactions, whose jobs all lasting processes run. */
+  readonly hasTransactions?: boolean;
 };
 
 /** Whether a plan belongs to one of these workloads. */

@@ -70,9 +70,11 @@ if (import.meta.main) {
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(runs))
     throw new Error("pass the first seed, and the number of runs");
   for (let randomSeed = first; randomSeed < first + runs; randomSeed++) {
-    const run = await simulateStore(drawStorePlan("keys", randomSeed));
+    const plan = drawStorePlan("keys", randomSeed);
+    const run = await simulateStore(plan);
     // After a recovery or a second first start, the guarantee has exceptions that a plain register does not know.
-    if (run.splits.length > 0) continue;
+    // Nor does it know transactions.
+    if (run.splits.length > 0 || plan.hasTransactions) continue;
     for (const [key, operations] of operationsByKey(run)) console.log(JSON.stringify({ randomSeed, key, operations }));
   }
 }

@@ -29,20 +29,25 @@ import type { KeyCall, StorePlan } from "./plan.ts";
 /** The result of a run. */
 export type StoreReport = Pick<CheckReport, "violations"> & StoreRun & { readonly coverage: Coverage };
 
-/** The last calls read all keys, and take each lock once all earlier waiters have had it or given up. */
-function lastCallsOf({ store }: StorePlan): KeyCall[] {
+/** The last calls read all keys, wait for all jobs, and take each lock once all earlier waiters have had it or given up. */
+function lastCallsOf({ store, hasTransactions }: StorePlan): KeyCall[] {
+  const counts: KeyCall[] = hasTransactions ? [{ kind: "count", callTimeoutMs: 120_000 }] : [];
   const locks = Object.keys(lockTtlsMs).map((key): KeyCall => ({ kind: "lock", key, callTimeoutMs: 120_000 }));
-  return [{ kind: "list", prefix: "", callTimeoutMs: 120_000 }, ...(store === "locks" ? locks : [])];
+  return [{ kind: "list", prefix: "", callTimeoutMs: 120_000 }, ...counts, ...(store === "locks" ? locks : [])];
 }
 
 function* lastCallsSucceed(history: History): Iterable<Violation> {
   const { probe } = history.phases;
-  const calls = callsOf(history, "list", "lock").filter(({ called }) => called.index > probe!.index);
+  const calls = callsOf(history, "list", "lock", "count").filter(({ called }) => called.index > probe!.index);
   if (calls.length === 0) yield violation("calls settle", "the last calls are not made", probe!, history.last);
   for (const { name, plan, called, settled = history.last } of calls)
     if (settled.event !== "settled" || settled.code !== "resolved")
       yield violation(
-        plan.kind === "lock" ? "a lock becomes free" : "a majority is enough",
+        plan.kind === "lock"
+          ? "a lock becomes free"
+          : plan.kind === "count"
+            ? "queue finishes"
+            : "a majority is enough",
         `${name} fails`,
         called,
         settled,
@@ -59,7 +64,11 @@ export async function simulateStore(plan: StorePlan): Promise<StoreReport> {
 }
 
 async function inDirectories(plan: StorePlan & DirectoryPlan): Promise<Omit<StoreReport, "coverage">> {
-  const cluster = new DirectoryCluster(plan, (peer, host, slot: DirectorySlot) => new KeysApp(peer, host, slot.script));
+  const cluster = new DirectoryCluster(
+    plan,
+    (peer, host, { script }: DirectorySlot) =>
+      new KeysApp(peer, host, { hasTransactions: plan.hasTransactions, script }),
+  );
   const { violations, history } = await runCluster(cluster, {
     safety: [writesAreRead, oneProcessHoldsAFile, callsResume, drainsSucceed],
     recovery: ({ history }, eventually) => [
@@ -77,9 +86,9 @@ async function inDirectories(plan: StorePlan & DirectoryPlan): Promise<Omit<Stor
 
 async function onMachines(plan: StorePlan & MachinePlan): Promise<Omit<StoreReport, "coverage">> {
   const software: Software = {
-    start: ({ peer, host, opened }) => new KeysApp(peer, host, [], opened),
+    start: ({ peer, host, opened }) => new KeysApp(peer, host, { hasTransactions: plan.hasTransactions, opened }),
     localOf: localStoreOf,
-    loadOf: (dice) => loadOf(plan.store, dice),
+    loadOf: (dice) => loadOf(plan, dice),
   };
   const deployment = new Deployment(plan, ownMachineLibrary, software);
   const { cluster, dice, excuses } = deployment;

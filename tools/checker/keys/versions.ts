@@ -4,10 +4,11 @@ import type { LineOf } from "../common/history.ts";
 import type { KeySighting } from "../common/lines.ts";
 import { overlaps } from "../directories/conditions.ts";
 import { firstClockFaultMs, type KeyCallRecord, resultOf, type StoreRun } from "./conditions.ts";
+import { keysOf } from "./load.ts";
 
 function sightingsOf({ plan, settled }: KeyCallRecord): readonly KeySighting[] {
   if (plan.kind !== "set" || settled?.version === undefined) return settled?.found ?? [];
-  return [{ key: plan.key!, value: plan.value!, version: settled.version }];
+  return keysOf(plan).map((key) => ({ key, value: plan.value!, version: settled.version! }));
 }
 
 /** Only `set` returns its version. The others show later, because no value of a key is written twice. */

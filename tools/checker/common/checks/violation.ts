@@ -158,6 +158,10 @@ export const guarantees = [
   "leaders and owners agree",
   // A write to a store gets a higher version than any that a caller has seen before, and so does the token of a lock.
   "versions rise",
+  // The job of a transaction runs exactly if its keys were written. `like a single server` sees both keys change at once.
+  "all or nothing",
+  // A job of a group starts only when the job that was added before it has finished.
+  "groups keep their order",
   // A lock is granted only when its previous holder has ended, or can no longer find its signal unaborted.
   "one holder at a time",
   // Next to a waiter, a lock of a working store is without a holder for at most its `ttlMs` and four seconds.
