@@ -115,6 +115,20 @@ describe.skipIf(!hasBrowser())("the dashboard of an application", () => {
     await page.fill("#search-topics", "");
   });
 
+  test("says which host serves a key, in each set", async () => {
+    const { openShards }: typeof import("../../src/durable/shards/index.ts") = await import(
+      new URL("../../lib/shards/index.js", import.meta.url).href
+    );
+    const rooms = openShards(mail, "rooms", { count: 5 });
+    for (const key of ["room-1", "room-2", "room-3", markup]) {
+      const shard = rooms.shardOf(key);
+      const host = rooms.placement().find(({ shards }) => shards.includes(shard))!.peer.tags.name;
+      await page.fill("#shard-key", key);
+      const lines = () => page.locator(".key-finder p").allInnerTexts();
+      await expect.poll(lines).toEqual(["feeds: shard 0, on mail", `rooms: shard ${shard}, on ${host}`]);
+    }
+  });
+
   test("shows a peer's zone in its panel, because a phone has no column for it", async () => {
     await page.locator(".shards .link", { hasText: "mail" }).first().click();
     await expect.poll(() => page.innerText(".panel")).toMatch(/Zone\s+eu-1a/);

@@ -1,22 +1,28 @@
 /** Shows where the shards of `hearsay/shards` run, and why some don't. */
 import { computed, signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { ShardHostAnswer, ShardSetAnswer, ShardsAnswer } from "../../src/operate/http/schemas.ts";
+import type { ShardHostAnswer, ShardKeyAnswer, ShardSetAnswer, ShardsAnswer } from "../../src/operate/http/schemas.ts";
 import { keyOf } from "../graph/picture.ts";
 import { open } from "./action-client.ts";
 import type { Endpoint } from "./endpoint.ts";
+import { printableText } from "./escapes.ts";
 import { counted, formatNumber, sentence } from "./format.ts";
 import { Poller } from "./poller.ts";
+import { useAnswer } from "./queues/use-answer.ts";
 import { conditions, connection, nameOf } from "./state.ts";
 
 const pace = { soonMs: 200, restMs: 2_000 };
 /** The hosts of a set usually fail for one reason, so Incidents names only a few. Topics has all of them. */
 const namedMax = 3;
+/** As for `Shards.request`. */
+const keyMaxLength = 1_024;
 
 /** Undefined until they have been read. */
 const sets = signal<readonly ShardSetAnswer[] | undefined>(undefined);
 /** Why the latest request has failed. */
 const failure = signal<string | undefined>(undefined);
+/** The key whose host the operator looks for. */
+const soughtKey = signal("");
 
 /** Whether all shards are known to be fine. Until they have been read, the page must not say that all is well. */
 export const areShardsFine = computed(
@@ -31,10 +37,11 @@ interface ShardsViewProps {
 
 /** One table for each set of shards. */
 export function ShardsView({ endpoint, wanted }: ShardsViewProps) {
-  const matching = useShards(endpoint).filter(({ name }) => `hearsay/shards/${name}`.toLowerCase().includes(wanted));
+  const matching = useShards(endpoint).filter(({ name }) => matches(name, wanted));
   return (
     <>
       <Failure />
+      {matching.length === 0 ? null : <KeyFinder endpoint={endpoint} wanted={wanted} />}
       {matching.map((set) => (
         <table key={set.name} class="shards" aria-label={`Shards of ${set.name}`}>
           <caption class={set.running === set.count ? "" : "bad"}>
@@ -92,6 +99,63 @@ export function ShardIncidents({ endpoint }: Pick<ShardsViewProps, "endpoint">) 
   );
 }
 
+/** Says which host of each set serves a key. The answer is read again and again, so it also shows a move. */
+function KeyFinder(props: ShardsViewProps) {
+  const key = soughtKey.value;
+  return (
+    <div class="key-finder">
+      <label>
+        Find the host of a key
+        <input
+          type="search"
+          id="shard-key"
+          placeholder="room-7"
+          autocapitalize="off"
+          autocomplete="off"
+          spellcheck={false}
+          maxLength={keyMaxLength}
+          value={key}
+          onInput={({ currentTarget }) => {
+            soughtKey.value = currentTarget.value;
+          }}
+        />
+      </label>
+      <div role="status">{key === "" ? null : <KeyHosts {...props} sought={key} />}</div>
+    </div>
+  );
+}
+
+function KeyHosts({ endpoint, wanted, sought }: ShardsViewProps & { readonly sought: string }) {
+  const { answer, failure } = useAnswer<ShardKeyAnswer>(endpoint, "shards/key", { key: sought }, pace.restMs);
+  if (failure !== undefined) return <p class="bad">{sentence(printableText(failure.message))}</p>;
+  // The answer for the previous key must not pass for that of this one.
+  if (answer?.key !== sought) return <p>…</p>;
+  const found = answer.sets.filter(({ name }) => matches(name, wanted));
+  return (
+    <>
+      {found.map((set) => (
+        <KeyHost key={set.name} {...set} />
+      ))}
+    </>
+  );
+}
+
+function KeyHost({ name, shard, hosts }: ShardKeyAnswer["sets"][number]) {
+  const isServed = hosts.some(({ state }) => state === "answering");
+  return (
+    <p class={isServed ? "" : "bad"}>
+      {printableText(name)}: shard {shard}, {hosts.length === 0 ? "which runs on no host at the moment" : "on "}
+      {hosts.map((host, index) => (
+        <span key={keyOf(host.peer)}>
+          {index === 0 ? null : " and "}
+          <HostName host={host} />
+        </span>
+      ))}
+      {isServed || hosts.length === 0 ? null : ", which does not answer"}
+    </p>
+  );
+}
+
 function Failure() {
   return failure.value === undefined ? null : (
     <p class="late" role="note">
@@ -103,9 +167,13 @@ function Failure() {
 function HostName({ host: { peer } }: { readonly host: ShardHostAnswer }) {
   return (
     <button type="button" class="link" onClick={() => open(keyOf(peer))}>
-      {nameOf(peer)}
+      {printableText(nameOf(peer))}
     </button>
   );
+}
+
+function matches(name: string, wanted: string): boolean {
+  return `hearsay/shards/${name}`.toLowerCase().includes(wanted);
 }
 
 function hasTrouble({ hosts }: ShardSetAnswer): boolean {
@@ -123,6 +191,7 @@ function runningText({ count, running, hosts }: ShardSetAnswer): string {
 
 function troubleText({ peer, state, listed, trouble }: ShardHostAnswer): string {
   if (state === "answering") return sentence(trouble!);
+  if (state === "silent" && listed === 0) return "It does not answer, and holds no shards.";
   if (state === "silent") return `It does not answer, and it holds ${counted(listed, "shard")}.`;
   const condition = conditions.value.get(peer.id ?? "");
   const how = condition === "frozen" || condition === "unreachable" ? `is ${condition}` : "was declared dead";

@@ -7,7 +7,8 @@ import { countMax, publicName } from "./protocol.ts";
 import type { Runtime } from "./runtime.ts";
 import type { ShardHost } from "./types.ts";
 
-const key = "shards";
+/** The key of a host's entry in the presence list. */
+export const placementKey = "shards";
 /** Each change of the placement goes to all peers, so those of one move are written together. */
 const writeDelayMs = 100;
 /** A longer description of a trouble is cut, because the entry must fit into one value. The logger gets all of it. */
@@ -55,14 +56,14 @@ export class PlacementWriter {
     this.#cancel = runtime.after(writeDelayMs, () => {
       this.#cancel = undefined;
       this.#written = this.#entry();
-      tryWrite(() => runtime.peer.presence(publicName(name)).track(key, this.#written));
+      tryWrite(() => runtime.peer.presence(publicName(name)).track(placementKey, this.#written));
     });
   }
 
   remove(): void {
     const { runtime, name, tryWrite } = this.#sources;
     this.#cancel?.();
-    tryWrite(() => runtime.peer.presence(publicName(name)).untrack(key));
+    tryWrite(() => runtime.peer.presence(publicName(name)).untrack(placementKey));
   }
 
   #entry(): string {
@@ -89,7 +90,7 @@ function listedHosts(peer: Peer, name: string): ShardHost[] {
   return peer
     .presence(publicName(name))
     .list()
-    .filter((entry) => entry.key === key)
+    .filter((entry) => entry.key === placementKey)
     .map((entry) => {
       const shards: number[] = [];
       for (const [, first, last = first] of entry.json<{ shards: string }>().shards.matchAll(/(\d+)(?:-(\d+))?/g)) {

@@ -14,6 +14,7 @@ import { publishCommand } from "./commands/publish-command.ts";
 import { queueCommand } from "./commands/queue-command.ts";
 import { secretCommand } from "./commands/secret-command.ts";
 import { seedCommand } from "./commands/seed-command.ts";
+import { shardsCommand } from "./commands/shards-command.ts";
 import { simCommand } from "./commands/sim-command.ts";
 import { subscribeCommand } from "./commands/subscribe-command.ts";
 import { topCommand } from "./commands/top-command.ts";
@@ -34,6 +35,7 @@ const commands = [
   dispatchCommand,
   queueCommand,
   keysCommand,
+  shardsCommand,
   backupCommand,
   restoreCommand,
   topicsCommand,

@@ -203,6 +203,14 @@ const readings: readonly Route[] = [
     answer: schemas.shardsSchema,
     run: ({ services }) => services.shards.read(peerOf(services.subject, undefined)),
   }),
+  get("/api/v1/shards/key", {
+    kinds: peers,
+    summary: "The shard of a key in each set, and the host that serves it.",
+    description: "It sends the key to no host, and is as recent as /api/v1/shards. An unknown `name` gives 404.",
+    query: schemas.shardKeyQuerySchema,
+    answer: schemas.shardKeySchema,
+    run: ({ services, query }) => services.shards.locate(peerOf(services.subject, undefined), query),
+  }),
   get("/api/v1/events", {
     kinds: everybody,
     summary: "The event stream, as server-sent events. With Last-Event-ID, it continues an earlier connection.",

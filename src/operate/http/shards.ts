@@ -7,15 +7,18 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import * as z from "zod";
+import { shardOfKey } from "../../durable/shards/assignment.ts";
+import { placementKey, rangesOf } from "../../durable/shards/placement.ts";
+import { checkKey, countMax, publicName } from "../../durable/shards/protocol.ts";
 import { now } from "../../peer/net/platform/clock.ts";
 import type { PeerId } from "../../protocol/core/model/identity.ts";
 import type { Presence } from "./map-pages.ts";
 import { PollCache, roundMaxMs } from "./poll-cache.ts";
-import type { ShardHostAnswer, ShardSetAnswer, ShardsAnswer } from "./schemas.ts";
+import { RequestFailure } from "./request-failure.ts";
+import type { ShardHostAnswer, ShardKeyAnswer, ShardKeyQuery, ShardSetAnswer, ShardsAnswer } from "./schemas.ts";
 import type { PeerPages, Subject } from "./subject.ts";
 
-/** As in src/durable/shards/protocol.ts and placement.ts. */
-const [listPrefix, entryKey, countMax] = ["hearsay/shards/", "shards", 4_096];
+const listPrefix = publicName("");
 /** Limit for the entries that are read, over all sets. */
 const entriesMax = 5_000;
 
@@ -46,8 +49,22 @@ export class ShardSurvey {
     return this.#rounds.read(() => this.#ask(observer));
   }
 
+  /** Like {@link read}, for one key. @throws RequestFailure for a key that no call could have, or an unknown name */
+  async locate(observer: PeerPages, { name, key }: ShardKeyQuery): Promise<ShardKeyAnswer> {
+    try {
+      checkKey(key);
+    } catch (error) {
+      throw new RequestFailure(400, "bad-request", (error as Error).message);
+    }
+    const survey = await this.read(observer);
+    const sets = survey.sets.filter((set) => name === undefined || set.name === name);
+    if (name !== undefined && sets.length === 0)
+      throw new RequestFailure(404, "no-shards", `no process hosts the shards ${JSON.stringify(name)}`);
+    return { ...survey, key, sets: sets.map((set) => locateKey(set, key)) };
+  }
+
   async #ask({ who, maps }: PeerPages): Promise<ShardsAnswer> {
-    const read = () => maps.presences(listPrefix, entryKey, entriesMax);
+    const read = () => maps.presences(listPrefix, placementKey, entriesMax);
     const silent = new Set(read().flatMap(({ writer, isDead }) => (isDead ? [] : writer.id)));
     const asking = [...silent].map(async (id) => {
       const report = await this.#subject.askReport!(id as PeerId, { lastMs: 0, viewSum: "" }, who);
@@ -69,13 +86,29 @@ export function shardSetsOf(entries: readonly Presence[], silent: ReadonlySet<st
   return sets.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
+/** The shard of a key, and the hosts that list it. A host that does not answer counts only if no other host has the shard. */
+export function locateKey({ name, count, hosts }: ShardSetAnswer, key: string): ShardKeyAnswer["sets"][number] {
+  const shard = shardOfKey(key, count);
+  const listing = hosts.filter(({ shards }) => shardsIn(shards, count).has(shard));
+  const answering = listing.filter(({ state }) => state === "answering");
+  return { name, count, shard, hosts: answering.length > 0 ? answering : listing };
+}
+
 function setOf(name: string, all: readonly Host[]): ShardSetAnswer {
   const living = all.filter(({ state }) => state !== "dead");
   // A host with another count has no shards.
   const { count } = living.find(({ listed }) => listed > 0) ?? living[0] ?? all[0]!;
   const taken = new Set(living.flatMap(({ numbers }) => [...numbers]));
   const isMissed = ({ numbers }: Host) => numbers.values().some((shard) => shard < count && !taken.has(shard));
-  const hosts = all.filter((host) => host.state !== "dead" || isMissed(host));
+  const answered = new Set(all.flatMap(({ state, numbers }) => (state === "answering" ? [...numbers] : [])));
+  // A stalled host of `serve` can't withdraw the shards that have moved away from it.
+  const withoutMoved = (host: Host): Host => {
+    const numbers = host.numbers.difference(answered);
+    return { ...host, shards: rangesOf(numbers), listed: numbers.size };
+  };
+  const hosts = all
+    .filter((host) => host.state !== "dead" || isMissed(host))
+    .map((host) => (host.state === "silent" ? withoutMoved(host) : host));
   const running = hosts.reduce((sum, host) => sum + host.running, 0);
   return { name, count, running, hosts: hosts.map(({ count: _count, numbers: _numbers, ...host }) => host) };
 }
@@ -84,14 +117,19 @@ function hostOf({ text, writer: peer, isDead }: Presence, silent: ReadonlySet<st
   const entry = parsed(text);
   if (entry === undefined) return undefined;
   const { count, shards, retrying, trouble = null } = entry;
-  const numbers = new Set<number>();
-  let next = 0;
-  // The ranges ascend. Skipping those that don't bounds the work for a forged entry.
-  for (const [, first, last = first] of shards.matchAll(/(\d+)(?:-(\d+))?/g))
-    for (next = Math.max(next, Number(first)); next <= Number(last) && next < count; next++) numbers.add(next);
+  const numbers = shardsIn(shards, count);
   const state = isDead ? "dead" : silent.has(peer.id) ? "silent" : "answering";
   const running = state === "answering" ? Math.max(0, numbers.size - retrying) : 0;
   return { peer, state, shards, listed: numbers.size, running, trouble, count, numbers };
+}
+
+/** The numbers in a list such as `0-3,7`. The ranges ascend, and skipping those that don't bounds the work for a forged list. */
+function shardsIn(ranges: string, count: number): Set<number> {
+  const numbers = new Set<number>();
+  let next = 0;
+  for (const [, first, last = first] of ranges.matchAll(/(\d+)(?:-(\d+))?/g))
+    for (next = Math.max(next, Number(first)); next <= Number(last) && next < count; next++) numbers.add(next);
+  return numbers;
 }
 
 function parsed(text: string | null): z.infer<typeof entrySchema> | undefined {

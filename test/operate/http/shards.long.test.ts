@@ -1,8 +1,8 @@
 /** The endpoint counts only the shards that run, and says why others don't. */
 import { expect, test } from "vitest";
 import { openShards } from "../../../src/durable/shards/index.ts";
-import { shardsSchema } from "../../../src/operate/http/schemas.ts";
-import { shardSetsOf } from "../../../src/operate/http/shards.ts";
+import { shardKeySchema, shardsSchema } from "../../../src/operate/http/schemas.ts";
+import { locateKey, shardSetsOf } from "../../../src/operate/http/shards.ts";
 import { json, peerScene } from "./endpoints.ts";
 
 const entry = (id: string, value: unknown, isDead = false) => ({
@@ -24,6 +24,33 @@ test("a frozen host's shards don't run, and its set stays listed after it has be
   await expect.poll(sets).toMatchObject([{ count: 64, running: 0, hosts: [{ listed: 64 }] }]);
   second.crash();
   await expect.poll(sets).toMatchObject([{ count: 64, running: 0, hosts: [{ state: "dead" }] }]);
+});
+
+test("the host that is named for a key is the one that answers its calls", async () => {
+  const { get, first, second } = await peerScene();
+  const [rooms] = [first, second].map(({ peer }) => {
+    const shards = openShards(peer, "rooms/a b", { count: 8 });
+    shards.host(() => ({ answer: () => peer.id }));
+    return shards;
+  });
+  const ask = (name: string, key: string) => get(`/api/v1/shards/key?${new URLSearchParams({ name, key })}`);
+  const listed = async () => shardsSchema.parse(await json(await get("/api/v1/shards"))).sets[0]?.hosts;
+  await expect.poll(listed).toMatchObject([{ listed: 4 }, { listed: 4 }]);
+  for (const key of ["", "room-1", "room-2", "room-3", "a&b=ü/😀"]) {
+    const { shard, hosts } = shardKeySchema.parse(await json(await ask("rooms/a b", key))).sets[0]!;
+    const answer = await rooms!.request(key);
+    expect([shard, hosts.map(({ peer }) => peer.id)]).toEqual([rooms!.shardOf(key), [answer.text()]]);
+  }
+  const refusals = [ask("halls", "a"), ask("rooms/a b", "k".repeat(1_025)), get("/api/v1/shards/key?name=rooms")];
+  expect((await Promise.all(refusals)).map(({ status }) => status)).toEqual([404, 400, 400]);
+});
+
+test("a silent host is named only for the shards that have not moved away from it", () => {
+  const setWith = (shards: string) =>
+    shardSetsOf([entry("a", { count: 1, shards: "0" }), entry("b", { count: 1, shards })], new Set(["a"]))[0]!;
+  expect(locateKey(setWith(""), "room").hosts).toMatchObject([{ peer: { id: "a" }, state: "silent" }]);
+  expect(locateKey(setWith("0"), "room").hosts).toMatchObject([{ peer: { id: "b" }, state: "answering" }]);
+  expect(setWith("0").hosts[0]).toMatchObject({ state: "silent", shards: "", listed: 0 });
 });
 
 test("neither a silent host's shards nor those that are tried again count as running", () => {
