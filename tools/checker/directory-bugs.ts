@@ -16,6 +16,8 @@ export const directoryBugs = {
     from: 'if (maxPauseMs !== undefined) this.#enter("waiting");',
     to: 'if (this.state === "starting") return true;',
   }),
+  // A late call does not make its process probe the holder, so only the failure detector reveals a stall.
+  "late-call-ignored": directoryBug("prompt takeover", 73, { file: holder, from: "lateCalls.onLate = probe;", to: "" }),
   // A call waits for its timeout although its socket has closed.
   "unnoticed-reset": directoryBug("prompt takeover", 2, {
     file: "src/peer/api/short-path/internal-calls.ts",

@@ -75,6 +75,14 @@ export const shardBugs: Readonly<Record<string, ShardBug>> = {
     "...loaded.finished.splice(0)]) reject(finished, error);",
     '...loaded.finished.splice(0)]) finished[0].reply.resolve(refusal(""));',
   ),
+  // The shards of a frozen host of `serve` wait until it is declared dead.
+  "served-stall-ignored": bug(
+    "one host harms only itself",
+    3_000_121,
+    "stalls",
+    "suspect.isStalled = true;",
+    "suspect.isStalled = false;",
+  ),
   // A survey asks only the hosts that gossip shows.
   "shard-registry-ignored": {
     ...bug("one host at a time", 5_000_002, "contacts", "...this.required, ...registered, ", "...this.required, "),
