@@ -115,14 +115,12 @@ export class KeysApp implements Application {
     return { version: done.version, job: done.ids[0]! };
   }
 
-  /** Rejects unless the queue runs out of unfinished jobs in time. */
-  async #awaitJobs(waitMs = 0): Promise<Result> {
-    for (let leftMs = waitMs; ; leftMs -= lookMs) {
-      const { waiting, delayed, running } = await this.#events!.counts({ waitMs });
-      if (waiting + delayed + running === 0) return { count: 0 };
-      if (leftMs <= 0) throw new Error(`${waiting + delayed + running} jobs are left`);
-      await this.#host.sleep(lookMs);
-    }
+  /** Counts the unfinished jobs. While there are some, another such call follows. */
+  async #countJobs(plan: KeyCall): Promise<Result> {
+    const { waiting, delayed, running } = await this.#events!.counts({ waitMs: plan.callTimeoutMs });
+    const count = waiting + delayed + running;
+    if (count > 0) void this.#host.sleep(lookMs).then(() => this.execute({ do: "calls", stages: [[plan]] }));
+    return { count };
   }
 
   async #run(stages: readonly (readonly KeyCall[])[]): Promise<void> {
@@ -148,7 +146,7 @@ export class KeysApp implements Application {
     if (plan.group !== undefined) return this.#transact(keys, plan, call);
     switch (kind) {
       case "count":
-        return this.#awaitJobs(waitMs);
+        return this.#countJobs(plan);
       case "lock":
         return { version: await this.#lock(keys, plan, call) };
       case "list":

@@ -25,6 +25,7 @@ import { coverageOf, violationsOf } from "./checks.ts";
 import { callsOf, type StoreRun } from "./conditions.ts";
 import { loadOf, lockTtlsMs } from "./load.ts";
 import type { KeyCall, StorePlan } from "./plan.ts";
+import { hasRunAll } from "./transactions.ts";
 
 /** The result of a run. */
 export type StoreReport = Pick<CheckReport, "violations"> & StoreRun & { readonly coverage: Coverage };
@@ -38,16 +39,14 @@ function lastCallsOf({ store, hasTransactions }: StorePlan): KeyCall[] {
 
 function* lastCallsSucceed(history: History): Iterable<Violation> {
   const { probe } = history.phases;
-  const calls = callsOf(history, "list", "lock", "count").filter(({ called }) => called.index > probe!.index);
+  const calls = callsOf(history, "list", "lock").filter(({ called }) => called.index > probe!.index);
   if (calls.length === 0) yield violation("calls settle", "the last calls are not made", probe!, history.last);
+  if ((history.plan as StorePlan).hasTransactions && !hasRunAll(history))
+    yield violation("queue finishes", "some jobs of the transactions are left", probe!, history.last);
   for (const { name, plan, called, settled = history.last } of calls)
     if (settled.event !== "settled" || settled.code !== "resolved")
       yield violation(
-        plan.kind === "lock"
-          ? "a lock becomes free"
-          : plan.kind === "count"
-            ? "queue finishes"
-            : "a majority is enough",
+        plan.kind === "lock" ? "a lock becomes free" : "a majority is enough",
         `${name} fails`,
         called,
         settled,

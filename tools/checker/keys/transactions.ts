@@ -11,8 +11,8 @@ function transactionsOf(history: History): KeyCallRecord[] {
 }
 
 /** Whether the last calls have found the queue empty, so that each job which was ever added has run. */
-function hasRunAll(history: History): boolean {
-  return callsOf(history, "count").some(({ settled }) => settled?.code === "resolved");
+export function hasRunAll(history: History): boolean {
+  return callsOf(history, "count").some(({ settled }) => settled?.count === 0);
 }
 
 /**
