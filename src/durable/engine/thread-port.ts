@@ -6,6 +6,9 @@ import type { PortOpener } from "./replica-port.ts";
 import { asBuffers, Parcel, type Posted, type ThreadData } from "./thread-messages.ts";
 import { threadSource } from "./thread-source.ts";
 
+/** By default, V8 reserves so much address space for a thread's code that a process under `ulimit -v` may be aborted. */
+const resourceLimits = { codeRangeSizeMb: 32 };
+
 /**
  * @param lockFile - gives a path that exists only while this process has the directory's lock
  * @throws Error from the opener, if the process may not start a thread
@@ -15,7 +18,7 @@ export function threadPort(path: string, lockFile: () => string): PortOpener {
     const workerData: ThreadData = { path, lockFile: lockFile(), options };
     // The thread must not run what the application preloads with `--import`, or with NODE_OPTIONS.
     const settings = { workerData, eval: typeof threadSource === "string", execArgv: [], env: {}, name: "hearsay" };
-    const worker = new Worker(threadSource, settings);
+    const worker = new Worker(threadSource, { ...settings, resourceLimits });
     let parcel: Parcel | undefined;
     let isEnded = false;
     let hasOpened = false;
