@@ -394,11 +394,8 @@ export class Directory implements DirectoryView {
       isHeldBack: () => (this.#older.isReady ? this.#awaitsUpgrade : !this.#hasStored),
       openPort: portOf(hooks),
       traits: () => this.#hostTraits(),
+      hasHeld: (process) => this.#holder.hasHeld(process),
       circumstances: () => ({
-        // A former holder is fenced, so its successor need not wait until the failure detector suspects it.
-        suspects: announcements.others.flatMap(({ peer: id, process }) =>
-          hooks.peer(id)?.status !== "alive" || this.#holder.hasHeld(process) ? process : [],
-        ),
         isExiting: this.#departure.isExiting,
         isOneOfSeveral: this.#wasOneOfSeveral,
         predecessors: this.announcements.others.flatMap(({ peer: id, process }) =>

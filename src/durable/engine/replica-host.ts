@@ -37,6 +37,8 @@ export interface HostOwner {
     View,
     "isExiting" | "isOneOfSeveral" | "predecessors" | "adoptFrom" | "startWait" | "isWindingDown"
   >;
+  /** Whether a process is a former holder. It is fenced, so nobody need wait until the failure detector suspects it. */
+  hasHeld?(process: string): boolean;
   /** Set while the replica gives its data to another deployment. It then takes no calls, and at last attracts none. */
   standing?(): "refusing" | "withdrawn" | undefined;
   /** The `copies` that this process asks for, if each replica has its own. Users are told when those differ. */
@@ -202,7 +204,9 @@ export class ReplicaHost {
     const { hooks, announcements, traits, circumstances } = this.#owner;
     if (this.#isStopping || hooks.schedule.isEnded || !announcements.isReady || this.#owner.isHeldBack?.()) return;
     const { others, self } = announcements;
-    const suspects = others.filter(({ peer }) => hooks.peer(peer)?.status !== "alive").map(({ process }) => process);
+    const suspects = others.flatMap(({ peer, process }) =>
+      hooks.peer(peer)?.status !== "alive" || this.#owner.hasHeld?.(process) ? process : [],
+    );
     const view = {
       self: { ...self, ...traits() },
       others,
