@@ -1,5 +1,5 @@
 /** SQLite's files on a real disk: opening them, taking them from a stopped process, and reading them as a snapshot. */
-import { closeSync, constants, copyFileSync, openSync } from "node:fs";
+import { closeSync, constants, copyFileSync, openSync, statSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { removeFile } from "../../peer/storage/remove-file.ts";
 import { createFile, openIfPresent, readInto, syncFile, writeAt } from "./disk-io.ts";
@@ -9,6 +9,11 @@ import type { Reserve } from "./reserve.ts";
 
 /** A fenced holder that still runs ends its transaction well within this time. After it, we continue on a copy. */
 const lockTimeoutMs = 250;
+/**
+ * A holder that is frozen for a moment must not cost a long copy. So its lock is awaited for about as long as the copy
+ * would take.
+ */
+const copiedBytesPerMs = 200_000;
 
 /** SQLite makes a checkpoint when the WAL has this many pages. That bounds the pause, and the time to restart. */
 const walMaxPages = 4_000;
@@ -55,10 +60,13 @@ export class DiskDatabase implements DatabaseFile {
    * @returns nothing if another process keeps a lock
    */
   static open(path: string, reserve: Reserve): DiskDatabase | undefined {
-    const connection = new DatabaseSync(path, { timeout: lockTimeoutMs });
+    const copyMs = Math.ceil((statSync(path, { throwIfNoEntry: false })?.size ?? 0) / copiedBytesPerMs);
+    const connection = new DatabaseSync(path, { timeout: Math.max(lockTimeoutMs, copyMs) });
     try {
       connection.exec(settings);
-      if (reserve.spendOn(() => checkpoint(connection, "truncate"))) return new DiskDatabase(connection, path, reserve);
+      const isFree = reserve.spendOn(() => checkpoint(connection, "truncate"));
+      connection.exec(`pragma busy_timeout = ${lockTimeoutMs}`);
+      if (isFree) return new DiskDatabase(connection, path, reserve);
     } catch (error) {
       if (!isLocked(error)) {
         connection.close();

@@ -56,6 +56,9 @@ const tokenName = /^hearsay\.[0-9a-f]{16}\.holder$/;
 const draftName = /^hearsay\.[0-9a-f]{16}\.draft(?:-wal|-shm|-journal)?$/;
 const databaseFileName = /^hearsay(?:\.\d+)?\.db(?:-wal|-shm)?$/;
 
+/** SQLite takes paths of 512 bytes. The rest is for the names of our files, and of the folders that are set aside. */
+const pathMaxBytes = 440;
+
 const isStored = (name: string): boolean => databaseFileName.test(name) || segmentsAmong([name]).length > 0;
 
 const newName = (kind: "holder" | "draft"): string => `hearsay.${randomBytes(8).toString("hex")}.${kind}`;
@@ -82,6 +85,8 @@ export class DiskVolume implements Volume {
   }
 
   async open(): Promise<Storage> {
+    if (Buffer.byteLength(this.#path) > pathMaxBytes)
+      throw new Error(`its path is longer than ${pathMaxBytes} bytes, which SQLite can't open. Move the directory`);
     const resumed = this.#resumes ? this.#kept : undefined;
     const files = resumed === undefined ? this.#take() : new DiskFiles(this.#path, this.#lockFile, resumed);
     try {

@@ -1,7 +1,9 @@
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { Worker } from "node:worker_threads";
 import { describe, expect, test } from "vitest";
 import { DamageError, FencedError, isDamage } from "../../../src/durable/storage/damage.ts";
 import { DiskVolume } from "../../../src/durable/storage/disk-volume.ts";
@@ -229,6 +231,40 @@ test("SQLite's report of a corrupt page is damage", async () => {
   using raw = new DatabaseSync(path);
   expect(await Promise.try(() => raw.exec("select * from rows")).catch(isDamage)).toBe(true);
   expect(await Promise.try(() => raw.exec("select * from nothing")).catch(isDamage)).toBe(false);
-  const next = await open(volume);
-  expect(() => rowsOf(next)).toThrow(DamageError);
+  await expect(volume.open()).rejects.toThrow(DamageError);
+});
+
+test.skipIf(process.platform === "win32")(
+  "a path is refused only if it leaves SQLite no room for all files",
+  async () => {
+    const folderOf = (bytes: number) => {
+      const parent = join(tempFolder(), "a".repeat(200));
+      const folder = join(parent, "b".repeat(bytes - parent.length - 1));
+      mkdirSync(folder, { recursive: true });
+      return folder;
+    };
+    await expect(new DiskVolume(folderOf(441)).open()).rejects.toThrow("longer than 440 bytes");
+    const volume = new DiskVolume(folderOf(440));
+    const storage = await open(volume);
+    store(storage, "a");
+    storage.close();
+    expect(textsOf(closedAtEnd(volume.continueAside(volume.setAside("superseded"))))).toEqual(["a"]);
+  },
+);
+
+test.skipIf(process.platform !== "linux")("a large database is not copied for a lock that ends soon", async () => {
+  const { folder, volume, storage } = await begun();
+  storage.close();
+  const path = join(folder, "hearsay.db");
+  // The file is sparse, and SQLite takes its size from its header.
+  truncateSync(path, 8 * 2 ** 30);
+  const program = `
+    const { parentPort, workerData } = require("node:worker_threads");
+    const database = new (require("node:sqlite").DatabaseSync)(workerData);
+    database.exec("begin immediate");
+    parentPort.postMessage("locked");
+    setTimeout(() => database.close(), 1_000);`;
+  await once(new Worker(program, { eval: true, workerData: path }), "message");
+  await open(volume);
+  expect(namesIn(folder, /\.db$/)).toEqual(["hearsay.db"]);
 });
