@@ -7,6 +7,7 @@
 
 export { firstReaching } from "../../protocol/core/collections/binary-search.ts";
 export { Directory } from "../engine/directory.ts";
+export { keepAlone } from "../engine/memory/lone-replica.ts";
 export { olderReleaseAt } from "../engine/older-processes.ts";
 export { afterElapsed, type CommandOptions, callNameOf } from "./client/client.ts";
 export { errorOf, queueClosedError } from "./client/errors.ts";
@@ -69,11 +70,28 @@ export type { EntryKind } from "./model/entries.ts";
 export { databaseLabel, isDatabaseLabel } from "./model/entries.ts";
 export { type EventHead, idsPerMs } from "./model/events.ts";
 export { type Item, isJob, scheduleIn, splitName, type WholeJob, withProducers } from "./model/export-items.ts";
+export {
+  type Child,
+  type ChildState,
+  childAttribute,
+  childrenDetail,
+  childrenEndAttribute,
+  childrenMax,
+  childStates,
+  decodeChild,
+  encodeChild,
+  type FlowPlace,
+  type FlowRefusal,
+  failureRules,
+  type JobAddress,
+  type ParentLink,
+} from "./model/flows.ts";
 export { footprintOf } from "./model/footprint.ts";
 export { lockPrefix, type RawValueRecord, type ValueRecord } from "./model/key-records.ts";
 export type { MissingJobs } from "./model/missing-jobs.ts";
 export {
   type AttributeRecord,
+  awaitsChildren,
   contentBytes,
   type DedupeMode,
   dedupeRoles,

@@ -397,7 +397,7 @@ export type QueueEvent<Result = unknown> =
 export interface QueueCounts {
   /** Due, and waiting for a worker or for another job of its group. */
   readonly waiting: number;
-  /** Not due yet, because of `delayMs` or backoff. */
+  /** Not due yet, because of `delayMs` or backoff, or in a flow of BullMQ because of its children. */
   readonly delayed: number;
   /** Assigned to a worker. */
   readonly running: number;

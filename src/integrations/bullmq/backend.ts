@@ -2,21 +2,24 @@
 
 import { EventEmitter } from "node:events";
 import type { IQueueBackend, QueueEventsOptions, StreamReadRaw, WorkerOptions } from "bullmq";
-import { runInJobContext } from "../../durable/queue/internal.ts";
+import { type Group, runInJobContext } from "../../durable/queue/internal.ts";
 import { HearsayError } from "../../peer/api/errors.ts";
 import { changing } from "./changing.ts";
 import { Connection } from "./connection.ts";
+import { parentCodes } from "./errors.ts";
 import { EventStream, emitEvent } from "./events.ts";
 import type { BullWorker } from "./fetcher.ts";
+import { FlowAdder, tooManyChildrenError } from "./flow-adder.ts";
 import { flows } from "./flows.ts";
 import { countWorker } from "./last-worker.ts";
 import type { PeerLease } from "./lease.ts";
-import { failFastOf } from "./outage.ts";
+import { awaitLoneLeader, failFastOf } from "./outage.ts";
 import type { Queues } from "./queues.ts";
 import { reading } from "./reading.ts";
 import { redisAddressOf } from "./redis-address.ts";
 import { schedulers } from "./schedulers.ts";
 import { settings } from "./settings.ts";
+import { type Sibling, Siblings } from "./siblings.ts";
 import { clampedInteger } from "./translate.ts";
 import { working } from "./working.ts";
 
@@ -29,6 +32,14 @@ interface Work {
   readonly worker: BullWorker | undefined;
 }
 
+/** Which queue a backend has, and for what. */
+interface Role {
+  readonly prefix: string;
+  readonly name: string;
+  readonly isWorker: boolean;
+  readonly ownsSiblings: boolean;
+}
+
 /** The backend's methods for its connection, keys and events. {@link assemble} adds all the others. */
 class BackendBase extends EventEmitter {
   readonly minimumBlockTimeout = 0.001;
@@ -38,12 +49,18 @@ class BackendBase extends EventEmitter {
   readonly #name: string;
   readonly #prefix: string;
   readonly #stream: EventStream;
-  readonly #siblings = new Map<string, IQueueBackend>();
+  readonly #siblings: Siblings;
+  readonly #ownsSiblings: boolean;
+  readonly #isWorker: boolean;
   readonly #afterClose: (() => Promise<void>) | undefined;
+  #leading: Promise<unknown> | undefined;
   #releasing: Promise<void> | undefined;
 
-  constructor(connection: Connection, prefix: string, name: string, isWorker: boolean) {
+  constructor(connection: Connection, siblings: Siblings, { prefix, name, isWorker, ownsSiblings }: Role) {
     super();
+    this.#siblings = siblings;
+    this.#ownsSiblings = ownsSiblings;
+    this.#isWorker = isWorker;
     this.#afterClose = isWorker ? countWorker(connection) : undefined;
     this.qualifiedName = connection.plainName;
     this.#connection = connection;
@@ -59,8 +76,15 @@ class BackendBase extends EventEmitter {
   async waitUntilReady(): Promise<void> {
     // A `FlowProducer` has no queue.
     if (this.#name === "") return;
-    await this.#connection.ready();
+    const { endpoint } = await this.#connection.ready();
+    if (this.#isWorker) this.#leading ??= this.#prepareLoneQueue(endpoint.group);
+    await this.#leading;
     await this.#stream.ready();
+  }
+
+  /** A new queue must also record its database. If that fails, the worker's first call fails too, and reports it. */
+  async #prepareLoneQueue(group: Group): Promise<void> {
+    if (await awaitLoneLeader(group)) await Promise.allSettled([this.#connection.queueForWorker(() => true)]);
   }
 
   close(isForced = false): Promise<void> {
@@ -75,7 +99,8 @@ class BackendBase extends EventEmitter {
   async #close(abortsCalls: boolean, isForced: boolean): Promise<void> {
     const wasOpen = this.closing === undefined;
     try {
-      await Promise.all([this.#connection, ...this.#siblings.values()].map((one) => one.close(abortsCalls)));
+      // The calls in progress may still need other queues.
+      await this.#connection.close(abortsCalls).finally(() => this.#ownsSiblings && this.#siblings.close(abortsCalls));
       await this.#afterClose?.();
     } finally {
       this.#releasing ??= this.#connection.lease.release(isForced);
@@ -84,15 +109,24 @@ class BackendBase extends EventEmitter {
     if (wasOpen) this.emit("close");
   }
 
-  /**
-   * A backend for another queue of a flow. It opens that queue only at its first call, so a refused flow opens none.
-   */
   forQueue(name: string, prefix: string = this.#prefix): IQueueBackend {
-    return this.#siblings.getOrInsertComputed(`${prefix}:${name}`, () => {
-      // The sibling closes with this backend, which then releases the lease for both.
-      const lease = { ...this.#connection.lease, release: async () => {} };
-      const connection = { db: this.#connection.db };
-      return assemble(lease, name, { prefix, connection }, undefined).backend;
+    return this.#siblings.of(`${prefix}:${name}`).backend;
+  }
+
+  /** The queue of the first job takes the whole flow. As on Redis, a job that its parent refuses gets a code. */
+  async addFlow(entries: Parameters<IQueueBackend["addFlow"]>[0]): ReturnType<IQueueBackend["addFlow"]> {
+    const jobs = entries.map(({ jobData: job, jobId, prefix, queueName, parentKeyOpts }) => ({
+      job,
+      jobId,
+      plainName: `${prefix}:${queueName}`,
+      hasChildren: parentKeyOpts.addToWaitingChildren,
+    }));
+    const results = jobs.length === 0 ? [] : await this.#siblings.of(jobs[0]!.plainName).addFlow(jobs);
+    return results.map((result, index) => {
+      if (typeof result === "string") return [null, result];
+      // BullMQ has no code for this, and looks only at the result of the first job.
+      if (result.refusal === "full-parent") throw tooManyChildrenError(jobs[index]!.job.parentKey!);
+      return [null, parentCodes[result.refusal]];
     });
   }
 
@@ -147,12 +181,14 @@ export function qualifiedNameOf(name: string, { prefix = defaultPrefix }: Option
   return `${prefix}:${name}`;
 }
 
+/** @param shared - the siblings of the backend that has asked for this one */
 function assemble(
   lease: PeerLease,
   name: string,
   options: Options,
   work: Work | undefined,
-): { backend: IQueueBackend & EventEmitter; connection: Connection } {
+  shared?: Siblings,
+): Sibling & { backend: EventEmitter } {
   const { prefix = defaultPrefix } = options;
   const connection = new Connection(
     lease,
@@ -160,16 +196,24 @@ function assemble(
     redisAddressOf(options.connection),
     work === undefined ? failFastOf(options) : "never",
   );
-  const base = new BackendBase(connection, prefix, name, work !== undefined);
+  // The siblings close with this backend, which then releases the lease for all.
+  const borrowed: PeerLease = { ...lease, release: async () => {} };
+  const siblings: Siblings =
+    shared ?? new Siblings((name, prefix) => assemble(borrowed, name, { ...options, prefix }, undefined, siblings));
+  const connectionOf = (plainName: string): Connection =>
+    plainName === connection.plainName ? connection : siblings.of(plainName).connection;
+  const isWorker = work !== undefined;
+  const base = new BackendBase(connection, siblings, { prefix, name, isWorker, ownsSiblings: shared === undefined });
+  const { addFlow, ...changes } = changing(connection, new FlowAdder(connection, connectionOf), isWorker);
   const backend = Object.assign(base, {
     ...reading(connection),
-    ...changing(connection, work !== undefined),
+    ...changes,
     ...working(connection, options, work?.worker, (error) => base.emit("error", error)),
     ...schedulers(connection),
     ...settings(connection),
-    ...flows,
+    ...flows(connection, connectionOf, isWorker),
   });
-  return { backend, connection };
+  return { backend, connection, addFlow };
 }
 
 /**

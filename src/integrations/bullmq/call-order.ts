@@ -8,8 +8,11 @@ import { waitMsOf } from "../../durable/queue/internal.ts";
 import { HearsayError } from "../../peer/api/errors.ts";
 import type { Connection } from "./connection.ts";
 
-/** Consecutive adds may overlap, and so may consecutive removals. A call of the kind `alone` overlaps with no other. */
-type Kind = "add" | "remove" | "alone";
+/**
+ * Consecutive adds may overlap, and so may consecutive removals, and adds that must first `open` other queues. A call of
+ * the kind `alone` overlaps with no other.
+ */
+type Kind = "add" | "open" | "remove" | "alone";
 
 /** Consecutive calls of one kind. */
 interface Run {

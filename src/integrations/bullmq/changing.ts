@@ -4,8 +4,10 @@ import { type ArgsOf, attributeRecords, checkedPriority, sweep } from "../../dur
 import { choice } from "../../peer/api/options/option-names.ts";
 import { CallOrder } from "./call-order.ts";
 import type { Connection } from "./connection.ts";
-import { mustSucceed } from "./errors.ts";
+import { mustSucceed, parentError } from "./errors.ts";
 import { emitEvent } from "./events.ts";
+import { type FlowAdder, type FlowJob, type FlowResult, tooManyChildrenError } from "./flow-adder.ts";
+import type { Sibling } from "./siblings.ts";
 import { clampedInteger, durationOf, recordOf, selections } from "./translate.ts";
 
 type Methods =
@@ -32,7 +34,11 @@ type Methods =
  *
  * @param isWorker - a worker changes the data, progress and logs of its jobs with {@link Connection.sendForJob}
  */
-export function changing(connection: Connection, isWorker: boolean): Pick<IQueueBackend, Methods> {
+export function changing(
+  connection: Connection,
+  adder: FlowAdder,
+  isWorker: boolean,
+): Pick<IQueueBackend, Methods> & Pick<Sibling, "addFlow"> {
   const { send } = connection;
   const sendNote = isWorker ? connection.sendForJob : send;
 
@@ -51,11 +57,12 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
     addJobs: (entries, onJobAdded) =>
       connection.change("addBulk", async ({ endpoint: { client, group } }, owner) => {
         const now = connection.clock.now();
-        const ids = await client.addBulk(
+        // Only a parent refuses single jobs.
+        const ids = (await client.addBulk(
           owner,
           entries.map(({ job, jobId }) => recordOf(job, jobId, group, now)),
           () => connection.deadline.progressed(),
-        );
+        )) as string[];
         for (const [index, id] of ids.entries()) onJobAdded?.(index, id);
         return ids;
       }),
@@ -116,7 +123,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
 
     // BullMQ repeats this method and the next until they return the cursor 0. Both finish in one call.
     async promoteJobs() {
-      await sweepAll({ selection: { state: "delayed" }, action: "promote" });
+      await sweepAll({ selection: selections.get("delayed")!, action: "promote" });
       return 0;
     },
 
@@ -142,15 +149,17 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
       mustSucceed((await send("rerun", args)).refusal, id!, "reprocessJob", from);
     },
 
-    async remove(jobId) {
-      const { refusal } = await send("removeIdle", { job: String(jobId) });
+    async remove(jobId, removesChildren) {
+      const args = { job: String(jobId), withChildren: Boolean(removesChildren) };
+      let { value: hasMore, refusal } = await send("removeIdle", args);
+      while (hasMore) ({ value: hasMore, refusal } = await send("removeIdle", args));
       if (refusal === "scheduled") mustSucceed(refusal, jobId, "removeJob");
       return refusal === "claimed" ? 0 : 1;
     },
 
     async drain(withDelayed) {
       // Delayed jobs go first, so that a job that becomes due between the two sweeps is not missed.
-      if (withDelayed) await sweepAll({ selection: { state: "delayed" }, action: "remove" });
+      if (withDelayed) await sweepAll({ selection: selections.get("delayed")!, action: "remove" });
       await sweepAll({ selection: { state: "waiting" }, action: "remove" });
     },
 
@@ -171,10 +180,34 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
   };
 
   const order = new CallOrder(connection);
+  const [addJob, addJobs] = [order.of("add", methods.addJob), order.of("add", methods.addJobs)];
+  const addLinked = async (jobs: readonly FlowJob[], isWhole: boolean): Promise<FlowResult[]> =>
+    order.of(adder.isReadyFor(jobs) ? "add" : "open", () => adder.add(jobs, isWhole))();
+
+  /** As on Redis, the other jobs are added even if a parent refuses one. */
+  async function addChildren(
+    entries: readonly Omit<FlowJob, "plainName">[],
+    onAdded?: (index: number, id: string) => void,
+  ) {
+    const results = await addLinked(
+      entries.map((entry) => ({ ...entry, plainName: connection.plainName })),
+      false,
+    );
+    for (const [index, result] of results.entries()) if (typeof result === "string") onAdded?.(index, result);
+    return results.map((result, index) => {
+      if (typeof result === "string") return result;
+      const { parentKey } = entries[index]!.job;
+      throw result.refusal === "full-parent"
+        ? tooManyChildrenError(parentKey!)
+        : parentError(result.refusal, parentKey, "addJob");
+    });
+  }
+
   return {
     ...methods,
-    addJob: order.of("add", methods.addJob),
-    addJobs: order.of("add", methods.addJobs),
+    addJob: (job, jobId) => (job.parent ? addChildren([{ job, jobId }]).then(([id]) => id!) : addJob(job, jobId)),
+    addJobs: (entries, onAdded) => (entries.some(({ job }) => job.parent) ? addChildren : addJobs)(entries, onAdded),
+    addFlow: (jobs) => addLinked(jobs, true),
     remove: order.of("remove", methods.remove),
     drain: order.of("remove", methods.drain),
     cleanJobsByState: order.of("remove", methods.cleanJobsByState),

@@ -22,6 +22,11 @@ const undone = [{ state: "waiting" }, { state: "delayed" }, { state: "running" }
 /** The label can't change while the queue is open, so all objects of a process share what one has found. */
 const searches = new WeakMap<Endpoint, Map<number, DatabaseSearch>>();
 
+/** What precedes the plain name in that of a database's own queue. */
+export function databasePrefixOf(db: number): string {
+  return `db${db}/`;
+}
+
 /** Whether a label is one of these, and not part of BullMQ's metadata. */
 export function isOwnLabel(name: string): boolean {
   return name === inheritedLabel || isDatabaseLabel(name);
@@ -125,7 +130,7 @@ export class DatabaseSearch {
   #nameIn(labels: Labels): string | undefined {
     const { queue } = this.#plain.group;
     if (labels[databaseLabel] === String(this.#db)) return queue;
-    return this.#ownLabel in labels ? `db${this.#db}/${queue}` : undefined;
+    return this.#ownLabel in labels ? databasePrefixOf(this.#db) + queue : undefined;
   }
 
   #ambiguityError(first: string): HearsayError {

@@ -26,6 +26,13 @@ export function mustSucceed(refusal: Refusal | undefined, jobId: string, operati
       throw codedError(-6, `Lock mismatch for job ${jobId}. Cmd ${operation} from ${state}`);
     case "scheduled":
       throw codedError(-8, `Job ${jobId} belongs to a job scheduler and cannot be removed directly. ${operation}`);
+    case "has-children":
+      throw codedError(-4, `Job ${jobId} has pending dependencies. ${operation}`);
+    case "failed-child": {
+      const message = `Cannot complete job ${jobId} because it has at least one failed child. ${operation}`;
+      // This name keeps BullMQ from retrying the job.
+      throw Object.assign(codedError(-9, message), { name: "UnrecoverableError" });
+    }
     default:
       throw codedError(-3, `Job ${jobId} is not in the ${state} state. ${operation}`);
   }
@@ -36,10 +43,18 @@ export function connectionClosedError(): HearsayError {
   return new HearsayError("closed", "Connection is closed.");
 }
 
-/** The error for anything that needs parents or children. */
-export function flowError(): HearsayError {
-  return new HearsayError(
-    "bad-option",
-    "Hearsay does not support BullMQ's flows, because they span queues: add the next job from the processor instead",
-  );
+/** BullMQ's codes for a job that its parent has refused. */
+export const parentCodes = { "no-parent": -5, "other-parent": -7 } as const;
+
+/** The error that goes with one of those codes. @param operation - BullMQ's name for the command */
+export function parentError(
+  refusal: keyof typeof parentCodes,
+  parentKey: string | undefined,
+  operation: string,
+): Error {
+  const what =
+    refusal === "no-parent"
+      ? `Missing key for parent job ${parentKey}`
+      : `The parent job ${parentKey} cannot be replaced`;
+  return codedError(parentCodes[refusal], `${what}. ${operation}`);
 }

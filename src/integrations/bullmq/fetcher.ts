@@ -31,19 +31,19 @@ const interruptedPauseMs = 10;
 const pollMinMs = 120_000;
 
 /** Converts the result of a claim. BullMQ fails a job that has a `deferredFailure`, instead of running it. */
-export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant): NextJob {
+export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant, connection: Connection): NextJob {
   if (view === undefined) return [null, undefined, limitedMs, 0];
-  const job = jobJsonOf(view, "running");
+  const job = jobJsonOf(view, "running", connection);
   if (isOverCrashLimit) job.deferredFailure = "job stalled more than allowable limit";
   return [job, job.id, 0, 0];
 }
 
 /** The leader counts only the stalls in this queue. A moved job's earlier ones count towards the limit too. */
-function withMovedStalls(grant: Grant, maxStalls: number): Grant {
+function withMovedStalls(grant: Grant, maxStalls: number, connection: Connection): Grant {
   const { job: view } = grant;
   if (view === undefined || movedStallsOf(view) === 0) return grant;
   const { claims, isStalled } = extensionOf(view);
-  const { stalledCounter = 0, repeatJobKey } = jobJsonOf(view, "running");
+  const { stalledCounter = 0, repeatJobKey } = jobJsonOf(view, "running", connection);
   const isOver = (claims === 1 || isStalled) && stalledCounter > maxStalls && !repeatJobKey;
   return isOver ? { ...grant, isOverCrashLimit: true } : grant;
 }
@@ -76,10 +76,11 @@ export class Fetcher {
 
   /** Claims a job in a request of its own, instead of together with a result. It pauses before it throws an error. */
   async fetch(token: string): Promise<NextJob> {
-    if (this.#connection.closing !== undefined) return nextJobOf({});
+    if (this.#connection.closing !== undefined) return nextJobOf({}, this.#connection);
     try {
       const queue = await this.#connection.queueForWorker(this.#wantsJobs);
-      return nextJobOf(queue === undefined ? {} : await this.claim(queue.endpoint.worker.claims, token));
+      const grant = queue === undefined ? {} : await this.claim(queue.endpoint.worker.claims, token);
+      return nextJobOf(grant, this.#connection);
     } catch (error) {
       if (this.#connection.closing === undefined) await this.#pauseAfterError();
       throw error;
@@ -92,7 +93,7 @@ export class Fetcher {
     // A claim that overtakes the announcement of its worker is refused, and repeated after a backoff. On a stopped test
     // clock, that backoff would never end.
     this.#connection.lease.testClock?.skipBackoffs(claiming);
-    const grant = withMovedStalls(await claiming, terms.maxCrashes);
+    const grant = withMovedStalls(await claiming, terms.maxCrashes, this.#connection);
     this.#emptyAt = grant.emptyAt;
     // Node.js prints a warning in the next tick, and the job may end the process before that.
     if (grant.job !== undefined && !grant.isOverCrashLimit && this.#warnings.starting(grant.job))

@@ -19,6 +19,17 @@ export async function isUnchangeable(group: Group): Promise<boolean> {
 }
 
 /**
+ * A lone data directory needs about a tenth of a second to elect itself and to create a queue. A worker that is ready
+ * before that would stand still meanwhile, which it never does on Redis. Any other deployment may have to wait for machines
+ * that start only when this one is ready.
+ *
+ * @returns whether the directory is alone, and its queue can be changed now
+ */
+export async function awaitLoneLeader(group: Group): Promise<boolean> {
+  return group.hooks.dataDirectory !== undefined && !group.hooks.hasContacts && !(await isUnchangeable(group));
+}
+
+/**
  * When calls fail during an outage. With `once-available`, they wait until the queue has been available once, as they
  * wait for the first connection to Redis. `skipWaitingForReady` turns that into `always`.
  */

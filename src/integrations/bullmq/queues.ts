@@ -42,8 +42,8 @@ export class Queues {
    */
   readonly #stored: FactoryQueues | undefined;
 
-  /** @throws HearsayError `bad-option` */
-  constructor(peer: Peer, options: BackendOptions) {
+  /** @param keep - starts the replicas of `store: true`. @throws HearsayError `bad-option` */
+  constructor(peer: Peer, options: BackendOptions, keep: typeof keepInMemory = keepInMemory) {
     const hooks: ExtensionHooks = Reflect.get(Object(peer), extensionKey);
     if (hooks === undefined)
       throw new HearsayError("bad-option", "createBackendFactory needs a peer from `await createPeer()`");
@@ -60,7 +60,7 @@ export class Queues {
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
     if (store === false) Directory.optOut(peer);
     if (shared !== undefined || !stores || hooks.schedule.isEnded) return;
-    this.#stored = keepInMemory(peer, hooks, limits);
+    this.#stored = keep(peer, hooks, limits);
   }
 
   /** @throws HearsayError as a rejection: see `openQueue` */

@@ -60,7 +60,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
 
   async function read(jobId: string): Promise<{ job: JobJson; state: string } | undefined> {
     const { value, records } = await send("get", { job: String(jobId) });
-    return value && { job: jobJsonOf(viewsOf(records)[0]!, value.state), state: value.state };
+    return value && { job: jobJsonOf(viewsOf(records)[0]!, value.state, connection), state: value.state };
   }
 
   /**
@@ -75,7 +75,8 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
 
   async function getState(jobId: string): Promise<JobState | "unknown"> {
     const { value } = await send("get", { job: String(jobId), isBrief: true });
-    return value === undefined ? "unknown" : stateOf(value.state, value.priority);
+    if (value === undefined) return "unknown";
+    return value.awaitsChildren ? "waiting-children" : stateOf(value.state, value.priority);
   }
 
   /** Counts all selections in one command, so that a job that changes its state is not counted twice. */
@@ -90,10 +91,10 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
 
     async getDueTime(jobId) {
       const { value, records } = await send("get", { job: jobId });
-      if (value?.state !== "delayed") return undefined;
+      if (value?.state !== "delayed" || value.awaitsChildren) return undefined;
       const view = viewsOf(records)[0]!;
       const { at = view.record.dueAt } = view.state ?? {};
-      const { timestamp, opts } = jobJsonOf(view, value.state);
+      const { timestamp, opts } = jobJsonOf(view, value.state, connection);
       // The leader counts a first delay from the job's arrival, which is a little later than BullMQ's timestamp.
       return Math.round(at === view.record.dueAt && opts.delay ? timestamp + Number(opts.delay) : at - value.skewMs);
     },
@@ -140,8 +141,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
     },
 
     async isJobInState(state, jobId) {
-      if (!selections.has(state) && state !== "paused" && state !== "waiting-children")
-        throw new Error(`Unknown job state: ${state}`);
+      if (!selections.has(state) && state !== "paused") throw new Error(`Unknown job state: ${state}`);
       return (await getState(jobId)) === (state === "wait" ? "waiting" : state);
     },
 
@@ -168,7 +168,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> & 
       const counts = await count(
         types.map((type) =>
           type === "delayed" && dueBefore !== undefined
-            ? { state: "delayed", dueWithinMs: dueBefore - connection.clock.now() }
+            ? { ...selections.get(type)!, dueWithinMs: dueBefore - connection.clock.now() }
             : selections.get(type),
         ),
       );

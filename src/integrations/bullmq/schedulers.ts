@@ -18,7 +18,7 @@ import {
 } from "../../durable/queue/internal.ts";
 import { CallOrder } from "./call-order.ts";
 import type { Connection } from "./connection.ts";
-import { codedError, flowError } from "./errors.ts";
+import { codedError } from "./errors.ts";
 import { clampedInteger, durationOf, rangeOf, recordOf } from "./translate.ts";
 
 type Methods =
@@ -208,7 +208,6 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
   const methods: Pick<IQueueBackend, Methods> = {
     async addJobScheduler(id, byPattern, data, templateOptions, given, runOptions) {
       const name = checkedScheduleName(String(id));
-      if (templateOptions.parent) throw flowError();
       const repeat = {
         ...given,
         offset: durationOf("offset", given.offset ?? 0),

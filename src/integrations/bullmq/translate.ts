@@ -1,11 +1,13 @@
 /** Converts jobs, states and numbers between BullMQ and the queue. */
 import type { JobJson, JobState, JobsOptions } from "bullmq";
 import {
+  awaitsChildren,
   badOption,
   checkedKey,
   type DedupeMode,
   durationMaxMs,
   extensionOf,
+  type FlowPlace,
   isOfBullmq,
   type JobRecord,
   type JobView,
@@ -16,23 +18,24 @@ import {
   settingsOf,
 } from "../../durable/queue/internal.ts";
 import type { JobListState } from "../../durable/queue/types.ts";
-import { flowError } from "./errors.ts";
+import { keyOfAddress, parentFieldsOf, type Viewpoint } from "./flow-keys.ts";
 
 const waiting: Selection = { state: "waiting", priorities: [-(2 ** 31), 0] };
 
-/** The jobs in each of BullMQ's states. No job is ever in another one, such as `waiting-children`. */
+/** The jobs in each of BullMQ's states. */
 export const selections: ReadonlyMap<string, Selection> = new Map([
   ["waiting", waiting],
   ["wait", waiting],
   ["prioritized", { state: "waiting", priorities: [1, 2 ** 31] }],
-  ["delayed", { state: "delayed" }],
+  ["delayed", { state: "delayed", awaitsChildren: false }],
+  ["waiting-children", { state: "delayed", awaitsChildren: true }],
   ["active", { state: "running" }],
   ["completed", { state: "completed" }],
   ["failed", { state: "failed" }],
 ]);
 
 /** BullMQ's name for a state. */
-export function stateOf(state: JobListState, priority: number): JobState | "unknown" {
+export function stateOf(state: JobListState | "waiting-children", priority: number): JobState | "unknown" {
   if (state === "waiting") return priority > 0 ? "prioritized" : "waiting";
   return state === "running" ? "active" : state === "doubtful" ? "unknown" : state;
 }
@@ -85,7 +88,7 @@ function dedupeModeOf({
 }
 
 /** The fields of BullMQ's job that {@link recordOf} needs. */
-export interface NewJob extends Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "parentKey" | "repeatJobKey"> {
+export interface NewJob extends Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "repeatJobKey"> {
   /**
    * Set for a job that is moved from another queue. Its timestamp is in the past, although `opts.timestamp` is not set.
    */
@@ -132,13 +135,15 @@ export function recordOf(
   jobId: string | undefined,
   { self, jobMaxBytes }: { self: string; jobMaxBytes: number },
   now: number,
+  flow?: FlowPlace,
 ): JobRecord {
-  const { name, data, opts, timestamp, parentKey, repeatJobKey, isBackdated } = job;
-  if (parentKey) throw flowError();
+  const { name, data, opts, timestamp, repeatJobKey } = job;
   const { delay = 0, priority, lifo, deduplication } = opts;
-  // A delay counts from the timestamp, which the application may have set.
+  // A delay counts from the timestamp, which the application may have set. A parent's counts from the end of its wait.
+  const isBackdated = job.isBackdated && !flow?.hasChildren;
+  const hasTimestamp = opts.timestamp && !flow?.hasChildren;
   const delayMs =
-    delay > 0 ? durationOf("delay", Number(delay) + (opts.timestamp || isBackdated ? timestamp - now : 0)) : 0;
+    delay > 0 ? durationOf("delay", Number(delay) + (hasTimestamp || isBackdated ? timestamp - now : 0)) : 0;
   const options = {
     delayMs,
     priority: priority || 0,
@@ -148,13 +153,14 @@ export function recordOf(
   return jobOf(self, data, options, jobMaxBytes, {
     label: name,
     createdAt: timestamp,
-    dueAt: (isBackdated ? delayMs > 0 : delay > 0 && opts.timestamp && !repeatJobKey)
+    dueAt: (isBackdated ? delayMs > 0 : delay > 0 && hasTimestamp && !repeatJobKey)
       ? clampedInteger("timestamp", Number(timestamp) + Number(delay), 0, now + durationMaxMs)
       : undefined,
     schedule: repeatJobKey,
     isFirst: (lifo && !priority) || undefined,
     dedupe: deduplication ? dedupeModeOf(deduplication) : undefined,
     adapter: storedOptionsOf(job),
+    flow,
   });
 }
 
@@ -173,13 +179,15 @@ function dataOf(record: JobRecord): string {
 }
 
 /** A stored job as BullMQ reads it. */
-export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
+export function jobJsonOf(view: JobView, listState: JobListState, from: Viewpoint): JobJson {
   const { record, state, attributes } = view;
   const { label = "", createdAt = record.addedAt, schedule, adapter = {} } = settingsOf(record);
   const { movedStalls = 0 } = adapter as StoredOptions;
   const opts = movedStalls > 0 ? withoutMovedStalls(adapter as StoredOptions) : (adapter as JobsOptions);
   const { priority, delayMs, claims, claimedAt, finishedAt, claimer } = extensionOf(view);
-  const hasFirstDelay = delayMs === record.dueAt - record.addedAt && (state?.at ?? record.dueAt) === record.dueAt;
+  const isAtFirstTime = (state?.at ?? record.dueAt) === record.dueAt;
+  const hasFirstDelay = delayMs === record.dueAt - record.addedAt && isAtFirstTime && !awaitsChildren(state);
+  const { parent, failedChild } = attributes;
   const fields: { [Name in keyof JobJson]: JobJson[Name] | undefined } = {
     id: nameOf(record),
     name: label,
@@ -201,6 +209,8 @@ export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
     returnvalue: attributes.result ?? (listState === "completed" ? "null" : undefined),
     repeatJobKey: schedule,
     deduplicationId: record.dedupeKey || undefined,
+    ...(parent && parentFieldsOf(JSON.parse(parent), from)),
+    ...(failedChild && { deferredFailure: `child ${keyOfAddress(JSON.parse(failedChild), from)} failed` }),
   };
   return fields as JobJson;
 }

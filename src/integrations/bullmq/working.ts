@@ -14,6 +14,7 @@ import type { Connection } from "./connection.ts";
 import { connectionClosedError, mustSucceed } from "./errors.ts";
 import { type Failure, FailureWarnings } from "./failure-warnings.ts";
 import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.ts";
+import { addressesOf } from "./flow-keys.ts";
 import { clampedInteger, durationOf } from "./translate.ts";
 
 type Methods =
@@ -24,6 +25,7 @@ type Methods =
   | "moveToCompleted"
   | "moveToFailed"
   | "moveToDelayed"
+  | "moveToWaitingChildren"
   | "retryJob"
   | "moveJobFromActiveToWait"
   | "extendLock"
@@ -108,7 +110,8 @@ export function working(
    */
   const unanswered = new Map<string, unknown>();
 
-  async function move(jobId: string, token: string, how: Move): Promise<NextJob | []> {
+  /** @returns undefined if the job stays, because it has no children to wait for */
+  async function move(jobId: string, token: string, how: Move): Promise<NextJob | [] | undefined> {
     const claim = `${token} ${jobId}`;
     if (unanswered.has(claim)) throw unanswered.get(claim);
     try {
@@ -122,12 +125,12 @@ export function working(
     }
   }
 
-  async function finish(endpoint: Endpoint, jobId: string, token: string, how: Move): Promise<NextJob | []> {
+  async function finish(endpoint: Endpoint, jobId: string, token: string, how: Move): ReturnType<typeof move> {
     const { operation, destination, result, failure, fetchesNext } = how;
     const { claims } = endpoint.worker;
     const attributes = failure === undefined ? { result } : failureAttributes(failure, endpoint.group.jobMaxBytes);
     const retried = failure !== undefined && destination.to === "waiting" ? claims.jobOf(jobId, token) : undefined;
-    if (destination.to !== "waiting") endpoint.awaitedWork.endWait(jobId);
+    if ("keep" in destination) endpoint.awaitedWork.endWait(jobId);
     // The result and the next claim travel in one request.
     const [finished, claimed] = await Promise.allSettled([
       claims.finish(jobId, token === anyToken ? undefined : String(token), destination, attributes),
@@ -141,9 +144,10 @@ export function working(
       const isTooLarge = result !== undefined && finished.reason?.code === "too-large";
       throw isTooLarge ? resultTooLargeError(finished.reason) : finished.reason;
     }
+    if (finished.value === "no-children") return undefined;
     mustSucceed(finished.value, jobId, operation);
     if (retried !== undefined) warnings.retrying(retried, failure!);
-    return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant);
+    return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant, connection);
   }
 
   function finished(to: Finished["to"], removal: Removal, attempts?: number): Finished {
@@ -218,6 +222,11 @@ export function working(
         failure: fieldsToUpdate,
         fetchesNext: fetchNext,
       });
+    },
+
+    async moveToWaitingChildren(jobId, token, { child } = {}) {
+      const destination = { to: "children", child: child && addressesOf(child.queue, child.id, connection) } as const;
+      return (await move(jobId, token, { operation: "moveToWaitingChildren", destination })) !== undefined;
     },
 
     async retryJob(jobId, lifo, token = anyToken, { fieldsToUpdate } = {}) {

@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { FlowProducer } from "bullmq";
 import { expect, test } from "vitest";
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { createPeer } from "../../../src/index.ts";
@@ -125,19 +124,8 @@ test.each([
   await expect(queue.add("large", "x".repeat(2_000_000))).rejects.toMatchObject({ code: "too-large" });
 });
 
-test("flows and bad options fail at once, and add nothing", async () => {
-  const [{ peer, factory, queue: open }] = await bullPeers(alone);
-  const queue = open();
-  const flows = new FlowProducer({ connection: {} }, factory);
-  const child = { name: "child", queueName: "mail", data: {} };
-  await expect(flows.add({ name: "parent", queueName: "mail", children: [child] })).rejects.toThrow(
-    "does not support BullMQ's flows",
-  );
-  await expect(queue.addBulk([child, { ...child, opts: { parent: { id: "p", queue: "bull:mail" } } }])).rejects.toThrow(
-    "flows",
-  );
-  await flows.close();
-  expect(await queue.count()).toBe(0);
+test("bad options fail at once", async () => {
+  const [{ peer }] = await bullPeers(alone);
   expect(() => createBackendFactory(peer, { file: "x" })).toThrow("there is no option file");
   expect(() => createBackendFactory(Promise.resolve(peer))).toThrow("await createPeer()");
 });

@@ -6,12 +6,13 @@ import { ExpressAdapter } from "@bull-board/express";
 import { BullModule, getQueueToken, Processor, WorkerHost } from "@nestjs/bullmq";
 import { Module } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
-import { setDefaultBackendFactory } from "bullmq";
+import { FlowProducer, setDefaultBackendFactory } from "bullmq";
 import express from "express";
 import { expect, onTestFinished, test } from "vitest";
+import { createTestBackendFactory } from "../../../src/integrations/bullmq/test/index.ts";
 import { closedAtEnd } from "../../support/cleanup.ts";
 import { hasBrowser, launchBrowser, watchedPage } from "../../web/browser.ts";
-import { alone, bullPeers } from "./world.ts";
+import { alone, bullOn, bullPeers } from "./world.ts";
 
 test("@nestjs/bullmq runs a processor, and closes with its application", async () => {
   const [{ factory, events, peer }] = await bullPeers(alone);
@@ -69,4 +70,27 @@ test.runIf(hasBrowser())("Bull Board shows a failed job with its log, and retrie
   await page.getByRole("button", { name: /confirm/i }).click();
   await expect.poll(() => job.getState()).toBe("completed");
   expect(failures).toEqual([]);
+});
+
+test.runIf(hasBrowser())("Bull Board shows a flow across queues, from its parent and from a child", async () => {
+  const { factory, queue } = bullOn(createTestBackendFactory());
+  const children = ["cover", "index"].map((name) => ({ name, queueName: "parts", opts: { jobId: name } }));
+  const flows = closedAtEnd(new FlowProducer({ connection: {} }, factory));
+  await flows.add({ name: "yearbook", queueName: "mail", opts: { jobId: "book" }, children });
+  const serverAdapter = new ExpressAdapter();
+  createBullBoard({ queues: [queue(), queue("parts")].map((one) => new BullMQAdapter(one)), serverAdapter });
+  const server = closedAtEnd(express().use(serverAdapter.getRouter()).listen(0, "127.0.0.1"));
+  await once(server, "listening");
+  const { page } = await watchedPage(closedAtEnd(await launchBrowser()));
+  await page.route(
+    ({ hostname }) => hostname !== "127.0.0.1",
+    (route) => route.abort(),
+  );
+  const base = `http://127.0.0.1:${server.address().port}`;
+  await page.goto(`${base}/queue/mail?status=waiting-children`);
+  await page.getByText("yearbook").first().waitFor();
+  await page.goto(`${base}/queue/parts/cover`);
+  for (const name of ["yearbook", "index"]) await page.getByText(name, { exact: true }).first().waitFor();
+  const { flowRoot } = await (await fetch(`${base}/api/queues/mail/book/flow`)).json();
+  expect(flowRoot).toMatchObject({ state: "waiting-children", children: [{ id: "cover" }, { id: "index" }] });
 });

@@ -290,17 +290,17 @@ describe.runIf(hasServers)("moveQueue", () => {
     expect(await target.getJobCounts("waiting", "delayed")).toMatchObject({ waiting: 1, delayed: 1 });
   });
 
-  test.each(Object.keys(factories))("leaves the flows of %s intact", async (kind) => {
+  test.each(Object.keys(factories))("moves the flows within a queue of %s", async (kind) => {
     const [source, target] = [await open(kind), await open("Hearsay")];
     const flows = closedAtEnd(new FlowProducer({ connection: connections[kind] }, factories[kind]));
     const job = { name: "job", queueName: source.name };
     for (const _ of numbers(2)) await flows.add({ ...job, children: [job] });
     await (await source.take()).moveToCompleted(1, "token", false);
     expect(await moveQueue(source, target)).toMatchObject({
-      isComplete: false,
-      left: { waiting: 2, "waiting-children": 1 },
-      skipped: [{ code: "flow" }, { code: "flow" }],
+      isComplete: true,
+      moved: { jobs: 3 },
     });
+    expect(await target.getJobCounts()).toMatchObject({ waiting: 2, "waiting-children": 1 });
   });
 
   test("takes the jobs that BullMQ 5 has paused, with their IDs, and leaves the source paused", async () => {

@@ -1,5 +1,5 @@
 /** BullMQ's objects in a test network. Workers fetch their jobs by hand, so nothing needs a real timer. */
-import { Queue, QueueEvents, Worker } from "bullmq";
+import { FlowProducer, Queue, QueueEvents, Worker } from "bullmq";
 import { onTestFinished } from "vitest";
 import { sharedMemoryOf } from "../../../src/durable/engine/memory/shared-memory.ts";
 import { openQueue } from "../../../src/durable/queue/index.ts";
@@ -43,6 +43,7 @@ export async function virtualWorld(randomSeed = 1) {
       warnings,
       errors,
       queue: (name = "mail", more = {}) => watched(new Queue(name, { connection: {}, ...more }, factory)),
+      flows: () => new FlowProducer({ connection: {} }, factory),
       events: (name = "mail") => watched(new QueueEvents(name, { connection: {} }, factory)),
       status: async (name = "mail") => until((await openQueue(peer, `bull:${name}`, { store: false })).status()),
       worker(name = "mail") {

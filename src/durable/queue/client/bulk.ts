@@ -1,6 +1,7 @@
 /** The sender's side of a bulk, whose jobs are added all together or not at all. */
 
 import type { Group } from "../group/group.ts";
+import type { FlowRefusal } from "../model/flows.ts";
 import { type Footprint, footprintOf } from "../model/footprint.ts";
 import { sourceOf, takePage } from "../model/pages.ts";
 import { type JobRecord, nameOf } from "../model/records.ts";
@@ -18,6 +19,9 @@ export interface BulkParts {
   progressed(): void;
 }
 
+/** What has become of a job of a bulk: its key or ID, that of its duplicate, or why its parent has refused it. */
+export type BulkResult = string | { readonly refusal: FlowRefusal };
+
 function leastOf(jobs: readonly JobRecord[]): Footprint {
   return footprintOf(jobs.filter(({ key, dedupeKey }) => !key && dedupeKey === ""));
 }
@@ -29,8 +33,8 @@ class GivenUp extends Error {}
 export class Bulk {
   readonly #parts: BulkParts;
   readonly #jobs: readonly JobRecord[];
-  /** For each duplicate's sequence number, the name of the job that was kept instead. */
-  readonly #kept = new Map<number, string>();
+  /** By sequence number, the results of the jobs that were not added. */
+  readonly #kept = new Map<number, BulkResult>();
   /** Whether a leader may have added the jobs without acknowledging them. */
   #isInDoubt = false;
   #isOver = false;
@@ -47,10 +51,10 @@ export class Bulk {
   /**
    * Sends the bulk. The first command is queued before this returns.
    *
-   * @returns the key or ID of each job, or of its duplicate. Undefined after {@link end}
+   * @returns undefined after {@link end}
    * @throws HearsayError as a rejection: `busy`, `failed`
    */
-  async send(): Promise<string[] | undefined> {
+  async send(): Promise<BulkResult[] | undefined> {
     const { numbers } = this.#parts;
     for (const job of this.#jobs) Object.assign(job, { seq: numbers.next() });
     try {
@@ -99,7 +103,7 @@ export class Bulk {
       if (!value.hasMore) break;
       ({ value } = await this.#command("bulkVerdicts", { bulk: args.bulk, from: duplicates.length }));
     }
-    for (const [seq, name] of duplicates) this.#kept.set(seq, name);
+    for (const [seq, name, , refusal] of duplicates) this.#kept.set(seq, refusal === undefined ? name : { refusal });
     // A history that has lost may have the jobs of a resent bulk, so those keep their numbers.
     if (!wasInDoubt)
       for (const [seq, , isParked] of duplicates.toReversed()) if (!isParked) this.#parts.numbers.giveBack(seq);

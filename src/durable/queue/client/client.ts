@@ -18,6 +18,7 @@ import {
   type ResultOf,
 } from "../protocol/commands.ts";
 import type { QueueCallOptions, RecoveryOptions, RecoveryResult } from "../types.ts";
+import type { BulkResult } from "./bulk.ts";
 import { errorOf, queueClosedError } from "./errors.ts";
 import type { JobNumbers } from "./job-numbers.ts";
 import { Lane } from "./lane.ts";
@@ -32,6 +33,10 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   removeSchedule: "unschedule",
   sweep: "a change of many jobs",
   removeIdle: "remove",
+  removeChildren: "removeUnprocessedChildren",
+  leaveParent: "removeChildDependency",
+  restoreChildren: "moveQueue",
+  children: "getDependencies",
   rerun: "retry",
   annotate: "progress",
   subscribe: "listen",
@@ -153,14 +158,13 @@ export class Client {
    * Adds all jobs or none. Its timeout begins again with each page.
    *
    * @param progressed - is called for each page that the leader has taken
-   * @returns the key or ID of each job, or of its duplicate
    * @throws HearsayError as a rejection: like {@link add}
    */
-  async addBulk(owner: object, jobs: readonly JobRecord[], progressed: () => void): Promise<string[]> {
+  async addBulk(owner: object, jobs: readonly JobRecord[], progressed: () => void): Promise<BulkResult[]> {
     if (jobs.length === 0) return [];
     const bytes = jobs.reduce((sum, job) => sum + recordBytes(job), 0);
     this.#producer.mustFit(bytes);
-    return this.wait<string[]>(owner, "addBulk", {}, (wait, restart) =>
+    return this.wait<BulkResult[]>(owner, "addBulk", {}, (wait, restart) =>
       this.#producer.pushBulk(jobs, bytes, wait, () => {
         restart();
         progressed();

@@ -5,7 +5,7 @@ import type { Wait } from "../../../peer/api/scheduling/waiting.ts";
 import type { Group } from "../group/group.ts";
 import { idOf, type JobRecord, nameOf } from "../model/records.ts";
 import type { AddVerdicts } from "../protocol/commands.ts";
-import { Bulk } from "./bulk.ts";
+import { Bulk, type BulkResult } from "./bulk.ts";
 import { errorOf } from "./errors.ts";
 import { heapBudget } from "./heap-budget.ts";
 import type { JobNumbers } from "./job-numbers.ts";
@@ -31,7 +31,7 @@ interface PendingJob {
 interface PendingBulk {
   readonly bulk: Bulk;
   readonly bytes: number;
-  readonly wait: Wait<string[]>;
+  readonly wait: Wait<BulkResult[]>;
 }
 
 function sendBulk({ bulk, wait }: PendingBulk): Promise<void> {
@@ -86,7 +86,7 @@ export class Producer {
   }
 
   /** @param progressed - is called for each page that the leader has taken. @returns a function that ends the call */
-  pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<string[]>, progressed: () => void): () => void {
+  pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<BulkResult[]>, progressed: () => void): () => void {
     const bulk = new Bulk({ group: this.#group, lane: this.#lane, numbers: this.#numbers, progressed }, jobs);
     const stop = this.push({ bulk, bytes, wait });
     return () => {

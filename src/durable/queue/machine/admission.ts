@@ -1,4 +1,5 @@
 /** Decides what becomes of each job that a producer sends: its key or `dedupeKey` may be taken, or the queue full. */
+import type { FlowPlace, FlowRefusal } from "../model/flows.ts";
 import {
   contentBytes,
   type DedupeMode,
@@ -11,6 +12,7 @@ import {
 } from "../model/records.ts";
 import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.ts";
 import { evictForAdded, makeSpace, whyFull } from "./capacity.ts";
+import { adopt, locate, noteSibling, whyNotAdopted } from "./flows.ts";
 import { type Job, jobOf, lists } from "./job.ts";
 import { nameKinds } from "./queue.ts";
 import type { Demand } from "./queue-state.ts";
@@ -82,12 +84,41 @@ export function addJobs(step: Step, records: readonly QueueRecord[]): AddVerdict
  * @returns the duplicates
  */
 export function addAll(step: Step, records: readonly JobRecord[], silent: number): BulkVerdicts["duplicates"] {
-  const duplicates: [number, string, boolean][] = [];
+  const duplicates: BulkVerdicts["duplicates"][number][] = [];
   for (const [index, record] of records.entries()) {
-    const verdict = step.queue.knows(record) ? "added" : admit(step, record, true, index >= silent);
+    const [place, hasEvents] = [flowPlaceOf(record), index >= silent];
+    let verdict: Verdict | FlowRefusal = "added";
+    if (place !== undefined) verdict = admitToFlow(step, record, place, hasEvents);
+    else if (!step.queue.knows(record)) verdict = admit(step, record, true, hasEvents);
     if (typeof verdict === "object") duplicates.push([record.seq, verdict.duplicateOf.name, verdict.isParked === true]);
+    else if (verdict !== "added" && verdict !== "full") duplicates.push([record.seq, "", false, verdict]);
   }
   return duplicates;
+}
+
+/** The place of a new job in its flow. Most jobs have none, and need no parsing. */
+export function flowPlaceOf(record: JobRecord): FlowPlace | undefined {
+  return record.settings.includes('"flow":{') ? settingsOf(record).flow : undefined;
+}
+
+/** Adds a job of a flow to its own queue, and to its parent. @param from - the step of the queue that has got the bulk */
+function admitToFlow(from: Step, record: JobRecord, place: FlowPlace, hasEvents: boolean): Verdict | FlowRefusal {
+  const step = from.reach(place.queue);
+  // The sender keeps all queues of its flow open. But it may have died since the first page, and one be deleted.
+  if (step === undefined) return "no-parent";
+  const { queue } = step;
+  const link = place.parent;
+  const parent = link && locate(step, link);
+  let verdict: Verdict | FlowRefusal = "added";
+  if (!queue.knows(record)) {
+    const stored = link && record.key ? queue.find(record.key) : undefined;
+    const refusal = link && (parent === undefined ? "no-parent" : whyNotAdopted(step, parent, stored));
+    verdict = refusal ?? admit(step, record, true, hasEvents);
+    const child = verdict === "added" ? queue.get(record) : typeof verdict === "object" ? stored : undefined;
+    if (link !== undefined && child !== undefined) adopt(step, child, link);
+  }
+  if (parent !== undefined) noteSibling(parent, place, typeof verdict === "string" && verdict !== "added");
+  return verdict;
 }
 
 /** Adds the jobs of a transaction, whether or not they fit. @returns the ID of each job, or of its duplicate */
@@ -128,6 +159,7 @@ function admit(step: Step, record: JobRecord, mayOverfill: boolean, hasEvents: b
   const dueAt =
     settings.dueAt === undefined ? now + record.dueAt : Math.max(now, Math.ceil(settings.dueAt + state.skewMs));
   const job = jobOf(record, now, dueAt);
+  if (settings.flow !== undefined) job.settings = JSON.stringify({ ...settings, flow: undefined });
   const { replace, dedupe = plainMode } = settings;
   // BullMQ does not distinguish keys from IDs, so a BullMQ job's custom ID also conflicts with an equal generated ID.
   let replaced = job.key ? queue.find(job.key, settings.adapter === undefined ? "key" : undefined) : undefined;

@@ -3,15 +3,17 @@
  * seconds. So its pages are first stored aside, the last one decides whether it fits, and later changes add one page each.
  * Any leader continues that. Until the last page is added, no job starts, and the server holds other calls back.
  *
+ * A flow is a bulk whose jobs may belong to other queues. Those are not held back, so its first jobs may start there.
+ *
  * `addBulk` is deferred until then, and gets its result when the server proposes it again.
  */
 import { checksumOf } from "../../storage/damage.ts";
 import type { JobRecord } from "../model/records.ts";
 import { asBuffer, decodePage, encodePage } from "../protocol/codec.ts";
 import type { BulkPage, BulkVerdicts, CommandContext, CommandResult } from "../protocol/commands.ts";
-import { addAll, demandOf, type SeenKeys } from "./admission.ts";
-import { fits, whyFull } from "./capacity.ts";
-import type { Bulk, Demand, QueueState } from "./queue-state.ts";
+import { addAll, demandOf, flowPlaceOf, type SeenKeys } from "./admission.ts";
+import { fits, nothing, whyFull } from "./capacity.ts";
+import type { Bulk, Demand, QueueDemand, QueueState } from "./queue-state.ts";
 import { nameBytes } from "./selections.ts";
 import { type Step, stepRows, type View } from "./step.ts";
 import { mustMatch } from "./tables.ts";
@@ -21,7 +23,7 @@ const unusedMs = 30_000;
 /** Only the last jobs of a bulk get events. More would displace all events that listeners have yet to read. */
 const eventsMax = 20_000;
 /** Upper bound for the JSON of a duplicate, apart from its name. */
-const duplicateBytes = 32;
+const duplicateBytes = 48;
 /** One change deletes at most this much of a dropped bulk. */
 const droppedMaxBytes = 4_194_304;
 
@@ -72,10 +74,60 @@ export function refusalOfTransaction(view: View, records: readonly JobRecord[]):
   return { refusal: "queue-full", reason: `the queue ${JSON.stringify(view.resource.name)} is full: ${whyFull(view)}` };
 }
 
-function refusalOf(step: Step, own: Bulk | undefined, demand: Readonly<Demand>): CommandResult<never> | undefined {
-  if (fitsBesideBulks(step, own, demand)) return undefined;
-  if (own !== undefined) own.phase = "dropped";
-  return { refusal: "busy", reason: `no job of the bulk was added, because ${whyFull(step)}` };
+/** What a bulk needs of its own queue, and of others. */
+type Demands = Pick<Bulk, "demand" | "elsewhere">;
+
+/** Counts a page. The queue of a parent counts even without a new job, because it must be in the same deployment. */
+function addDemands(step: Step, demands: Demands, records: readonly JobRecord[], seen: SeenKeys): void {
+  const byQueue = new Map<string, JobRecord[]>();
+  const jobsOf = (queue: string): JobRecord[] => byQueue.get(queue) ?? byQueue.set(queue, []).get(queue)!;
+  for (const record of records) {
+    const place = flowPlaceOf(record);
+    jobsOf(place?.queue ?? "").push(record);
+    if (place?.parent?.queue) jobsOf(place.parent.queue);
+  }
+  for (const [queue, jobs] of byQueue) {
+    const view = step.reach(queue);
+    const inQueue = (key: string): string => (queue === "" ? key : JSON.stringify(queue) + key);
+    const own: SeenKeys = { has: (key) => seen.has(inQueue(key)), add: (key) => seen.add(inQueue(key)) };
+    const more = view === undefined ? nothing : demandOf(view, jobs, own);
+    const sum = view === step ? demands.demand : demandElsewhere(demands, queue);
+    sum.jobs += more.jobs;
+    sum.bytes += more.bytes;
+  }
+}
+
+function demandElsewhere(demands: Demands, queue: string): QueueDemand {
+  demands.elsewhere ??= [];
+  const { elsewhere } = demands;
+  return elsewhere.find((one) => one.queue === queue) ?? elsewhere[elsewhere.push({ queue, jobs: 0, bytes: 0 }) - 1]!;
+}
+
+function refusalElsewhere(step: Step, demand: QueueDemand): CommandResult<never> | undefined {
+  const view = step.reach(demand.queue);
+  const [own, other] = [step.resource.name, demand.queue].map((name) => JSON.stringify(name));
+  if (view === undefined) {
+    const cause = `the queues ${own} and ${other} are not stored together`;
+    const remedy = "All queues of a flow must be in the data directories of one service, and none in memory";
+    return { refusal: "bad-option", reason: `no job of the flow was added, because ${cause}. ${remedy}` };
+  }
+  if (fitsBesideBulks(view, undefined, demand)) return undefined;
+  return {
+    refusal: "busy",
+    reason: `no job of the flow was added, because the queue ${other} is full: ${whyFull(view)}`,
+  };
+}
+
+function refusalOf(
+  step: Step,
+  own: Bulk | undefined,
+  { demand, elsewhere = [] }: Demands,
+): CommandResult<never> | undefined {
+  const refusal: CommandResult<never> | undefined = fitsBesideBulks(step, own, demand)
+    ? elsewhere.map((one) => refusalElsewhere(step, one)).find((one) => one !== undefined)
+    : { refusal: "busy", reason: `no job of the bulk was added, because ${whyFull(step)}` };
+  if (refusal !== undefined && own !== undefined) own.phase = "dropped";
+  return refusal;
 }
 
 /** Stores a page. The capacity is checked at each one, so that a bulk which can't fit never fills the disk. */
@@ -101,15 +153,15 @@ export function stage(
       has: (key) => read(step, own, JSON.stringify(key)) !== undefined,
       add: (key) => write(step, own, JSON.stringify(key), Uint8Array.of(1)),
     };
-    const demand = demandOf(step, records as readonly JobRecord[], seen);
-    bulk.demand.jobs += demand.jobs;
-    bulk.demand.bytes += demand.bytes;
+    addDemands(step, bulk, records as readonly JobRecord[], seen);
     bulk.jobsLeft = bulk.jobs += records.length;
     write(step, bulk, `page ${bulk.pages++}`, encodePage(records, 0));
   }
   // `least` counts the jobs of an earlier try too, if that has been added.
   const isRepeated = bulk.demand.jobs === 0;
-  return refusalOf(step, bulk, bulk.demand) ?? (least && !isRepeated ? refusalOf(step, bulk, least) : undefined) ?? {};
+  return (
+    refusalOf(step, bulk, bulk) ?? (least && !isRepeated ? refusalOf(step, bulk, { demand: least }) : undefined) ?? {}
+  );
 }
 
 /** Takes the last page. */
@@ -118,10 +170,15 @@ export function addBulk(step: Step, page: BulkPage, context: CommandContext): Co
   const records = context.records as readonly JobRecord[];
   if (isAddingBulk(step.state)) return { refusal: "deferred" };
   const added = bulkOf(step, member);
-  if (added?.phase === "added" && added.number === page.bulk && page.from > 0) return verdictsOf(step, added, 0);
+  if (added?.phase === "added" && added.number === page.bulk && page.from > 0) {
+    // The reply waits for the copies of the queues that take part.
+    for (const { queue } of added.elsewhere ?? []) step.reach(queue);
+    return verdictsOf(step, added, 0);
+  }
   if (page.from === 0) {
-    const refusal = refusalOf(step, undefined, demandOf(step, records, new Set()));
-    return refusal ?? firstVerdicts(step, member, page.bulk, addAll(step, records, 0));
+    const demands = { demand: { jobs: 0, bytes: 0 } };
+    addDemands(step, demands, records, new Set());
+    return refusalOf(step, undefined, demands) ?? firstVerdicts(step, member, page.bulk, addAll(step, records, 0));
   }
   const staged = stage(step, page, context);
   if (staged.refusal !== undefined) return staged;

@@ -165,7 +165,7 @@ export function trim(
         ? queue.first(one, limit)
         : jobsIn(queue, [one, other])({}, limit).map(({ read }) => read());
     for (const job of jobs) {
-      if (surplus() <= 0 && (endOf(job) + ageMs > now || deleted >= expiredMax)) return;
+      if (step.rowsLeft <= 0 || (surplus() <= 0 && (endOf(job) + ageMs > now || deleted >= expiredMax))) return;
       step.discard(job);
       step.rowsLeft--;
       deleted++;

@@ -85,7 +85,9 @@ export type Head =
   | ResultsHead
   | UpkeepHead
   | { readonly op: "restore"; readonly isWhole?: true | undefined }
-  | { readonly op: "transaction" };
+  | { readonly op: "transaction" }
+  /** Never in the log: the queue joins the change of another, whose flows reach into it. */
+  | { readonly op: "flow" };
 
 /** Any change of a queue. */
 export interface JobChange {
@@ -122,6 +124,8 @@ export class JobOutcome {
   imported: ImportCounts | undefined = undefined;
   /** For a `transaction`: the ID of each job, or of its duplicate. */
   ids: readonly string[] | undefined = undefined;
+  /** The names of the other queues that have taken part. */
+  participants: readonly string[] | undefined = undefined;
   readonly orders: Order[] = [];
   /** The jobs that were claimed, and whether a drain has taken one of them ahead of its turn. */
   readonly claimed: Job[] = [];

@@ -13,6 +13,7 @@ import type { ArgsOf, CommandContext, Destination, History, Refusal, ResultOf } 
 import { failureDeletions, isOver, resume, stall, storable } from "./attempts.ts";
 import { evictForFinished, fits, nothing, runningReserve, trim } from "./capacity.ts";
 import { nextToClaim } from "./dispatch.ts";
+import { refusalByChildren } from "./flows.ts";
 import type { Job } from "./job.ts";
 import { whyViewTooLarge } from "./parts.ts";
 import type { Queue } from "./queue.ts";
@@ -48,7 +49,7 @@ export function claim(step: Step, { terms, only, added }: ArgsOf<"claim">, conte
     return { refusal: "deferred" };
   // BullMQ never fails the run of a schedule for having stalled.
   const isOverCrashLimit = job.isStalled && job.crashes > maxCrashes && !queue.entries.schedule(job.schedule);
-  if (!isOverCrashLimit) countStarts(step, 1, rateLimit);
+  if (!isOverCrashLimit && job.values?.failedChild === undefined) countStarts(step, 1, rateLimit);
   step.start(job, worker.name, () => {
     job.token = token;
     job.claimer = claimer;
@@ -88,7 +89,7 @@ function tryToFinish(step: Step, args: ArgsOf<"finish">, { member, records }: Co
   // A worker that was taken for dead gets its job back if the job is still waiting.
   if (claim !== undefined && job.isPending && !isOver(job, claim) && !queue.groups.holdBack(job))
     resume(step, job, member, claim);
-  const refusal = whyFenced(job, token, member);
+  const refusal = refusalByChildren(step, job, destination) ?? whyFenced(job, token, member);
   if (refusal !== undefined) return { refusal };
   if (claim === undefined || job.detail !== member) {
     if (job.isClaimed) step.order("revoke", job);
@@ -99,11 +100,12 @@ function tryToFinish(step: Step, args: ArgsOf<"finish">, { member, records }: Co
   // whose jobs are all failing. The error of an earlier attempt is then deleted, because it would pass for this one's.
   const isFailure = destination.to !== "completed" && values.length > 0;
   if (isFailure && (reason !== undefined || !fits(step, nothing, runningReserve))) values = failureDeletions(job);
-  if (destination.to === "waiting" || destination.keep.count !== 0)
+  if (!("keep" in destination) || destination.keep.count !== 0)
     for (const { name, value } of values) step.annotate(job, name as AttributeName, value);
   job.endedVersion = job.version;
   job.isStalled = false;
   if (destination.to === "waiting") putBack(step, job, destination);
+  else if (destination.to === "children") step.awaitChildren(job, () => job.attempts--);
   else end(step, job, destination, data);
   return {};
 }
@@ -119,7 +121,7 @@ function putBack(step: Step, job: Job, destination: Extract<Destination, { to: "
   if (usesAttempt) step.outcome.retried++;
 }
 
-function end(step: Step, job: Job, destination: Exclude<Destination, { to: "waiting" }>, data: string): void {
+function end(step: Step, job: Job, destination: Extract<Destination, { keep: unknown }>, data: string): void {
   const { to: type, keep, historyMinutes } = destination;
   const at = Math.max(0, Math.floor(destination.at));
   const error = type === "failed" ? storable(step, truncate(data, errorCharactersMax)) : "";

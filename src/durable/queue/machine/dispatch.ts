@@ -89,7 +89,8 @@ function screen(step: Step, job: Job, worker: Worker): "start" | "settled" | "ot
   const isStray = step.state.strays.some(
     (one) => one.seq === job.seq && one.producer === job.producer && one.worker === worker.name,
   );
-  if (isStray || endangersOthers(step, job, worker))
+  // A parent that is being imported lacks the results of some of its children.
+  if (isStray || job.hold === "importing" || endangersOthers(step, job, worker))
     step.requeue(job, { at: step.now + stepAsideMs, place: "last", isSilent: true });
   else if (fitsAt(job, worker)) return "start";
   else {

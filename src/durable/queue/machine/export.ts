@@ -10,6 +10,7 @@ import type { DamageError } from "../../storage/damage.ts";
 import type { Sql } from "../../storage/types.ts";
 import { logPrefix } from "../model/attributes.ts";
 import { scheduleIn } from "../model/export-items.ts";
+import { childAttribute, childrenEndAttribute, encodeChild } from "../model/flows.ts";
 import {
   contentBytes,
   type EntryRecord,
@@ -22,13 +23,15 @@ import type { ExportCursor } from "../protocol/commands.ts";
 import type { ReplyLimits } from "./batches.ts";
 import { blockNumberOf, blockSize, rowIdOf, unlessDamaged } from "./blocks.ts";
 import { endOfGroup } from "./groups.ts";
-import { type Job, stateOf } from "./job.ts";
+import { type Job, stateOf, type ValueName } from "./job.ts";
 import { attributeOf, linePositionOf, valueNames } from "./parts.ts";
 import { Queue, tablesOf } from "./queue.ts";
 import { unbounded } from "./tables.ts";
 
 /** Jobs and lines are read this many at a time. */
 const rowsPerRead = 128;
+/** Sorts after the name of any child. */
+const endOfChildren = "~";
 
 /** How a queue is exported. */
 export interface ExportOptions extends ReplyLimits {
@@ -166,11 +169,29 @@ class Exporter {
   }
 
   *#attributes(job: Job, after: ExportCursor): Iterable<Unit> {
+    if (after.child === undefined) yield* this.#valuesAndLog(job, after);
+    if (after.child !== endOfChildren && (job.children !== undefined || job.awaitsChildren))
+      yield* this.#children(job, after);
+  }
+
+  *#children(job: Job, after: ExportCursor): Iterable<Unit> {
+    const { children } = this.#queue.tables;
+    const rowAfter = (name: string) => this.#read(() => children.rowAfter(job, name));
+    for (let row = rowAfter(after.child ?? ""); row !== undefined; row = rowAfter(row.name)) {
+      const child = this.#read(() => children.read(job, row!));
+      if (child)
+        yield [[attributeOf(job, childAttribute, encodeChild(child), child.turn)], { ...after, child: row.name }];
+    }
+    yield [[attributeOf(job, childrenEndAttribute, "")], { ...after, child: endOfChildren }];
+  }
+
+  *#valuesAndLog(job: Job, after: ExportCursor): Iterable<Unit> {
     const { parts } = this.#queue.tables;
     const last = after.attribute;
     const isInLog = last?.name.startsWith(logPrefix) === true;
-    for (const name of isInLog || job.values === undefined ? [] : valueNames) {
-      const value = name > (last?.name ?? "") ? this.#read(() => parts.value(job, name)) : undefined;
+    const listed = valueNames.indexOf(last?.name as ValueName) + 1;
+    for (const name of isInLog || job.values === undefined ? [] : valueNames.slice(listed)) {
+      const value = this.#read(() => parts.value(job, name));
       if (value) yield [[attributeOf(job, name, value)], { ...after, attribute: { name, version: 1 } }];
     }
     for (let previous = isInLog ? last : undefined; job.logLines > 0;) {

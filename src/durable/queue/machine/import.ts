@@ -4,8 +4,10 @@
  */
 import { logPrefix } from "../model/attributes.ts";
 import { scheduleIn, splitName } from "../model/export-items.ts";
+import { childAttribute, childrenEndAttribute, decodeChild } from "../model/flows.ts";
 import {
   type AttributeRecord,
+  awaitsChildren,
   type EntryRecord,
   idOf,
   isMarkedOverdue,
@@ -19,6 +21,8 @@ import type { ScheduleEntry } from "../model/schedule-entry.ts";
 import { emptyImportCounts, type ImportCounts } from "../protocol/commands.ts";
 import { holderOf } from "./admission.ts";
 import { makeSpace, textOf, whyFull } from "./capacity.ts";
+import { childBytes } from "./children.ts";
+import { childEnded, locate, parentOf, putChild, releaseIfFree, setHold } from "./flows.ts";
 import { type Job, jobOf, type List, lists, type ValueName } from "./job.ts";
 import { valueNames } from "./parts.ts";
 import { nameKinds } from "./queue.ts";
@@ -32,6 +36,13 @@ type Verdict = keyof ImportCounts | "full" | undefined;
 /** Whether a job still waits for its first attempt. */
 function isUnstarted(state: StateRecord | undefined): boolean {
   return state === undefined || (state.phase === "waiting" && state.attempts === 0 && !state.extension?.claims);
+}
+
+/** An export may list a parent before its child has finished, and the child afterwards. The parent must not wait for that. */
+function reportEnd(step: Step, child: Job): void {
+  const { parts } = step.queue.tables;
+  if (child.state === "completed") childEnded(step, child, "completed", parts.value(child, "result"));
+  else if (child.state === "failed") childEnded(step, child, "failed", parts.value(child, "error") || child.detail);
 }
 
 /** Adds the records of one page. */
@@ -134,6 +145,7 @@ export class Importer {
     }
     if (phase === "doubtful") return lists.doubtful;
     if (phase === "completed" || phase === "failed") return listOfFinished(job, phase);
+    if (awaitsChildren(state)) return lists.parent;
     if (extension?.dedupeRole === "parked" && job.dedupeKey !== "") return lists.parked;
     return this.#step.listOfPending(job, isMarkedOverdue(state) || (job.delayMs > 0 && job.isOfBullmq));
   }
@@ -143,6 +155,11 @@ export class Importer {
     const step = this.#step;
     const { parts } = step.queue.tables;
     const job = step.queue.get(attribute);
+    if (job !== undefined && attribute.name === childAttribute) return this.#addChild(job, attribute);
+    if (job?.hold === "importing" && attribute.name === childrenEndAttribute) {
+      setHold({ step, job }, "");
+      releaseIfFree({ step, job });
+    }
     const name = attribute.name as ValueName;
     const isLine = name.startsWith(logPrefix);
     if (job === undefined || !(isLine || valueNames.includes(name))) return undefined;
@@ -151,8 +168,25 @@ export class Importer {
       // Making space may have evicted this job.
       if (job.list !== lists.gone)
         step.amend(job, () => (isLine ? parts.addLine(job, attribute) : parts.set(job, name, attribute.value)));
+      if (name === "parent") reportEnd(step, job);
     } else if (job.state === "completed") step.discard(job);
     else return "full";
+    return undefined;
+  }
+
+  /** A job that has all its children, or has got some in this queue, takes none. It may have forgotten one on purpose. */
+  #addChild(job: Job, attribute: AttributeRecord): Verdict {
+    const step = this.#step;
+    const child = decodeChild(attribute);
+    if (job.children !== undefined && job.hold !== "importing") return undefined;
+    if (step.queue.tables.children.get(job, child) !== undefined) return undefined;
+    if (!this.#makeSpace(textOf(childBytes(child)))) return "full";
+    if (job.list === lists.gone) return undefined;
+    step.state.lastNumber = Math.max(step.state.lastNumber, attribute.version);
+    setHold({ step, job }, "importing");
+    putChild({ step, job }, child, attribute.version);
+    const stored = child.state === "unprocessed" ? locate(step, child) : undefined;
+    if (stored !== undefined && parentOf(stored.step, stored.job)?.job === job) reportEnd(stored.step, stored.job);
     return undefined;
   }
 

@@ -1,11 +1,15 @@
 /** The commands that change and delete stored jobs. */
 import { hash } from "node:crypto";
 import { type AttributeName, cutLogLine, logMaxBytes, logPrefix } from "../model/attributes.ts";
+import { decodeChild } from "../model/flows.ts";
 import type { AttributeRecord, QueueRecord } from "../model/records.ts";
 import type { ArgsOf, CommandContext, CommandResult, ResultOf } from "../protocol/commands.ts";
 import { failureDeletions, forgetFailure } from "./attempts.ts";
 import { fits, makeSpace, runningReserve, textOf, whyFull } from "./capacity.ts";
+import { childBytes } from "./children.ts";
 import { isLeased } from "./claims.ts";
+import { purgeWithParents, removeDescendants } from "./flow-removal.ts";
+import { childRevived, putChild } from "./flows.ts";
 import { bytesOfPart, type Job, lists, type ValueName } from "./job.ts";
 import { attributeOf, lineBytes, valueNames, whyViewTooLarge } from "./parts.ts";
 import { scheduleOfNextRun, whyNeeded } from "./schedules.ts";
@@ -52,6 +56,23 @@ export function annotate(step: Step, job: Job | undefined, records: readonly Que
   return refusal ?? {};
 }
 
+/** Answers `restoreChildren`. */
+export function restoreChildren(
+  step: Step,
+  job: Job | undefined,
+  records: readonly QueueRecord[],
+): CommandResult<never> {
+  if (job === undefined) return { refusal: "missing" };
+  const children = (records as readonly AttributeRecord[]).map(decodeChild);
+  const refusal = refusalToGrow(
+    step,
+    job,
+    children.reduce((sum, child) => sum + childBytes(child), 0),
+  );
+  if (refusal === undefined) for (const child of children) putChild({ step, job }, child);
+  return refusal ?? {};
+}
+
 /** Answers `log`. */
 export function log(step: Step, { job: name, by, keep }: ArgsOf<"log">, { records }: CommandContext): ResultOf<"log"> {
   const job = step.queue.find(name, by);
@@ -95,6 +116,7 @@ function revive(step: Step, job: Job, place: "first" | "last", reset: () => void
     job.claimedAt = job.finishedAt = -1;
     reset();
   };
+  childRevived(step, job);
   step.requeue(job, { at, place, change });
 }
 
@@ -136,12 +158,14 @@ export function remove(step: Step, job: Job | undefined): ResultOf<"remove"> {
 }
 
 /** Answers `removeIdle`. */
-export function removeIdle(step: Step, job: Job | undefined): ResultOf<"removeIdle"> {
+export function removeIdle(step: Step, { job: name, withChildren }: ArgsOf<"removeIdle">): ResultOf<"removeIdle"> {
+  const job = step.queue.find(name);
   if (job === undefined) return { refusal: "missing" };
   if (scheduleOfNextRun(step.queue, job) !== undefined) return { refusal: "scheduled" };
   if (isLeased(step, job)) return { refusal: "claimed" };
-  step.remove(job);
-  return {};
+  const unfinished = withChildren ? removeDescendants(step, job) : undefined;
+  if (unfinished === undefined) step.remove(job);
+  return unfinished ?? {};
 }
 
 /** BullMQ parses a job's data outside of the processor, so it would never finish a job whose data is not JSON. */
@@ -160,7 +184,8 @@ export function update(step: Step, args: ArgsOf<"update">, { records }: CommandC
   const job = step.queue.find(args.job, args.by);
   if (job === undefined) return { refusal: "missing" };
   const hasStarted = job.isRunning || job.hasEnded;
-  if ((from ?? job.state) !== job.state || (delayMs !== undefined && hasStarted)) return { refusal: "wrong-state" };
+  if ((from ?? job.state) !== job.state || (delayMs !== undefined && (hasStarted || job.awaitsChildren)))
+    return { refusal: "wrong-state" };
   const payload = (): Buffer => Buffer.from(step.queue.tables.parts.value(job, "payload"), "latin1");
   if (ifSha256 !== undefined && ifSha256 !== hash("sha256", payload())) return { refusal: "changed" };
   if (records.length > 0 && !isReadable(job, (records[0] as AttributeRecord).value))
@@ -196,14 +221,16 @@ export function sweep(
   let bytes = 0;
   function act(job: Job): boolean {
     if (action === "rerun") rerunJob(step, job, {});
+    else if (action === "promote" && job.awaitsChildren) return false;
     else if (action === "promote") step.move(job, 0);
     else if (!job.hasEnded && scheduleOfNextRun(step.queue, job) !== undefined) return false;
     else if (action === "removeIdle" && isLeased(step, job)) return false;
-    else step.purge(job);
+    else purgeWithParents(step, job);
     return true;
   }
   const cursor = visit(jobsOf(step, selection), from, (job) => {
     if (names.length >= (limit ?? Number.POSITIVE_INFINITY) || bytes > step.limits.pageBytes) return false;
+    if (step.rowsLeft < 0 && names.length > 0) return false;
     if (
       job.list === lists.gone ||
       lastActivityOf(job, step.state.skewMs, isPrioritized) > (before ?? Number.POSITIVE_INFINITY)

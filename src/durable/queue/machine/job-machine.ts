@@ -17,13 +17,15 @@ import { claim, finish, reclaim, whyFenced } from "./claims.ts";
 import { dispatch } from "./dispatch.ts";
 import { type EntryKind, shortNameOf } from "./entries.ts";
 import { trimEvents } from "./events.ts";
+import { leaveParent, purgeWithParents, removeChildren } from "./flow-removal.ts";
+import { abandon, childEnded } from "./flows.ts";
 import { Importer } from "./import.ts";
 import { type List, listStates, lists } from "./job.ts";
-import { annotate, log, remove, removeIdle, rerun, retry, sweep, update } from "./job-changes.ts";
+import { annotate, log, remove, removeIdle, rerun, restoreChildren, retry, sweep, update } from "./job-changes.ts";
 import { Queue, type Tables, tablesOf } from "./queue.ts";
 import { rateLimitChanged, throttle } from "./rate-limit.ts";
 import { advanceSchedules, applyPlan, planRun, removeSchedule, setSchedule } from "./schedules.ts";
-import { Step, stepRows } from "./step.ts";
+import { type Flows, Step, stepRows } from "./step.ts";
 import { schema, unbounded } from "./tables.ts";
 
 type Commands = {
@@ -43,7 +45,10 @@ const commands: Commands = {
   },
   retry: (step, { job, by }) => retry(step, step.queue.find(job, by)),
   remove: (step, { job, by }) => remove(step, step.queue.find(job, by)),
-  removeIdle: (step, { job }) => removeIdle(step, step.queue.find(job)),
+  removeIdle,
+  removeChildren,
+  leaveParent,
+  restoreChildren: (step, { job }, { records }) => restoreChildren(step, step.queue.find(job), records),
   annotate: (step, { job, by }, { records }) => annotate(step, step.queue.find(job, by), records),
   update,
   rerun,
@@ -120,7 +125,8 @@ function erase(step: Step, { evenRunning }: ArgsOf<"erase">): ResultOf<"erase"> 
   state.unplanned = [];
   for (let list = 0; list < listStates.length; list++)
     for (const job of list === lists.running ? queue.runningAt() : queue.first(list as List, left)) {
-      if (job.list !== lists.gone) step.purge(job);
+      if (job.list !== lists.gone) purgeWithParents(step, job);
+      if (step.rowsLeft < 0) return { value: true };
       left--;
     }
   if (queue.size > 0) return { value: true };
@@ -148,6 +154,13 @@ export function nextWorkAt(queue: Queue): number {
   return Math.min(at, heldAt, window !== undefined && window.expiresAt > state.now ? window.expiresAt : at);
 }
 
+function end(step: Step): void {
+  const { queue, resource } = step;
+  step.saveEvents();
+  queue.end();
+  resource.grow(diskBytesOf(queue) - resource.diskBytes);
+}
+
 /** The queues of one replica. */
 export class JobMachine implements StateMachine<JobChange, JobOutcome> {
   readonly #tables: Tables;
@@ -155,6 +168,14 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
   readonly #unsaved = new Set<Queue>();
   readonly #handlers: Partial<Handlers<CommandName>>;
   #step: Step | undefined;
+  /** By name, the other queues that take part in that step's change. */
+  readonly #joined = new Map<string, Step>();
+  readonly #flows: Flows = {
+    stepOf: (name) => this.#stepOf(name),
+    withRunningChildren: () => this.#withRunningChildren(),
+    childEnded,
+    abandon,
+  };
 
   constructor(sql: Sql) {
     sql.exec(schema);
@@ -183,12 +204,14 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
 
   apply(resource: Resource, change: JobChange, context: EntryContext): JobOutcome {
     const queue = this.queueOf(resource);
-    const step = new Step(queue, resource, context, change);
+    const step = new Step(queue, resource, context, change, this.#flows);
+    this.#unsaved.add(queue);
+    queue.begin();
+    // The step stays open, and its outcome grows, until the change that it has joined ends.
+    if (change.head.op === "flow") return this.#joined.set(resource.name, step).get(resource.name)!.outcome;
     const { state } = queue;
     const { workers = state.workers, isListened = state.isListened } = change.head;
     this.#step = step;
-    this.#unsaved.add(queue);
-    queue.begin();
     if (state.isListened && !isListened) trimEvents(queue, 0);
     state.workers = workers;
     state.isListened = isListened;
@@ -202,9 +225,8 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
     advanceSchedules(step);
     applyRetention(step);
     if (step.advanceGroups()) state.isBehind = true;
-    step.saveEvents();
-    queue.end();
-    resource.grow(diskBytesOf(queue) - resource.diskBytes);
+    if (this.#joined.size > 0) step.outcome.participants = this.#endJoined();
+    end(step);
     this.#step = undefined;
     return step.outcome;
   }
@@ -241,7 +263,41 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
   reload(): void {
     this.#queues.clear();
     this.#unsaved.clear();
+    this.#joined.clear();
     this.#tables.blocks.reload();
+  }
+
+  #stepOf(name: string): Step | undefined {
+    const step = this.#step!;
+    if (name === step.resource.name) return step;
+    if (!this.#joined.has(name))
+      step.context.participantOf?.(name)?.apply({ head: { op: "flow", maxPayloadBytes: Number.MAX_SAFE_INTEGER } });
+    return this.#joined.get(name);
+  }
+
+  /** In the order of their IDs, because the replicas may have loaded different queues. */
+  #withRunningChildren(): Step[] {
+    const ids = new Set(Array.from(this.#unsaved, ({ id }) => id));
+    const { queueAfter } = this.#tables.statements;
+    for (let row = queueAfter.get(0); row !== undefined; row = queueAfter.get(row.queue!)) ids.add(row.queue as number);
+    return [...ids]
+      .sort((one, other) => one - other)
+      .map((id) => this.queueOf({ id }))
+      .filter(({ running }) => running.values().some(({ values }) => values?.parent !== undefined))
+      .flatMap(({ state }) => this.#stepOf(state.name) ?? []);
+  }
+
+  /** As in a transaction, the servers of those queues propose the start of their jobs. @returns their names */
+  #endJoined(): string[] {
+    for (const step of this.#joined.values()) {
+      advanceSchedules(step);
+      step.advanceGroups();
+      step.state.isBehind ||= step.state.workers.some(({ slots }) => slots > 0);
+    }
+    for (const step of this.#joined.values()) end(step);
+    const names = [...this.#joined.keys()];
+    this.#joined.clear();
+    return names;
   }
 
   #run(step: Step, { head, message }: JobChange): void {
@@ -255,7 +311,7 @@ export class JobMachine implements StateMachine<JobChange, JobOutcome> {
     else if (head.op === "results") {
       for (const record of records) if (record.type === "result") takeResult(step, head.worker, record);
       if (head.held !== undefined) reconcile(step, head.worker, head.held);
-    } else {
+    } else if (head.op === "upkeep") {
       for (const [worker, hasCrashed] of head.gone ?? []) dismiss(step, worker, hasCrashed);
       state.detached = [...new Set([...state.detached, ...(head.detached ?? [])])];
       for (const plan of head.plans ?? []) applyPlan(step, plan);

@@ -6,6 +6,7 @@
 import { crc32 } from "node:zlib";
 import { DamageError } from "../../storage/damage.ts";
 import { type AttributeName, attributeOverheadBytes } from "../model/attributes.ts";
+import { childrenDetail } from "../model/flows.ts";
 import {
   idOf,
   type JobRecord,
@@ -40,6 +41,8 @@ export const lists = {
   doubtful: 10,
   /** Due, and waiting for another job of its group. See `groups.ts`. */
   blocked: 11,
+  /** It waits for its children, and counts as delayed. See `flows.ts`. */
+  parent: 12,
   /** No job is stored in this list. It is that of a deleted one. */
   gone: 15,
 } as const;
@@ -61,6 +64,7 @@ export const listStates: readonly JobListState[] = [
   "failed",
   "doubtful",
   "waiting",
+  "delayed",
 ];
 
 /** A value that is in the job's row, or the size of one that has a row of its own. */
@@ -132,6 +136,14 @@ export class Job {
   lastLine = 0;
   /** Its place in its group. 0 if it has no group. */
   place = 0;
+  /** The number of its children in each of the `childStates`. Undefined if it has never had any. */
+  children: number[] | undefined = undefined;
+  childBytes = 0;
+  /**
+   * Set while its children are added, imported or removed in several entries, so that it must keep waiting. `lacking` is
+   * `adding` after one of them was refused.
+   */
+  hold: "" | "adding" | "lacking" | "importing" | "removing" = "";
   /** Not stored apart from the settings. */
   group: string | undefined = undefined;
   /** Not stored: the list that its row is in. A running job's row is written late, so it may have none. */
@@ -162,6 +174,11 @@ export class Job {
     return this.list === lists.blocked;
   }
 
+  get awaitsChildren(): boolean {
+    return this.list === lists.parent;
+  }
+
+  /** Whether it waits for a time. */
   get isDelayed(): boolean {
     return this.list === lists.delayed || this.list === lists.held;
   }
@@ -177,7 +194,7 @@ export class Job {
 
   /** Whether it has finished, or has been deleted. */
   get hasEnded(): boolean {
-    return this.list > lists.running && !this.isBlocked;
+    return this.list > lists.running && !this.isBlocked && !this.awaitsChildren;
   }
 
   /** Whether its last attempt was claimed by its worker, instead of being assigned. */
@@ -223,7 +240,7 @@ export class Job {
 
   /** What counts toward `maxBytes`. */
   get bytes(): number {
-    let bytes = this.contentBytes + this.logBytes;
+    let bytes = this.contentBytes + this.logBytes + this.childBytes;
     if (this.list === lists.failed || this.list === lists.failedRun) bytes += utf8Bytes(this.detail);
     if (this.claimedAt >= 0) bytes += claimBytes + utf8Bytes(this.token) + utf8Bytes(this.claimer);
     for (const name in this.values)
@@ -265,7 +282,9 @@ function extensionOf(job: Job): StateExtension | undefined {
   const placement = job.turn < 0 ? "first" : job.isMoved ? "last" : "kept";
   const dedupeRole = job.list === lists.parked ? "parked" : job.hasFreedKey ? "none" : "holder";
   const isAsAdded = placement === "kept" && dedupeRole === "holder" && delayMs === job.firstDueAt - job.addedAt;
-  if (isAsAdded && claims + leaseMs === 0 && claimedAt < 0 && finishedAt < 0 && !isStalled) return undefined;
+  // The delay of a parent is yet to begin, so its due time does not tell it.
+  if (isAsAdded && !job.awaitsChildren && claims + leaseMs === 0 && claimedAt < 0 && finishedAt < 0 && !isStalled)
+    return undefined;
   const times = { claimedAt, finishedAt };
   return {
     priority,
@@ -286,7 +305,8 @@ function extensionOf(job: Job): StateExtension | undefined {
 export function stateOf(job: Job): StateRecord | undefined {
   const { producer, seq, version, attempts, crashes, at, state } = job;
   const phase = state === "delayed" ? "waiting" : state;
-  const detail = job.list === lists.held && job.delayMs === 0 ? overdueDetail : job.detail;
+  const isOverdue = job.list === lists.held && job.delayMs === 0;
+  const detail = isOverdue ? overdueDetail : job.awaitsChildren ? childrenDetail : job.detail;
   const extension = extensionOf(job);
   const plain: StateRecord = { type: "state", producer, seq, version, phase, attempts, crashes, at, detail };
   if (extension !== undefined) return { ...plain, extension };
@@ -331,6 +351,9 @@ export function encodeJob(job: Job): Uint8Array {
     job.logBytes,
     job.lastLine,
     job.place,
+    job.children ?? 0,
+    job.childBytes,
+    job.hold,
   ];
   // An empty key differs from none, so the fields up to the key always stay.
   while (fields.length > 5 && !fields.at(-1)) fields.pop();
@@ -389,6 +412,9 @@ export function decodeJob(id: number, producer: string, seq: number, data: unkno
   job.logBytes = fields[26] ?? 0;
   job.lastLine = fields[27] ?? 0;
   job.place = fields[28] ?? 0;
+  job.children = fields[29] || undefined;
+  job.childBytes = fields[30] ?? 0;
+  job.hold = fields[31] ?? "";
   if (job.place > 0) job.group = job.options.group;
   return job;
 }

@@ -21,8 +21,8 @@ const inlineMax = { payload: 1_024, other: 256 } as const;
 /** The `line` of the rows that are not lines of a log. */
 const noLine = -1;
 
-/** The attributes besides the payload, in the order of an export. */
-export const valueNames: readonly ValueName[] = ["error", "progress", "result", "trace"];
+/** The attributes besides the payload, in the order of an export. An import needs the result of a child before its parent. */
+export const valueNames: readonly ValueName[] = ["error", "progress", "result", "trace", "failedChild", "parent"];
 
 /** The place of a line in its log: its version, and its name as JSON. */
 export type LinePosition = readonly [line: number, name: string];

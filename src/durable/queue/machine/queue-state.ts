@@ -34,6 +34,11 @@ export interface Demand {
   bytes: number;
 }
 
+/** What a flow needs of the queue with this name. */
+export interface QueueDemand extends Demand {
+  readonly queue: string;
+}
+
 /** A bulk of several pages. See `bulks.ts`. */
 export interface Bulk {
   /** The key of its rows. */
@@ -51,11 +56,15 @@ export interface Bulk {
   /** The jobs that have yet to be added. */
   jobsLeft: number;
   readonly demand: Demand;
+  /** For a flow: its demand in each other queue that it touches. */
+  elsewhere?: QueueDemand[];
   usedAt: number;
 }
 
 /** It is stored as JSON. */
 export interface QueueState {
+  /** The queue's name as of the last change. */
+  name: string;
   /** The time of the last change. */
   now: number;
   /** How far the deployment's clock was ahead of the leader's machine then. */
@@ -107,6 +116,7 @@ export interface QueueState {
 export function emptyState(): QueueState {
   const perList = (): number[] => new Array<number>(listStates.length).fill(0);
   return {
+    name: "",
     now: 0,
     skewMs: 0,
     isPaused: false,

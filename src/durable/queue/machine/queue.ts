@@ -9,6 +9,7 @@ import { checksumOf, DamageError } from "../../storage/damage.ts";
 import type { Sql } from "../../storage/types.ts";
 import { type JobKey, keyOf } from "../model/records.ts";
 import { Blocks, isUsed, rowIdOf, seqOf, unlessDamaged } from "./blocks.ts";
+import { Children } from "./children.ts";
 import { Entries } from "./entries.ts";
 import { Groups, memberKinds } from "./groups.ts";
 import { compareStarts, decodeJob, encodeJob, type Job, type List, lists } from "./job.ts";
@@ -21,12 +22,18 @@ export interface Tables {
   readonly statements: Statements;
   readonly blocks: Blocks;
   readonly parts: Parts;
+  readonly children: Children;
 }
 
 /** The tables of a database that has them. Nothing is written until a queue changes. */
 export function tablesOf(sql: Sql): Tables {
   const statements = prepareStatements(sql);
-  return { statements, blocks: new Blocks(statements), parts: new Parts(statements) };
+  return {
+    statements,
+    blocks: new Blocks(statements),
+    parts: new Parts(statements),
+    children: new Children(statements),
+  };
 }
 
 /**
@@ -280,6 +287,7 @@ export class Queue {
     if (job.nameKinds !== 0) this.#index(job);
     this.#dropRow(job);
     this.tables.parts.dropAll(job);
+    this.tables.children.dropAll(job);
     this.tables.blocks.remove(job.id, this.state, this.state.now);
   }
 

@@ -35,12 +35,17 @@ type Lists = readonly [List, List, List?];
 
 const listsOf: Readonly<Record<JobListState, Lists>> = {
   waiting: [lists.ready, lists.suspect, lists.blocked],
-  delayed: [lists.delayed, lists.held],
+  delayed: [lists.delayed, lists.held, lists.parent],
   running: [lists.running, lists.gone],
   completed: [lists.completed, lists.kept],
   failed: [lists.failed, lists.failedRun],
   doubtful: [lists.doubtful, lists.gone],
 };
+
+function selectedLists({ state, awaitsChildren }: Selection): Lists {
+  if (state !== "delayed" || awaitsChildren === undefined) return listsOf[state];
+  return awaitsChildren ? [lists.parent, lists.gone] : [lists.delayed, lists.held];
+}
 
 /** The order of positions. */
 export function comparePositions(one: Position, other: Position): number {
@@ -101,7 +106,7 @@ function runningJobs({ running }: Queue): Ordered<Job> {
 /** The jobs of a selection. */
 export function jobsOf({ queue, now }: View, selection: Selection): Ordered<Job> {
   if (selection.state === "running") return runningJobs(queue);
-  return jobsIn(queue, listsOf[selection.state], boundsOf(selection, now));
+  return jobsIn(queue, selectedLists(selection), boundsOf(selection, now));
 }
 
 /** The number of a list's jobs from one major and minor key up to another. */
@@ -115,7 +120,7 @@ export function countBetween(queue: Queue, list: List, from: Position, to: Posit
 export function countOf({ queue, now }: View, selection: Selection): number {
   const { state, priorities, dueWithinMs } = selection;
   const sumOf = (count: (list: List) => number): number =>
-    listsOf[state].reduce<number>((sum, list) => sum + count(list!), 0);
+    selectedLists(selection).reduce<number>((sum, list) => sum + count(list!), 0);
   const total = sumOf((list) => queue.count(list));
   if (state === "running" || (priorities ?? dueWithinMs) === undefined) return total;
   const search = (from: Position, to: Position): number => sumOf((list) => countBetween(queue, list, from, to));

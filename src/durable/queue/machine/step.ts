@@ -3,9 +3,9 @@ import type { EntryContext, Resource } from "../../deployment/service.ts";
 import type { AttributeName } from "../model/attributes.ts";
 import { type EventHead, idsPerMs } from "../model/events.ts";
 import { type EventRecord, idOf, type JobSettings, type Outcome } from "../model/records.ts";
-import type { JobListState } from "../types.ts";
 import { type ReplyLimits, replyLimitsOf } from "./batches.ts";
 import { type CommandsHead, type JobChange, JobOutcome, type Order } from "./changes.ts";
+import { countChildren } from "./children.ts";
 import { appendEvents } from "./events.ts";
 import { type Job, type List, lists } from "./job.ts";
 import { nameKinds, type Queue } from "./queue.ts";
@@ -31,6 +31,18 @@ export interface View {
   readonly queue: Queue;
   readonly resource: Resource;
   readonly now: number;
+}
+
+/** How a change reaches the other jobs of a flow, which may be in other queues of the deployment. */
+export interface Flows {
+  /** Lets a queue take part in the present change. Undefined if the deployment has no such queue. */
+  stepOf(name: string): Step | undefined;
+  /** Lets all queues take part that have a running job with a parent. */
+  withRunningChildren(): Step[];
+  /** Tells the parent of a job how that has ended. */
+  childEnded(step: Step, child: Job, outcome: End["type"], text: string): void;
+  /** Makes the parent of a job stop waiting for it. */
+  abandon(step: Step, child: Job): void;
 }
 
 /** The value of a `dedupe` entry: the job that has opened the window. That job may no longer be stored. */
@@ -75,6 +87,7 @@ export class Step implements View {
   readonly wallMs: number;
   readonly limits: ReplyLimits;
   readonly head: Partial<Omit<CommandsHead, "op">>;
+  readonly flows: Flows;
   readonly outcome = new JobOutcome();
   /** The runs of schedules that have started, finished or been removed, and whose schedules may have to advance. */
   readonly takenRuns: Job[] = [];
@@ -84,16 +97,23 @@ export class Step implements View {
   rowsLeft: number = stepRows;
   #events: EventRecord[] = [];
 
-  constructor(queue: Queue, resource: Resource, context: EntryContext, { head }: JobChange) {
+  constructor(queue: Queue, resource: Resource, context: EntryContext, { head }: JobChange, flows: Flows) {
+    this.flows = flows;
     this.queue = queue;
     this.state = queue.state;
     this.resource = resource;
     this.context = context;
     this.now = this.state.now = Math.floor(context.now);
     this.wallMs = Math.floor(context.wallMs);
+    this.state.name = resource.name;
     this.limits = replyLimitsOf(head.maxPayloadBytes);
     this.head = head.op === "commands" ? head : {};
     this.state.skewMs = steadySkewMs(context.now, context.wallMs, this.state.skewMs);
+  }
+
+  /** The step of the queue in a `JobAddress`. */
+  reach(queue: string): Step | undefined {
+    return queue === "" ? this : this.flows.stepOf(queue);
   }
 
   /** Logs an event, if any process listens. */
@@ -143,13 +163,14 @@ export class Step implements View {
   }
 
   /** Stores a new job. */
-  add(job: Job, { isFirst, label, dueAt }: JobSettings, hasEvents = true): void {
+  add(job: Job, { isFirst, label, dueAt, flow }: JobSettings, hasEvents = true): void {
     const isDue = job.at <= this.now;
     // BullMQ counts a delay from the job's timestamp, so it may have passed already.
     const isOverdue = isDue && dueAt !== undefined && job.isOfBullmq;
     job.turn = this.queue.nextTurn(isFirst === true && isDue && !isOverdue);
     this.queue.create(job);
-    this.queue.enter(job, this.listOfPending(job, isOverdue));
+    if (flow?.hasChildren) job.at = this.now;
+    this.queue.enter(job, flow?.hasChildren ? lists.parent : this.listOfPending(job, isOverdue));
     this.outcome.added++;
     if (!hasEvents || !this.state.isListened) return;
     this.emit({ type: "added", label }, job);
@@ -179,7 +200,7 @@ export class Step implements View {
 
   /** Makes a job waiting or delayed. */
   requeue(job: Job, { at = job.at, place, staysDelayed, change, isSilent }: Wait): void {
-    const from = job.state;
+    const from = shownStateOf(job);
     this.queue.leave(job);
     // The times of an assigned attempt belong only to the finished job.
     if (job.hasEnded && !job.isClaimed) job.claimedAt = job.finishedAt = -1;
@@ -200,6 +221,25 @@ export class Step implements View {
       wait.change?.();
     };
     this.requeue(job, { place: "last", ...wait, at: this.now + delayMs, change });
+  }
+
+  /** Makes a job that has not finished wait for its children. */
+  awaitChildren(job: Job, change?: () => void): void {
+    const from = job.state;
+    this.queue.leave(job);
+    job.at = this.now;
+    job.turn = this.queue.nextTurn();
+    job.detail = job.token = "";
+    job.startedAt = 0;
+    change?.();
+    this.queue.enter(job, lists.parent);
+    this.#emitWait(job, from);
+  }
+
+  /** Ends a parent's wait. As on Redis, it goes ahead of the waiting jobs, unless it has a priority. */
+  release(job: Job, delayMs: number, isSilent = false): void {
+    this.move(job, delayMs, { place: delayMs === 0 && job.priority === 0 ? "first" : "last", isSilent: true });
+    if (!isSilent) this.#emitWait(job, "waiting-children");
   }
 
   /** Makes the delayed jobs that are due wait for a worker. */
@@ -266,6 +306,11 @@ export class Step implements View {
     const { queue, state } = this;
     // As on Redis, the events of a parked job come before the last event of the job that it has waited for.
     if (job.dedupeKey !== "") this.unpark(job.dedupeKey, job);
+    if (job.values?.parent !== undefined) {
+      this.flows.childEnded(this, job, type, data);
+      if (retain === undefined) this.flows.abandon(this, job);
+    }
+    if (job.values?.failedChild !== undefined && type === "failed") this.annotate(job, "failedChild", "");
     if (state.isListened) this.emit({ type, from: job.state, attempts, lostResult }, job, data);
     queue.leave(job);
     if (retain === undefined) queue.delete(job);
@@ -286,7 +331,7 @@ export class Step implements View {
 
   /** Deletes a job at an application's request. */
   remove(job: Job): void {
-    this.emit({ type: "removed", priority: job.priority, from: job.state }, job);
+    this.emit({ type: "removed", priority: job.priority, from: shownStateOf(job) }, job);
     this.purge(job);
   }
 
@@ -307,8 +352,10 @@ export class Step implements View {
     this.#noteTaken(job);
   }
 
-  /** Deletes a job on which nothing depends. */
+  /** Deletes a job on which nothing but its parent depends. */
   discard(job: Job): void {
+    if (job.values?.parent !== undefined) this.flows.abandon(this, job);
+    this.rowsLeft -= countChildren(job);
     if (!job.hasEnded) this.outcome.endings.push({ job, outcome: undefined });
     this.queue.leave(job);
     this.queue.delete(job);
@@ -323,12 +370,15 @@ export class Step implements View {
     if (this.state.schedules > 0 && job.schedule !== undefined) this.takenRuns.push(job);
   }
 
-  #emitWait(job: Job, from: JobListState | undefined): void {
+  #emitWait(job: Job, from: EventHead["from"]): void {
     if (!this.state.isListened) return;
     if (job.state === "waiting") this.emit({ type: "waiting", from }, job);
+    else if (job.awaitsChildren) this.emit({ type: "waiting-children", from }, job);
     else this.emit({ type: "delayed", from, dueAt: this.wallMs + job.at - this.now }, job);
   }
 }
+
+const shownStateOf = (job: Job): EventHead["from"] => (job.awaitsChildren ? "waiting-children" : job.state);
 
 /** The list of a job that is retained with this outcome. */
 export function listOfFinished(job: Job, type: End["type"]): List {

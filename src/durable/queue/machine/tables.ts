@@ -22,6 +22,9 @@ export const schema = `
   create index if not exists job_blocks_by_idleness on job_blocks (queue, idle_at) where idle_at is not null;
   create table if not exists job_names (queue int, name text, job int, primary key (queue, name, job)) without rowid;
   create table if not exists job_parts (job int, line int, name text, checksum int, value blob, primary key (job, line, name));
+  create table if not exists job_children (
+    job int, name text, state int, turn int, checksum int, value blob, primary key (job, name));
+  create index if not exists job_children_in_order on job_children (job, state, turn);
   create table if not exists job_entries (
     queue int, name blob, expires int, next_at int, checksum int, value text, primary key (queue, name));
   create index if not exists job_entries_by_expiry on job_entries (queue, expires, name) where expires is not null;
@@ -34,6 +37,7 @@ const placed = `select major, minor, turn, id from jobs
   where list = ? and (major, minor, turn) >= (?, ?, ?) and (major, minor, turn) <= (?, ?, ?)`;
 const lines = `select line, name, checksum, value from job_parts
   where job = ? and (line, name) >= (?, ?) and (line, name) <= (?, ?)`;
+const children = "select name, state, turn, checksum, value from job_children where job = ?";
 const entries = "select name, expires, next_at, checksum, value from job_entries where queue = ?";
 const timed = `${entries} and next_at is not null and (next_at, name) >= (?, ?) and (next_at, name) <= (?, ?)`;
 const blocks = "select id, queue, producer, number, jobs, idle_at, used, checksum from job_blocks";
@@ -83,6 +87,13 @@ export const statementTexts = {
   putPart: "insert or replace into job_parts values (?, ?, ?, ?, ?)",
   dropPart: "delete from job_parts where job = ? and line = ? and name = ?",
   dropParts: "delete from job_parts where job = ?",
+
+  child: `${children} and name = ?`,
+  childAfter: `${children} and name > ? order by name limit 1`,
+  childInState: `${children} and state = ? and turn > ? order by turn limit 1 offset +?`,
+  putChild: "insert or replace into job_children values (?, ?, ?, ?, ?, ?)",
+  dropChild: "delete from job_children where job = ? and name = ?",
+  dropChildren: "delete from job_children where job = ?",
 
   entry: `${entries} and name = ?`,
   entriesBetween: `${entries} and name > ? and name < ? order by name limit +?`,

@@ -1,8 +1,11 @@
 /** The values of a job that change independently of its state. Log lines are attributes too. */
 import { type AttributeRecord, contentBytes } from "./records.ts";
 
-/** The attributes that callers can set. `trace` holds the stack traces of failed attempts. */
-export type AttributeName = "payload" | "progress" | "result" | "error" | "trace";
+/**
+ * The attributes that callers can set. `trace` holds the stack traces of failed attempts. In a flow, `parent` is a
+ * `ParentLink`, and `failedChild` the `JobAddress` of the child because of which the job must fail.
+ */
+export type AttributeName = "payload" | "progress" | "result" | "error" | "trace" | "parent" | "failedChild";
 
 /** Values by name. An empty one deletes the attribute. */
 export type AttributeValues = { readonly [Name in AttributeName]?: string | undefined };

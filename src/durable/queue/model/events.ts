@@ -13,6 +13,7 @@ export interface EventHead {
   /** A state that a job has entered, or something else that has happened. */
   readonly type:
     | Exclude<JobListState, "doubtful">
+    | "waiting-children"
     | "added"
     | "progress"
     | "removed"
@@ -26,7 +27,7 @@ export interface EventHead {
   readonly id?: string;
   readonly key?: string | undefined;
   /** The state that the job has left. */
-  readonly from?: JobListState | undefined;
+  readonly from?: JobListState | "waiting-children" | undefined;
   /** For `added`: the job's label. */
   readonly label?: string | undefined;
   /** For `delayed`: when the job is due, in milliseconds since 1970. */

@@ -3,6 +3,7 @@
  * windows.
  */
 import type { DedupeWindow, EntryKind } from "./entries.ts";
+import { childAttribute, decodeChild, encodeChild, type JobAddress } from "./flows.ts";
 import {
   type AttributeRecord,
   type EntryRecord,
@@ -64,12 +65,32 @@ export function shiftedRecord(record: QueueRecord, byMs: number): QueueRecord {
   return record.type === "entry" ? (shifted(record, byMs) as EntryRecord) : record;
 }
 
+/**
+ * Renames the job to which an attribute of a flow refers, if that has no key. An ID differs from a key only in its form,
+ * which begins with that of a peer. The jobs of other queues get their new IDs from other imports.
+ */
+function withAddress(attribute: AttributeRecord, rename: (producer: string) => string): AttributeRecord {
+  function renamed<Address extends JobAddress>(address: Address): Address {
+    const { producer, seq } = keyOf(address.job);
+    if (address.queue !== "" || !/^[\da-f]{32}-/.test(producer)) return address;
+    return { ...address, job: idOf({ producer: rename(producer), seq }) };
+  }
+  const { name, value } = attribute;
+  if (name === childAttribute) return { ...attribute, value: encodeChild(renamed(decodeChild(attribute))) };
+  if (name !== "parent" && name !== "failedChild") return attribute;
+  return { ...attribute, value: JSON.stringify(renamed(JSON.parse(value))) };
+}
+
 /** The same item with another producer in each job ID that it contains. */
 export function withProducers(item: Item, rename: (producer: string) => string): Item {
   const renamed = <Key extends JobKey>(key: Key): Key => ({ ...key, producer: rename(key.producer) });
   if (isJob(item)) {
     const { record, state, attributes } = item;
-    return { record: renamed(record), state: state && renamed(state), attributes: attributes?.map(renamed) };
+    return {
+      record: renamed(record),
+      state: state && renamed(state),
+      attributes: attributes?.map((one) => renamed(withAddress(one, rename))),
+    };
   }
   const schedule = scheduleIn(item);
   if (schedule !== undefined) return { ...item, value: JSON.stringify({ ...schedule, run: renamed(schedule.run) }) };

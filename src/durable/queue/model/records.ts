@@ -6,6 +6,7 @@
 import type { MessageHeaders } from "../../../peer/api/messages/message-note.ts";
 import type { Backoff } from "../../../peer/api/options/retry-backoff.ts";
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
+import { childrenDetail, type FlowPlace } from "./flows.ts";
 import type { RawValueRecord, ValueRecord } from "./key-records.ts";
 
 /** Identifies a job: the name of its producer, and a number from 1. */
@@ -74,6 +75,8 @@ export interface JobSettings {
   readonly createdAt?: number | undefined;
   /** When the job is due, in milliseconds since 1970. It replaces the delay. */
   readonly dueAt?: number | undefined;
+  /** Only in a bulk, and until the job is stored. */
+  readonly flow?: FlowPlace | undefined;
   /** Whatever else an adapter must remember. */
   readonly adapter?: unknown;
 }
@@ -107,6 +110,11 @@ export const overdueDetail = "overdue";
 /** Whether this state has the {@link overdueDetail}. */
 export function isMarkedOverdue(state: StateRecord | undefined): boolean {
   return state?.phase === "waiting" && state.detail === overdueDetail;
+}
+
+/** Whether this is the state of a job that waits for its children. */
+export function awaitsChildren(state: StateRecord | undefined): boolean {
+  return state?.phase === "waiting" && state.detail === childrenDetail;
 }
 
 /** Whether this is the state of a doubtful job. */
@@ -175,7 +183,8 @@ export interface StateRecord extends JobKey {
   readonly at: number;
   /**
    * The worker's name while the job runs, and its last error once it has failed. For a doubtful job, its due time if
-   * that has changed since it was added. For a waiting job, {@link overdueDetail} or nothing.
+   * that has changed since it was added. For a waiting job, {@link overdueDetail}, {@link childrenDetail}
+   * or nothing.
    */
   readonly detail: string;
   readonly extension?: StateExtension;

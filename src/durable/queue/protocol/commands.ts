@@ -4,6 +4,7 @@
  */
 
 import type { Activity } from "../model/activity.ts";
+import type { ChildState, FlowRefusal, JobAddress } from "../model/flows.ts";
 import type { Footprint } from "../model/footprint.ts";
 import type { MissingJobs } from "../model/missing-jobs.ts";
 import type { JobKey, QueueRecord } from "../model/records.ts";
@@ -18,6 +19,8 @@ export interface Selection {
   readonly priorities?: readonly [number, number];
   /** For delayed jobs: only those that are due sooner than this. */
   readonly dueWithinMs?: number;
+  /** For delayed jobs: only those that wait for their children, or only the others. */
+  readonly awaitsChildren?: boolean;
 }
 
 /** Where a listing continues. */
@@ -78,6 +81,11 @@ export type Destination =
       readonly staysDelayed?: boolean;
     }
   | {
+      readonly to: "children";
+      /** If set, the job waits only if one of these children is unprocessed. */
+      readonly child?: readonly JobAddress[] | undefined;
+    }
+  | {
       readonly to: "completed" | "failed";
       /** When the job finished, by the worker's clock. */
       readonly at: number;
@@ -115,6 +123,8 @@ export interface ExportCursor {
   readonly member?: string | undefined;
   readonly job?: JobKey;
   readonly attribute?: { readonly name: string; readonly version: number };
+  /** Set once the job's children are listed: the name of the last. */
+  readonly child?: string;
   /** The last block of job numbers, and the last place in any group, when the export began. */
   readonly lastBlock?: number;
   readonly lastPlace?: number;
@@ -170,8 +180,11 @@ export interface BulkPage {
 
 /** A page of the duplicates among the jobs of a bulk. The reply to a bulk without duplicates has no such page. */
 export interface BulkVerdicts {
-  /** For each duplicate: its number, the name of the job that stays, and whether it is parked behind that job. */
-  readonly duplicates: readonly (readonly [seq: number, name: string, isParked: boolean])[];
+  /**
+   * For each duplicate: its number, the name of the job that stays, and whether it is parked behind that job. A job that
+   * its parent has refused is listed too.
+   */
+  readonly duplicates: readonly (readonly [seq: number, name: string, isParked: boolean, refusal?: FlowRefusal])[];
   readonly hasMore: boolean;
 }
 
@@ -204,7 +217,7 @@ interface Signatures {
   /** Replies with the job's view, unless `isBrief`. */
   get: [
     OfJob & { isBrief?: boolean },
-    { state: JobListState; priority: number; skewMs: number; startedAt?: number | undefined },
+    { state: JobListState; priority: number; skewMs: number; startedAt?: number | undefined; awaitsChildren: boolean },
   ];
   /** Replies with a page of views. `starts`: when each running job has started, if the leader knows it. */
   list: [
@@ -215,6 +228,14 @@ interface Signatures {
   count: [{ selections: readonly Selection[] }, number[]];
   /** Replies with the lines as attributes. */
   logs: [OfJob & { range: Range }, RangePage];
+  /**
+   * Replies with a page of a job's children in one state, as attributes. `after` is the version of an earlier one, and
+   * `offset` skips further ones. `counts` has a number for each of the `childStates`.
+   */
+  children: [
+    OfJob & { state: ChildState; limit?: number | undefined; after?: number | undefined; offset?: number | undefined },
+    { counts: readonly number[]; hasMore: boolean },
+  ];
   settings: [
     object,
     {
@@ -286,8 +307,19 @@ interface Signatures {
     },
     never,
   ];
-  /** Unlike `remove`, it refuses a job with a valid claim, and the next run of a schedule. */
-  removeIdle: [OfJob, never];
+  /** Unlike `remove`, it refuses a job with a valid claim, and the next run of a schedule. `withChildren` also
+   * refuses a job that waits for a claimed one. The value is set if the command must be repeated for the rest of a flow.
+   */
+  removeIdle: [OfJob & { withChildren?: boolean }, true];
+  /**
+   * Removes the unprocessed children of a job, and theirs, apart from those that are claimed or have failed. If there is a
+   * value, the command must be repeated with it as `after`.
+   */
+  removeChildren: [OfJob & { after?: number | undefined }, number];
+  /** Ends the tie of an unprocessed child to its parent. */
+  leaveParent: [OfJob, "left" | "kept" | "no-parent"];
+  /** Carries children as attributes, which a job has had in the queue from which it is moved. */
+  restoreChildren: [OfJob, never];
   /** Acts on a page of jobs. `before`: only those whose last activity was up to this time since 1970. */
   sweep: [
     {
@@ -480,6 +512,9 @@ export type ArgsOf<Name extends CommandName> = Readonly<Signatures[Name][0]>;
 /** Refusals that become a `HearsayError` with this code. */
 export const errorRefusals = ["busy", "too-large", "bad-option", "failed", "timeout"] as const;
 
+/** The refusals of a `finish` that the job's children cause. The job then still runs. */
+export const childRefusals = ["has-children", "no-children", "failed-child"] as const;
+
 /**
  * Why a command has had no effect. `unattached`: the leader has no session with this worker yet. `deferred`: its result
  * would not fit into the reply, or it must wait for a bulk, so it is left for the next request. `unready`: a queue
@@ -494,6 +529,7 @@ export type Refusal =
   | "unclaimed"
   | "claimed"
   | "scheduled"
+  | (typeof childRefusals)[number]
   | "unattached"
   | "deferred"
   | "unready"
@@ -564,6 +600,7 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   names: "read",
   count: "read",
   logs: "read",
+  children: "read",
   settings: "read",
   schedule: "read",
   schedules: "read",
@@ -580,6 +617,9 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   update: "change",
   rerun: "change",
   removeIdle: "change",
+  removeChildren: "change",
+  leaveParent: "change",
+  restoreChildren: "change",
   sweep: "change",
   configure: "change",
   erase: "change",

@@ -178,10 +178,10 @@ export class Leader {
       );
       reply(this.#shortage(isApplied));
     } else
-      this.#run(encoded, false, (results) => {
+      this.#run(encoded, false, (results, participants) => {
         if (results.length === 0 && encoded.message.commands.length > 0) this.#held.push(again);
         else if (lacksCopies) reply(encodeResults(results));
-        else context.whenCopied(() => reply(encodeResults(results)));
+        else context.whenCopied(() => reply(encodeResults(results)), participants);
       });
   }
 
@@ -202,7 +202,11 @@ export class Leader {
     }
   }
 
-  #run(encoded: Encoded<Batch>, isLazy: boolean, onResults: (results: readonly CommandResult[]) => void): void {
+  #run(
+    encoded: Encoded<Batch>,
+    isLazy: boolean,
+    onResults: (results: readonly CommandResult[], participants?: readonly string[]) => void,
+  ): void {
     const { message: batch } = encoded;
     const facts = batch.lane === "add" ? {} : { ...this.workers.factsFor(batch), crons: this.#crons.startsFor(batch) };
     const done = (outcome: JobOutcome | Error): void => {
@@ -213,7 +217,7 @@ export class Leader {
       if (batch.lane === "work") this.workers.answered(batch, outcome.results, outcome);
       // The next call of the sender must find the run that follows one which this batch has taken.
       if (this.#host.queue.state.unplanned.length > 0) this.keepUp();
-      onResults(outcome.results);
+      onResults(outcome.results, outcome.participants);
     };
     this.propose({ op: "commands", ...facts }, { encoded, isLazy, sender: batch.member, done });
   }

@@ -3,13 +3,14 @@ import { holderOf } from "../machine/admission.ts";
 import { finishCountsOf } from "../machine/claims.ts";
 import { bytesOfName, shortNameOf } from "../machine/entries.ts";
 import { type Job, stateOf } from "../machine/job.ts";
-import { type LinePosition, linePositionOf } from "../machine/parts.ts";
+import { attributeOf, type LinePosition, linePositionOf } from "../machine/parts.ts";
 import { nameKinds, type Queue } from "../machine/queue.ts";
 import { rateWindowOf } from "../machine/rate-limit.ts";
 import { pendingRunOf } from "../machine/schedules.ts";
 import { countOf, jobsOf, nameBytes, type Ordered, visit } from "../machine/selections.ts";
 import { stepRows } from "../machine/step.ts";
 import { unbounded } from "../machine/tables.ts";
+import { childAttribute, childStates, encodeChild } from "../model/flows.ts";
 import { sourceOf, takePage } from "../model/pages.ts";
 import { type AttributeRecord, type EntryRecord, type QueueRecord, recordBytes } from "../model/records.ts";
 import { itemBytes } from "../protocol/batch.ts";
@@ -25,6 +26,7 @@ type Names =
   | "names"
   | "count"
   | "logs"
+  | "children"
   | "settings"
   | "history"
   | "schedule"
@@ -86,7 +88,8 @@ export function jobReads(host: Host): Handlers<Names> {
     get({ job: name, by, isBrief }) {
       const job = host.queue.find(name, by);
       if (job === undefined) return { refusal: "missing" };
-      const value = { state: job.state, priority: job.priority, skewMs: host.skewMs, startedAt: startOf(job) };
+      const { state, priority, awaitsChildren } = job;
+      const value = { state, priority, awaitsChildren, skewMs: host.skewMs, startedAt: startOf(job) };
       return { value, records: isBrief ? [] : viewOf(job) };
     },
 
@@ -137,6 +140,21 @@ export function jobReads(host: Host): Handlers<Names> {
       const list = { total: job?.logLines ?? 0, ordered: linesOf(host.queue, job), rows: 256, bytesOf: recordBytes };
       const { items, ...page } = ranges.page(list, range);
       return { value: page, records: items };
+    },
+
+    children({ job: name, state, limit = stepRows, after, offset }) {
+      const job = host.queue.find(name);
+      const counts = job?.children?.slice() ?? childStates.map(() => 0);
+      const records: AttributeRecord[] = [];
+      let bytes = 0;
+      for (const child of job && limit > 0 ? host.queue.tables.children.inState(job, state, after, offset) : []) {
+        const record = attributeOf(job!, childAttribute, encodeChild(child), child.turn);
+        bytes += recordBytes(record);
+        if (records.length === limit || (bytes > host.limits.pageBytes && records.length > 0))
+          return { value: { counts, hasMore: true }, records };
+        records.push(record);
+      }
+      return { value: { counts, hasMore: false }, records };
     },
 
     settings() {

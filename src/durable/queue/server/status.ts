@@ -2,7 +2,7 @@
 import { usageOf } from "../machine/capacity.ts";
 import type { JobOutcome } from "../machine/changes.ts";
 import { lists } from "../machine/job.ts";
-import { countBetween, oldestDueAt } from "../machine/selections.ts";
+import { countBetween, countOf, oldestDueAt } from "../machine/selections.ts";
 import { unbounded } from "../machine/tables.ts";
 import { type Activity, type ActivitySample, activityStepsMs, thinned } from "../model/activity.ts";
 import type { QueueStatus } from "../types.ts";
@@ -38,7 +38,7 @@ export function statusOf(
     isPaused: state.isPaused,
     counts: {
       waiting: queue.due + due,
-      delayed: queue.count(lists.delayed) + queue.count(lists.held) - due,
+      delayed: countOf(host, { state: "delayed" }) - due,
       running: queue.running.size,
       failed: queue.count(lists.failed) + queue.count(lists.failedRun),
     },
@@ -75,7 +75,7 @@ export class ActivityLog {
   /** A sample replaces the previous one of its step. */
   sample(): void {
     const { queue, now } = this.#host;
-    const delayed = queue.count(lists.delayed) + queue.count(lists.held);
+    const delayed = countOf(this.#host, { state: "delayed" });
     const sample: ActivitySample = [now, queue.due, delayed, this.#totals.completed, this.#totals.failed];
     if (now < this.#stepEndsAt && this.#samples.length > 1) this.#samples[this.#samples.length - 1] = sample;
     else {

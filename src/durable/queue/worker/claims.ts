@@ -14,7 +14,14 @@ import { type AttributeValues, attributeRecords } from "../model/attributes.ts";
 import { idOf, type JobRecord, nameOf, type ResultRecord, resultOf, type StateRecord } from "../model/records.ts";
 import { type JobView, viewsOf } from "../model/views.ts";
 import type { AwaitedNames } from "../protocol/awaited.ts";
-import type { ClaimTerms, CommandResult, Destination, Refusal, ResultOf } from "../protocol/commands.ts";
+import {
+  type ClaimTerms,
+  type CommandResult,
+  childRefusals,
+  type Destination,
+  type Refusal,
+  type ResultOf,
+} from "../protocol/commands.ts";
 
 /** What claims need of their worker. */
 export interface ClaimHost {
@@ -180,7 +187,7 @@ export class Claims {
         else reject(error);
         if (claim === undefined) return;
         claim.isFinishing = false;
-        if (error !== undefined) return;
+        if (error !== undefined || childRefusals.some((one) => one === result.refusal)) return;
         this.#forget(claim);
         if ((this.#host.session() ?? session) !== session) this.#host.restartSession();
       };
@@ -190,7 +197,7 @@ export class Claims {
         { job: claim?.id ?? name, token, claim: begun, destination },
         attributeRecords(attributes),
         { onResult, onEnd },
-        claim === undefined ? undefined : argsBytesWith(token?.length ?? 0),
+        claim === undefined || destination.to === "children" ? undefined : argsBytesWith(token?.length ?? 0),
       );
     });
   }

@@ -24,6 +24,10 @@ const limitFields = [["concurrency"], ["max", "duration"]] as const;
  * await moveQueue(new Queue("mail", { connection }, createRedisBackend), new Queue("mail", { connection: {} }));
  * ```
  *
+ * A flow moves whole, after the other jobs, and its parents keep the results of their finished children. Its jobs in other
+ * queues move too, into queues of the same names, and all those queues are paused meanwhile. It stays while one of its jobs
+ * is active. Its jobs lose their deduplication IDs and their counts of stalls.
+ *
  * Workers can keep running on both sides, but a change to a job can be lost while that job is moving. Calls that share
  * a queue run one after the other, in any processes and in either direction. The source is paused during the call, and
  * resumed after it, also after an error or an abort. If you had paused it yourself, it stays paused.
@@ -171,5 +175,5 @@ async function reportOf(move: Move, source: IQueueBackend): Promise<MoveReport> 
   const report = { isComplete, moved, left, skipped, deduplicated, ...(evicted.length > 0 && { evicted }) };
   if (isFull) return { ...report, retryAfterMs: defaultRetryMs };
   const stuck = skipped.filter(({ kind }) => kind === "job").length;
-  return movable <= stuck ? report : { ...report, retryAfterMs: lockedMs || defaultRetryMs };
+  return movable + left["waiting-children"] <= stuck ? report : { ...report, retryAfterMs: lockedMs || defaultRetryMs };
 }

@@ -3,6 +3,8 @@ import type { JobJson, JobType } from "bullmq";
 import { abortError } from "../../../peer/api/errors.ts";
 import { copyOf } from "./copies.ts";
 import { Deduplication } from "./deduplication.ts";
+import { scopeField } from "./flow-record.ts";
+import { FlowMove, type FlowMoveHost, settleFlows } from "./flows.ts";
 import { moveJobs, type Outcome, type Route } from "./jobs.ts";
 import { listIds, listUnordered, movableStates, readBatches } from "./listing.ts";
 import { LockLost, MoveLock } from "./lock.ts";
@@ -49,8 +51,13 @@ export class Move {
     while (await this.#hasWork()) {
       const lock = new MoveLock([this.#source.backend, this.#target.backend]);
       try {
+        await settleFlows(this.#source, this.#target, this.#flowHost);
         await lock.acquire(() => this.#checkSignal());
-        if (await this.#hasWork()) return await this.#runLocked(lock);
+        if ((await this.#hasMark([scopeField])) || !(await this.#hasWork())) continue;
+        await this.#runLocked(lock);
+        // Flows need the locks of further queues. Two moves that each kept one of them would wait for each other.
+        await lock.release();
+        return await this.#moveFlows();
       } catch (error) {
         if (!(error instanceof LockLost)) throw error;
       } finally {
@@ -65,9 +72,35 @@ export class Move {
   /** Every start of an application may call `moveQueue`, so an empty source is neither locked nor paused. */
   async #hasWork(): Promise<boolean> {
     if ((await this.#count(unfinishedStates)) > 0) return true;
-    const marks = [this.#source, this.#target].map((side) => side.hasAny([pauseField, receiptField]));
-    return (await Promise.all(marks)).includes(true);
+    return this.#hasMark([pauseField, receiptField, scopeField]);
   }
+
+  async #hasMark(fields: string[]): Promise<boolean> {
+    return (await Promise.all([this.#source, this.#target].map((side) => side.hasAny(fields)))).includes(true);
+  }
+
+  /** Moves the flows whose jobs the passes have left. */
+  async #moveFlows(): Promise<void> {
+    if (this.isFull) return;
+    const left = this.skipped.flatMap(({ code, id }) => (code === "flow" ? id : []));
+    const parents = await listUnordered(this.#source, "waiting-children");
+    this.skipped = this.skipped.filter(({ code }) => code !== "flow");
+    await new FlowMove(this.#source, this.#target, this.#flowHost).run([...left, ...parents]);
+  }
+
+  readonly #flowHost: FlowMoveHost = {
+    checkSignal: () => this.#checkSignal(),
+    record: (jobs, outcome) => {
+      const { qualifiedName } = this.#source.backend;
+      for (const { side, job } of jobs)
+        if (outcome === "moved" || side.backend.qualifiedName === qualifiedName) this.#record("job", job.id, outcome);
+      return !this.isFull;
+    },
+    progressed: async () => {
+      const moved = this.moved.jobs;
+      await this.#options.onProgress?.({ moved, total: moved + (await this.#count(unfinishedStates)) });
+    },
+  };
 
   async #count(states: JobType[]): Promise<number> {
     return (await this.#source.backend.getCounts(states)).reduce((sum, count) => sum + count, 0);

@@ -1,6 +1,7 @@
 /** One of the two queues of a move, and the operations on it that all parts of a move share. */
 import type { IQueueBackend, JobJson, PostgresQueueBackend, RedisQueueBackend } from "bullmq";
 import { runKeyOf } from "../../../durable/queue/internal.ts";
+import type { MoveWrites } from "../flows.ts";
 import type { MoveReads } from "../reading.ts";
 import { hearsayStorage } from "./storage/hearsay.ts";
 import { postgresStorage } from "./storage/postgres.ts";
@@ -12,7 +13,7 @@ import type { MovableQueue } from "./types.ts";
 export const pauseField = "hearsay-paused-by-move";
 
 /** Backends are told apart by their shape, because they may come from another copy of BullMQ or Hearsay. */
-export function isHearsay(backend: IQueueBackend): backend is IQueueBackend & MoveReads {
+export function isHearsay(backend: IQueueBackend): backend is IQueueBackend & MoveReads & MoveWrites {
   return "getDueTime" in backend;
 }
 

@@ -40,7 +40,9 @@ export interface SkippedItem {
   /**
    * Why it stays in the source, and what to do:
    *
-   * - `flow`: the job has a parent or children. Let a worker finish it in the source.
+   * - `flow`: the job's flow waits for a child that has failed or is missing, has more than 10,000 unfinished jobs, or
+   *   has a job on which a scheduler or `keepLastIfActive` depends. Retry or remove that child, or let the flow finish in
+   *   the source.
    * - `id-taken`: the target has another job with its ID, or a copy whose data has changed. Remove one of the two.
    * - `refused`: the target can't store it, for example because of its size. Run, change or remove it in the source. If
    *   the target is full, only the first job or scheduler that had no space is listed.
@@ -87,7 +89,8 @@ export interface MoveReport {
    * none.
    */
   readonly evicted?: readonly string[];
-  /** What this call has moved. A scheduler's next run moves with it, and is not counted as a job. */
+  /** What this call has moved. A scheduler's next run moves with it, and is not counted as a job. The jobs of flows
+   * count in whichever queue they are. */
   readonly moved: { readonly jobs: number; readonly schedulers: number };
   /**
    * What the source still has: its jobs by state, and its schedulers. An `active` job has a worker's valid lock. If it

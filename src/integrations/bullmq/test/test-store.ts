@@ -1,4 +1,5 @@
 /** The in-memory store behind `createTestBackendFactory`. */
+import { keepAlone } from "../../../durable/queue/internal.ts";
 import { leaseOn, type PeerLease } from "../lease.ts";
 import { Queues } from "../queues.ts";
 import { GlobalAlarms } from "./global-alarms.ts";
@@ -20,7 +21,7 @@ export class TestStore {
     const peer = startLonePeer(this.#alarms, turns);
     // A listener suppresses the warning about jobs without a worker, which a test causes just by skipping a day.
     peer.on("queue-trouble", () => {});
-    this.#queues = new Queues(peer, { store: true, copies: 1 });
+    this.#queues = new Queues(peer, { store: true, copies: 1 }, keepAlone);
   }
 
   acquire(): PeerLease {

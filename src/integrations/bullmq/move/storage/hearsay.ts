@@ -1,5 +1,6 @@
 /** A move's access to a queue on Hearsay, whose backend has methods for it. */
 import type { IQueueBackend } from "bullmq";
+import type { MoveWrites } from "../../flows.ts";
 import type { MoveReads } from "../../reading.ts";
 import { defaultLockMs, type Storage, unknownStorage } from "./storage.ts";
 
@@ -10,7 +11,7 @@ import { defaultLockMs, type Storage, unknownStorage } from "./storage.ts";
 const partialBacklogShare = 0.9;
 
 /** The storage of a queue on Hearsay. Its `addJobs` stores the `moved` fields of a copy. */
-export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
+export function hearsayStorage(backend: IQueueBackend & MoveReads & MoveWrites): Storage {
   return {
     ...unknownStorage,
     hasOrderedBulks: true,
@@ -22,6 +23,7 @@ export function hearsayStorage(backend: IQueueBackend & MoveReads): Storage {
     lockLeftMs: async ({ id }) => (await backend.getLastClaim(id))?.leaseMs || defaultLockMs,
     hasJustStalled: async ({ id, stalledCounter = 0 }) =>
       stalledCounter > 0 && (await backend.getLastClaim(id))?.hasStalled === true,
+    restoreChildren: (id, children) => backend.restoreChildren(id, children),
     followerOf: (id) => backend.getFollower(id),
     hasGeneratedId: ({ id }) => backend.hasGeneratedId(id),
 

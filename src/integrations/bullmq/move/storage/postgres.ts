@@ -59,6 +59,18 @@ export function postgresStorage(backend: PostgresQueueBackend, queue: string): S
       );
     },
 
+    async restoreChildren(id, children) {
+      await query(
+        `INSERT INTO job_dependency (parent_queue, parent_id, child_queue, child_id, child_key, status, value)
+         SELECT $1, $2, "queueKey", id, "queueKey" || ':' || id, state::dep_status,
+           CASE state WHEN 'processed' THEN value::jsonb ELSE to_jsonb(value) END
+         FROM jsonb_to_recordset($3::jsonb) AS child ("queueKey" text, id text, state text, value text)
+         ON CONFLICT DO NOTHING`,
+        id,
+        JSON.stringify(children),
+      );
+    },
+
     // PostgreSQL refuses to remove a scheduler's job even after that scheduler has been removed.
     async prepareRemoval({ id, repeatJobKey }) {
       if (repeatJobKey) await query("UPDATE job SET scheduler_id = NULL WHERE queue = $1 AND id = $2", id);

@@ -25,6 +25,13 @@ const scripts = {
     end
     return 0`,
   },
+  /** Stores a finished child. The last key is that of a sorted set, and the others are those of hashes. */
+  hearsayRestoreChild: {
+    numberOfKeys: 3,
+    lua: `local index = tonumber(ARGV[1])
+    if index == 3 then return redis.call("ZADD", KEYS[3], 0, ARGV[2]) end
+    return redis.call("HSET", KEYS[index], ARGV[2], ARGV[3])`,
+  },
   /** BullMQ's interface for clients has no `PTTL`. */
   hearsayTimeToLive: { numberOfKeys: 1, lua: `return redis.call("PTTL", KEYS[1])` },
   /** Sets a job's stalls, deferred failure and some options, unless a worker has deleted the job. */
@@ -91,6 +98,16 @@ export function redisStorage(backend: RedisQueueBackend): Storage {
     async completeCopy({ id, moved, deferredFailure = "" }) {
       const opts = JSON.stringify({ de: moved?.deduplication, lifo: moved?.lifo });
       await run("hearsayCompleteCopy", [id], String(moved?.stalls ?? 0), deferredFailure, opts);
+    },
+
+    async restoreChildren(parentId, children) {
+      const keys = ["processed", "failed", "unsuccessful"].map((name) => `${parentId}:${name}`);
+      const indexOf = (state: string): string => String(["processed", "ignored", "failed"].indexOf(state) + 1);
+      await Promise.all(
+        children.map(({ queueKey, id, state, value }) =>
+          run("hearsayRestoreChild", keys, indexOf(state), `${queueKey}:${id}`, value),
+        ),
+      );
     },
 
     // To remove a waiting job, BullMQ searches Redis's list from the newest job. A move takes the oldest first, so it

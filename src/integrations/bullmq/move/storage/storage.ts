@@ -1,5 +1,7 @@
 /** What a move needs beyond BullMQ's interface for backends, and therefore does differently on each of them. */
 import type { JobJson } from "bullmq";
+import { HearsayError } from "../../../../peer/api/errors.ts";
+import type { FinishedChild } from "../../flows.ts";
 import type { NewJob } from "../../translate.ts";
 
 /** A job as the target gets it. */
@@ -34,6 +36,8 @@ export interface Storage {
   hasGeneratedId(job: JobJson): Promise<boolean>;
   /** Stores what `addJobs` has ignored: the copy's `moved` fields and its `deferredFailure`. */
   completeCopy(copy: Pick<Copy, "id" | "moved" | "deferredFailure">): Promise<void>;
+  /** Gives the copy of a parent the children that have finished. */
+  restoreChildren(id: string, children: readonly FinishedChild[]): Promise<void>;
   /** Called before the backend's `remove`. */
   prepareRemoval(job: JobJson): Promise<void>;
   /** Removes an ID from the lists of unfinished jobs, if the job itself is lost. @returns whether it was listed */
@@ -65,6 +69,10 @@ export const unknownStorage: Storage = {
   followerOf: async () => undefined,
   hasGeneratedId: async ({ id }) => /^\d+$/.test(id),
   completeCopy: async () => {},
+  restoreChildren: () =>
+    Promise.reject(
+      new HearsayError("bad-option", "the target's backend can't be given the results of finished children"),
+    ),
   prepareRemoval: async () => {},
   removeEvicted: async () => false,
   spaceFor: async () => Number.POSITIVE_INFINITY,

@@ -5,8 +5,15 @@ import { isUtf8 } from "node:buffer";
 import {
   type AttributeName,
   type AttributeRecord,
+  awaitsChildren,
+  childAttribute,
+  childrenDetail,
+  childrenEndAttribute,
+  childStates,
+  decodeChild,
   dedupeRoles,
   durationMaxMs,
+  failureRules,
   idOf,
   isMarkedOverdue,
   type JobRecord,
@@ -37,7 +44,7 @@ import {
   timeMax,
 } from "./export-fields.ts";
 
-const states = ["waiting", "running", "failed", "completed", "doubtful"] as const;
+const states = ["waiting", "waiting-children", "running", "failed", "completed", "doubtful"] as const;
 const timeFields = {
   waiting: "dueAt",
   running: "dueAt",
@@ -69,7 +76,7 @@ const extendedSettings = Object.keys({
   createdAt: true,
   dueAt: true,
   adapter: true,
-} satisfies Record<Exclude<keyof JobSettings, keyof AddOptions>, true>);
+} satisfies Record<Exclude<keyof JobSettings, keyof AddOptions | "flow">, true>);
 const settingFields = [
   ...Object.keys(optionsOf.job).filter((name) => name !== "priority"),
   "replace",
@@ -81,8 +88,15 @@ const holdsJson: Readonly<Record<string, boolean>> = {
   result: true,
   trace: true,
   error: false,
+  parent: true,
+  failedChild: true,
+  [childAttribute]: false,
+  [childrenEndAttribute]: false,
   [logFloor]: false,
-} satisfies Record<Exclude<AttributeName, "payload"> | typeof logFloor, boolean>;
+} satisfies Record<
+  Exclude<AttributeName, "payload"> | typeof logFloor | typeof childAttribute | typeof childrenEndAttribute,
+  boolean
+>;
 
 /** With these limits, the strings still fit into one message together with the largest job. */
 const errorMaxBytes = 4_096;
@@ -101,14 +115,14 @@ export function jobLines({ record, state, attributes = [] }: WholeJob): string {
   const line = lineOf({
     id,
     key: record.key || undefined,
-    state: phase,
+    state: awaitsChildren(state) ? "waiting-children" : phase,
     addedAt: record.addedAt,
     [timeFields[phase]]: state?.at ?? record.dueAt,
     priority: (extension ?? record).priority,
     attempts: state?.attempts ?? 0,
     crashes: state?.crashes ?? 0,
     error:
-      phase === "running" || phase === "doubtful" || !state?.detail || isMarkedOverdue(state)
+      phase === "running" || phase === "doubtful" || !state?.detail || isMarkedOverdue(state) || awaitsChildren(state)
         ? undefined
         : state.detail,
     dedupeKey: record.dedupeKey || undefined,
@@ -125,13 +139,14 @@ export function jobLines({ record, state, attributes = [] }: WholeJob): string {
 export function wholeJobOf(fields: Fields, maxBytes: number): WholeJob {
   checkedObject("a job", fields, jobFields);
   const key = jobKeyOf(fields, "id");
-  const phase = choiceOf(fields, "state", states);
+  const shown = choiceOf(fields, "state", states);
+  const phase = shown === "waiting-children" ? "waiting" : shown;
   const at = integerOf(fields, timeFields[phase], 0, timeMax);
   const addedAt = Math.min(at, integerOf(fields, "addedAt", 0, timeMax));
   const attempts = integerOf(fields, "attempts", 0, countMax);
   const crashes = integerOf(fields, "crashes", 0, countMax);
   const error = fields.error === undefined ? "" : stringOf(fields, "error", errorMaxBytes);
-  const detail = phase === "doubtful" ? "" : error;
+  const detail = shown === "waiting-children" ? childrenDetail : phase === "doubtful" ? "" : error;
   const record = { ...contentOf(fields, maxBytes), ...key, addedAt, dueAt: at };
   const state: StateRecord = { type: "state", ...key, version: 1, phase, attempts, crashes, at, detail };
   if (fields.extension === undefined) {
@@ -186,6 +201,22 @@ function extensionOf(fields: Fields, priority: number): StateExtension {
   };
 }
 
+/** The queue follows these addresses whenever the job ends, so a wrong one would fail each of those calls. */
+function checkFlowAttribute(name: string, value: string): void {
+  if (name !== childAttribute && name !== "parent" && name !== "failedChild") return;
+  const isChild = name === childAttribute;
+  if (isChild && !(value.includes("\n") && Array.isArray(parsed(value.split("\n", 1)[0]!))))
+    throw new Error("the value of child must begin with a line that has a JSON array");
+  const address = isChild
+    ? { ...decodeChild({ value }) }
+    : checkedObject(name, parsed(value), ["queue", "job", "onFailure"]);
+  for (const field of ["queue", "job"]) stringOf(address, field, errorMaxBytes);
+  if ("onFailure" in address) choiceOf(address, "onFailure", failureRules);
+  if (!isChild || choiceOf(address, "state", childStates) !== "processed") return;
+  if (address.value !== "" && parsed(String(address.value)) === undefined)
+    throw new Error("the result of a child must be JSON");
+}
+
 /** Validates the line of an attribute, such as a job's progress or log. @param maxBytes - the limit for its size */
 export function attributeOf(fields: Fields, maxBytes: number): AttributeRecord {
   checkedObject("an attribute", fields, ["job", "attribute", "version", "value"]);
@@ -194,6 +225,7 @@ export function attributeOf(fields: Fields, maxBytes: number): AttributeRecord {
   const value = stringOf(fields, "value", maxBytes - Buffer.byteLength(name));
   if (holdsJson[name] && value !== "" && parsed(value) === undefined)
     throw new Error(`the value of ${name} must contain JSON`);
+  checkFlowAttribute(name, value);
   return {
     type: "attribute",
     ...jobKeyOf(fields, "job"),
