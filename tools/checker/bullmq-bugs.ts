@@ -20,6 +20,11 @@ export const bullmqBugs = {
     from: '(job.token === "" ? job.detail === member : job.token === token)',
     to: "true",
   }),
+  "early-parent": bullBug("flows hold together", 5_000_000, {
+    file: "src/durable/queue/machine/flows.ts",
+    from: 'job.hold === "" && countChildren(job, "unprocessed") === 0',
+    to: 'job.hold === "" && countChildren(job, "unprocessed") <= 1',
+  }),
   "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
     from: "if (old.isPending) return old.nextAt;",

@@ -18,6 +18,16 @@ test("random plans keep all guarantees, and reach leases, fenced tokens and sche
   );
 });
 
+test("flows hold together under faults", async () => {
+  const reached = new Set<string>();
+  for (let randomSeed = 5_000_000; randomSeed < 5_000_004; randomSeed++) {
+    const { violations, history } = await simulateBullmq(drawBullPlan(randomSeed));
+    expect(violations, `random seed ${randomSeed}`).toEqual([]);
+    for (const { kind, answer } of operationsOf(history)) if (answer !== undefined) reached.add(kind);
+  }
+  expect([...reached].sort()).toEqual(["addFlow", "readFlow", "runParent"]);
+});
+
 const folder = new URL("bullmq-regressions/", import.meta.url);
 
 test.each(readdirSync(folder))("%s", async (name) => {

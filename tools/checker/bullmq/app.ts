@@ -7,6 +7,7 @@ import type { Peer } from "../../../src/peer/api/peer.ts";
 import { type Application, type Command, type Host, nameOf, rejectionOf } from "../common/host.ts";
 import type { Stages } from "../common/plan.ts";
 import { storageOptionsOf } from "../queues/app.ts";
+import { FlowApp, flowQueues } from "./flow-app.ts";
 import type { BullCall, BullPlan, BullSlot } from "./plan.ts";
 import { Recorder } from "./recorder.ts";
 import { loadBullmq, type VirtualBullmq } from "./virtual-bullmq.ts";
@@ -33,6 +34,7 @@ export class BullApp implements Application {
   /** Numbers the labels of jobs, and the results of processors. */
   #count = 0;
   #isStopped = false;
+  #flows: FlowApp | undefined;
 
   /** Call it when the peer has joined. */
   constructor(peer: Peer, host: Host, options: BullAppOptions) {
@@ -61,15 +63,20 @@ export class BullApp implements Application {
     const create = createBackendFactory(this.#peer, storageOptionsOf(slot, plan.queue));
     const recorder = new Recorder(this.#host, originMs);
     const factory: BackendFactory = function (this: unknown, ...args) {
-      return recorder.watch(create.apply(this, args));
+      return plan.bullmq.hasFlows ? create.apply(this, args) : recorder.watch(create.apply(this, args));
     };
     // A stack trace has the paths of this machine, and its size would change the run.
     const defaultJobOptions = { stackTraceLimit: 0 };
     const queue = new Queue(queueName, { connection: {}, defaultJobOptions }, factory) as unknown as Queue;
     const options = { connection: {}, ...plan.bullmq.worker, concurrency, skipLockRenewal };
-    const workers = concurrency > 0 ? [new Worker(queueName, (job) => this.#process(job), options, factory)] : [];
+    const flows = plan.bullmq.hasFlows ? new FlowApp(this.#host, this.#bullmq, factory) : undefined;
+    this.#flows = flows;
+    const workers = (concurrency === 0 ? [] : flows ? flowQueues : [queueName]).map(
+      (name) => new Worker(name, (job) => (flows ? flows.process(job) : this.#process(job)), options, factory),
+    );
     // These repeat the errors of the backend, which are in the history already.
-    for (const emitter of [queue, ...workers] as NodeJS.EventEmitter[]) emitter.on("error", () => {});
+    for (const emitter of [queue, ...workers, ...(flows?.emitters ?? [])] as NodeJS.EventEmitter[])
+      emitter.on("error", () => {});
     await queue.waitUntilReady();
     this.#host.record({ event: "ready" });
     for (const call of plan.bullmq.atStart) void this.#call(queue, call);
@@ -119,6 +126,10 @@ export class BullApp implements Application {
         return queue.removeJobScheduler(key);
       case "scheduler":
         return queue.getJobScheduler(key);
+      case "addFlow":
+        return this.#flows!.add(call.flow!);
+      case "readFlow":
+        return this.#flows!.read(call.flow!);
     }
   }
 

@@ -1,11 +1,12 @@
 /**
  * Generates a plan of the workload `bullmq` from a random seed. Jobs reuse custom IDs, and are changed, retried and
  * removed around the faults. Processors throw, outlive their lock or abandon their job. There is no clock skew, and
- * there are no bulks, priorities, deduplication, limits or events.
+ * there are no bulks, priorities, deduplication, limits or events. `flow-plan.ts` has the seeds with flows.
  */
 import { Dice } from "../common/dice.ts";
 import type { Step } from "../common/plan.ts";
 import { drawFaults, endOf } from "./draw-faults.ts";
+import { isFlowSeed, withFlows } from "./flow-plan.ts";
 import { type BullCall, type BullPlan, type BullSlot, inTurn } from "./plan.ts";
 
 const dayMs = 86_400_000;
@@ -55,7 +56,7 @@ export function drawBullPlan(randomSeed: number): BullPlan {
     // A worker that hardly polls turns a lost wake-up into a stall.
     drainDelay: dice.pick([5, 3_600]),
   };
-  return {
+  const plan: BullPlan = {
     randomSeed,
     latencyMaxMs: dice.pick([1, 2, 10, 40]),
     seeds: 0,
@@ -65,6 +66,7 @@ export function drawBullPlan(randomSeed: number): BullPlan {
     slots,
     steps: [...steps, ...faults].sort((one, other) => one.atMs - other.atMs),
   };
+  return isFlowSeed(randomSeed) ? withFlows(plan) : plan;
 }
 
 /** One replica in memory runs no jobs, so replicas are idle only next to a process that stores nothing. */

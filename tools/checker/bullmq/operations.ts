@@ -1,13 +1,14 @@
 /** The calls that BullMQ has made to its backend, as a history records them. The checks of this workload read these. */
 import type { History, LineOf, ProcessRecord } from "../common/history.ts";
-import type { BullCall } from "./plan.ts";
+import type { BullCall, FlowNode } from "./plan.ts";
 
 /** The calls that a worker makes by itself. `reclaim` is the stalled check, and `advance` plans a scheduler's next run. */
 export const workerKinds = ["claim", "finish", "renew", "reclaim", "advance"] as const;
 
 /** The arguments of a call. */
 export interface Request {
-  readonly kind: BullCall["kind"] | (typeof workerKinds)[number];
+  readonly kind: BullCall["kind"] | (typeof workerKinds)[number] | "runParent";
+  readonly flow?: FlowNode;
   /** The ID of the job, or the name of the scheduler. */
   readonly key?: string;
   /** Identifies an `add`, because several may use one ID. The job's data carries it. */
@@ -30,6 +31,15 @@ export interface JobView {
   readonly result?: string | undefined;
 }
 
+/** What a job knows of its children, by their IDs. Only `readFlow` shows its own state and result. */
+export interface FlowView {
+  readonly results: Readonly<Record<string, unknown>>;
+  readonly failures: readonly string[];
+  readonly unprocessed: readonly string[];
+  readonly state?: string;
+  readonly result?: unknown;
+}
+
 /** The run of a scheduler. */
 export interface Run {
   readonly scheduler: string;
@@ -46,6 +56,8 @@ export interface Answer {
   readonly view?: JobView | undefined;
   /** The run that it has claimed or planned. */
   readonly run?: Run | undefined;
+  /** The jobs of a flow that exist, by ID. */
+  readonly jobs?: Readonly<Record<string, FlowView>>;
 }
 
 /** One call. */

@@ -6,6 +6,7 @@ import type { Cluster } from "../common/cluster.ts";
 import { databasesAreIdentical } from "../common/databases.ts";
 import type { History } from "../common/history.ts";
 import type { WorkloadChecks } from "../common/run.ts";
+import { flowsAreWhole, parentsFollowChildren } from "./flow-checks.ts";
 import { errorsHaveCauses, jobsFollowTheModel, noJobLost } from "./job-checks.ts";
 import { byKey, workerKinds } from "./operations.ts";
 import { type BullCall, inTurn } from "./plan.ts";
@@ -73,6 +74,30 @@ function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
     },
   ];
 }
+
+/** Lets all jobs finish, and then reads each flow. */
+function recoveryOfFlows(cluster: Cluster, eventually: Eventually): Phase[] {
+  const { history } = cluster;
+  return [
+    () => eventually([callsSettle, hasNoJobs("waiting", "running", "delayed")]),
+    () => {
+      cluster.record(0, { event: "phase", phase: "probe" });
+      const reads = Array.from(
+        byKey(history, "addFlow"),
+        ([key, [add]]): BullCall => ({ kind: "readFlow", key, flow: add!.flow! }),
+      );
+      cluster.sendCommand(history.survivors[0]!.number, { do: "calls", stages: [inTurn(reads).flat()] });
+      return eventually([callsSettle]);
+    },
+  ];
+}
+
+/** The checks of the plans with flows. */
+export const flowChecks: WorkloadChecks = {
+  safety: [flowsAreWhole, parentsFollowChildren, errorsHaveCauses, databasesAreIdentical],
+  recovery: recoveryOfFlows,
+  tally: () => ({}),
+};
 
 /** The checks of the workload `bullmq`. */
 export const bullChecks: WorkloadChecks = {

@@ -1,6 +1,21 @@
 /** The plans of the workload `bullmq`. They extend the checker's, so the supervisor and the shrinker handle them too. */
 import type { Call, Plan, Slot, Stages } from "../common/plan.ts";
 
+/** A job of a flow, with the script of its processor. */
+export interface FlowNode {
+  readonly id: string;
+  readonly queue: "jobs" | "parts";
+  readonly waitMs: number;
+  /** The size of its data. */
+  readonly bytes?: number;
+  /** Set if it fails: whether that fails its parent, or is ignored. */
+  readonly fails?: "fail" | "ignore";
+  readonly removeOnComplete?: boolean;
+  readonly children: readonly FlowNode[];
+  /** Whether its own processor adds the children, and then waits for them. */
+  readonly addsChildren?: boolean;
+}
+
 /**
  * One use of BullMQ's API. `key` is a job's custom ID, or the name of a scheduler. `schedule` and `unschedule` upsert and
  * remove a scheduler, `scheduler` reads it, and `retry` takes a failed job.
@@ -16,8 +31,11 @@ export interface BullCall
     | "remove"
     | "schedule"
     | "unschedule"
-    | "scheduler";
+    | "scheduler"
+    | "addFlow"
+    | "readFlow";
   readonly key: string;
+  readonly flow?: FlowNode;
   readonly removeOnComplete?: boolean;
   /** Whether the first processor returns without moving the job, so that only the stalled check can free it. */
   readonly abandons?: boolean;
@@ -43,6 +61,8 @@ export interface BullPlan extends Plan {
     };
     /** The calls that each process makes when it starts. */
     readonly atStart: readonly BullCall[];
+    /** Whether all its jobs belong to flows, which span a second queue. */
+    readonly hasFlows?: boolean;
   };
 }
 

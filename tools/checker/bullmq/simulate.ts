@@ -3,7 +3,7 @@ import { type ExtensionHooks, extensionKey } from "../../../src/peer/api/extensi
 import { runCluster, type SimulatedReport } from "../common/virtual-cluster.ts";
 import { QueueCluster } from "../queues/cluster.ts";
 import { BullApp } from "./app.ts";
-import { bullChecks } from "./phases.ts";
+import { bullChecks, flowChecks } from "./phases.ts";
 import type { BullPlan } from "./plan.ts";
 
 /** Runs a plan in the simulator. */
@@ -12,5 +12,5 @@ export function simulateBullmq(plan: BullPlan): Promise<SimulatedReport> {
     const { schedule }: ExtensionHooks = Reflect.get(peer, extensionKey);
     return new BullApp(peer, host, { plan, slot, originMs: schedule.clockMs() - nowMs });
   });
-  return runCluster(cluster, bullChecks);
+  return runCluster(cluster, plan.bullmq.hasFlows ? flowChecks : bullChecks);
 }

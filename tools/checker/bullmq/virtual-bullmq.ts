@@ -6,14 +6,16 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { compileFunction } from "node:vm";
-import type { Job, Queue, WaitingError, Worker } from "bullmq";
+import type { FlowProducer, Job, Queue, WaitingChildrenError, WaitingError, Worker } from "bullmq";
 import type { Host } from "../common/host.ts";
 
 /** The classes that the checker's application uses. */
 export interface VirtualBullmq {
+  readonly FlowProducer: typeof FlowProducer;
   readonly Job: typeof Job;
   readonly Queue: typeof Queue;
   readonly Worker: typeof Worker;
+  readonly WaitingChildrenError: typeof WaitingChildrenError;
   readonly WaitingError: typeof WaitingError;
 }
 
@@ -22,7 +24,7 @@ type BullmqHost = Pick<Host, "number" | "sleep">;
 
 /** The modules that use the time or random IDs, and the classes that extend theirs. All others are shared. */
 const ownModule =
-  /bullmq.dist.cjs.(?:utils.index|classes.(?:job|job-scheduler|lock-manager|queue|queue-base|queue-getters|worker))\.js$/;
+  /bullmq.dist.cjs.(?:utils.index|classes.(?:flow-producer|job|job-scheduler|lock-manager|queue|queue-base|queue-getters|worker))\.js$/;
 const parameters = ["exports", "require", "Date", "setTimeout", "clearTimeout"];
 
 /** What all processes share of such a module. */
@@ -75,6 +77,8 @@ export function loadBullmq(host: BullmqHost, clockMs: () => number): VirtualBull
     return instances.get(path) ?? require(path);
   };
   const require = createRequire(import.meta.url);
-  const classes = ["job", "queue", "worker", "errors"].map((name) => load(require, `bullmq/dist/cjs/classes/${name}`));
+  const classes = ["flow-producer", "job", "queue", "worker", "errors"].map((name) =>
+    load(require, `bullmq/dist/cjs/classes/${name}`),
+  );
   return Object.assign({}, ...classes);
 }

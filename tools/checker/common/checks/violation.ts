@@ -135,6 +135,8 @@ export const guarantees = [
   // Only the token that holds the lock can renew it or move the job. The success of a worker that was taken for dead
   // counts if no later attempt has ended.
   "one token finishes",
+  // A flow is added whole or not at all. A parent runs only when its children have ended, and sees their final results.
+  "flows hold together",
   // After the faults, all agree on a leader, copies are replaced, and only finished jobs remain.
   // `bullmq`: All processes agree on a leader, and no job remains, not even an abandoned one.
   "queue finishes",
