@@ -53,6 +53,10 @@ class Gate implements Server {
     else reply(encodeMessage({ ok: false, reason: this.#parts.reason() } as object));
   }
 
+  participated(outcome: unknown): void {
+    this.inner?.participated?.(outcome);
+  }
+
   changed(): void {
     this.inner?.changed();
   }

@@ -156,6 +156,10 @@ export class ImportingMachine implements StateMachine {
     return this.ledger.apply(resource, change, (page) => inner.apply(resource, inner.decode(page), context));
   }
 
+  refusalOf(resource: Resource, change: unknown, context: EntryContext): unknown {
+    return this.inner.refusalOf?.(resource, change, context);
+  }
+
   isErased(resource: Resource): boolean {
     const { phase = "done" } = this.ledger.rows.get(resource.name) ?? {};
     return phase === "released" || (phase === "done" && this.inner.isErased(resource));
