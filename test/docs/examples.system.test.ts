@@ -47,6 +47,8 @@ describe("the examples", () => {
       // These two: test/peer/api/membership/sharded-cache.sim.test.ts and sharded-cache.system.test.ts.
       "sharded-cache-server.ts",
       "sharded-cache.ts",
+      // It runs in several processes: test/integrations/adapters/web-shop.system.test.ts.
+      "web-shop.ts",
     ]);
   });
 
