@@ -38,6 +38,7 @@ import { benchSizing, sizingTable } from "./sizing.ts";
 import { benchSocketIo } from "./socket.io.ts";
 import { benchStart, type StartOptions } from "./start.ts";
 import { ownBuild } from "./systems/setup.ts";
+import { benchWeb, type WebOptions, webLoads, webTable } from "./web.ts";
 
 interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir" | "progress"> {
   readonly json?: boolean;
@@ -340,6 +341,20 @@ program
   .option("--json", "print one JSON object for each figure")
   .action(async ({ json, rounds }: { json?: boolean; rounds: number }) => {
     report(await benchSocketIo({ rounds }), table, json);
+  });
+
+program
+  .command("web")
+  .description("the CPU time of a request with a session, a rate limit and a cache, beside the same on Redis (Linux)")
+  .option("--loads <list>", "what the requests do", someOf("Loads", webLoads), [...webLoads])
+  .option("--clients <list>", "requests under way at a time", integers(1, 256), [1, 32])
+  .option("--processes <n>", "processes of the application", integer(1, 16), 2)
+  .option("--requests <n>", "requests of a turn", integer(1, 1_000_000), 3_000)
+  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 100), 5)
+  .option("--json", "print one JSON object for each figure")
+  .option("--profile <dir>", "write a CPU profile of each process to this folder")
+  .action(async ({ json, ...plan }: { json?: boolean } & Omit<WebOptions, "progress">) => {
+    report(await benchWeb({ ...plan, progress }), webTable, json);
   });
 
 program
