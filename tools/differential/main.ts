@@ -17,6 +17,8 @@ import { type Store, startWorld, stores } from "./backends.ts";
 import type { Setting } from "./calls/pair.ts";
 import { callKinds } from "./calls/table.ts";
 import { stepsMax } from "./clock.ts";
+import { acceptedInFlows } from "./flows/accepted.ts";
+import { flowKinds } from "./flows/program.ts";
 import { type DifferentialEvent, describe, linesOf } from "./output.ts";
 import { drawPlan, type Plan } from "./plan.ts";
 import { planted, plants } from "./planted.ts";
@@ -48,13 +50,16 @@ function replayValue(path: string, earlier: readonly Replay[] = []): Replay[] {
     const plan: Plan = JSON.parse(readFileSync(path, "utf8"));
     if (!Array.isArray(plan?.program)) throw new Error("it has no list named program");
     for (const [name] of plan.program) if (!Object.hasOwn(callKinds, name)) throw new Error(`${name} is not a call`);
+    for (const [name] of plan.flows ?? [])
+      if (!Object.hasOwn(flowKinds, name)) throw new Error(`${name} is not a call`);
     return [...earlier, { path, plan }];
   } catch (error) {
     throw new InvalidArgumentError(`This is not a plan: ${(error as Error).message}.`);
   }
 }
 
-const reasons = Object.entries(accepted).map(([name, { reason }]) => `  ${name}: ${reason}`);
+const allAccepted = { ...accepted, ...acceptedInFlows };
+const reasons = Object.entries(allAccepted).map(([name, { reason }]) => `  ${name}: ${reason}`);
 const command = new Command("npm run differential --")
   .description("Runs random programs of BullMQ on a real Redis and on Hearsay, and prints where they differ.")
   .addOption(new Option("--workload <name>", "what to compare").choices(workloads).default("calls"))
@@ -63,7 +68,9 @@ const command = new Command("npm run differential --")
   .option("--steps <count>", "number of calls in a program (default: 80, or 40 for moves)", countValue(1, stepsMax))
   .addOption(new Option("--store <name>", "where Hearsay keeps the jobs").choices(stores).default("directory"))
   .option("--replay <files...>", "run the plans in these files instead", replayValue)
-  .addOption(new Option("--expose <names...>", "report these accepted differences too").choices(Object.keys(accepted)))
+  .addOption(
+    new Option("--expose <names...>", "report these accepted differences too").choices(Object.keys(allAccepted)),
+  )
   .addOption(new Option("--plant <name>", "put a fault into Hearsay's backend").choices(Object.keys(plants)))
   .option("--shrink <count>", "number of distinct differences whose plans are shrunk", countValue(0, 1_000), 3)
   .option("--json", "print a line of JSON for each difference, and one for the summary")
@@ -75,7 +82,7 @@ const command = new Command("npm run differential --")
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? exitFine : exitUsage));
 const options = command.parse().opts<Options>();
 const { workload, replay, store, expose = [], plant } = options;
-const steps = options.steps ?? (workload === "calls" ? 80 : 40);
+const steps = options.steps ?? (workload === "moves" ? 40 : 80);
 
 function print(event: DifferentialEvent): void {
   console.log(options.json ? JSON.stringify(event) : [...linesOf(event)].join("\n"));
@@ -101,8 +108,14 @@ async function start(): Promise<Setting> {
     process.exit(exitConfig);
   });
   const hearsay = plant === undefined ? world.hearsay : { factory: planted(world.hearsay.factory, plant) };
-  const rules = Object.entries(accepted).flatMap(([name, rule]) => (expose.includes(name) ? [] : rule));
-  return { world: { ...world, hearsay }, rules, totals: new Totals() };
+  const inForce = <Rule>(all: Readonly<Record<string, Rule>>): Rule[] =>
+    Object.entries(all).flatMap(([name, rule]) => (expose.includes(name) ? [] : [rule]));
+  return {
+    world: { ...world, hearsay },
+    rules: inForce(accepted),
+    flowRules: inForce(acceptedInFlows),
+    totals: new Totals(),
+  };
 }
 
 /** @returns the number of runs that differ */

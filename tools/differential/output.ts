@@ -43,6 +43,7 @@ export function* linesOf(event: DifferentialEvent): Iterable<string> {
   yield `  wanted ${JSON.stringify(difference.wanted)?.slice(0, valueMaxCharacters)}`;
   yield `  saw    ${JSON.stringify(difference.saw)?.slice(0, valueMaxCharacters)}`;
   yield `  ${reproduce}`;
-  const calls = plan.program.map((call) => `\n    ${JSON.stringify(call)}`).join(",");
+  const calls = (plan.flows ?? plan.program).map((call) => `\n    ${JSON.stringify(call)}`).join(",");
+  if (plan.flows !== undefined) return yield `  {"program": [], "flows": [${calls}]}\n`;
   yield `  {"program": [${calls}]${plan.move ? `,\n   "move": ${JSON.stringify(plan.move)}` : ""}}\n`;
 }

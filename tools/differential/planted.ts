@@ -15,6 +15,8 @@ export const plants: Readonly<Record<string, (real: IQueueBackend) => Partial<IQ
   "repeated-progress": ({ updateProgress }) => ({
     updateProgress: (...args) => updateProgress(...args).then(() => updateProgress(...args)),
   }),
+  /** It shows only in flows. */
+  "orphaned-children": ({ remove }) => ({ remove: (id) => remove(id, false) }),
   /** It shows only in when the jobs run that a move has added. */
   "late-bulk": ({ addJobs }) => ({
     addJobs: (entries, ...rest) =>

@@ -3,6 +3,7 @@ import type { Backend } from "./backends.ts";
 import { runOnBoth, type Setting } from "./calls/pair.ts";
 import { runMaxMs } from "./clock.ts";
 import type { Difference } from "./compare.ts";
+import { runFlows } from "./flows/run-flows.ts";
 import { runMove } from "./moves/run-move.ts";
 import type { Plan } from "./plan.ts";
 import { Side } from "./side.ts";
@@ -22,15 +23,16 @@ export async function runPlan(setting: Setting, plan: Plan): Promise<Difference 
   return Promise.race([runAndClean(setting, plan), hung]).finally(() => clearTimeout(timer));
 }
 
-async function runAndClean(setting: Setting, { program, move }: Plan): Promise<Difference | undefined> {
+async function runAndClean(setting: Setting, { program, move, flows }: Plan): Promise<Difference | undefined> {
   const { clock, client, redis, hearsay } = setting.world;
   const sides: Side[] = [];
-  function open(backend: Backend): Side {
-    sides.push(new Side(backend, clock));
+  function open(backend: Backend, name?: string, prefix?: string): Side {
+    sides.push(new Side(backend, clock, name, prefix));
     return sides.at(-1)!;
   }
   clock.beginRun();
   try {
+    if (flows !== undefined) return await runFlows(setting, flows, open);
     if (move === undefined) return await runOnBoth(setting, program, open(redis), open(hearsay));
     return await runMove(setting, program, move, open);
   } catch (error) {

@@ -77,7 +77,11 @@ export async function shrink(first: Finding, run: (plan: Plan) => Promise<Differ
     (plan: Plan) => plan.program,
     (plan, program) => ({ ...plan, program }),
   );
-  const passes = [tryingVariants(simplerMoves), fewerCalls, tryingVariants(simplerArguments)];
+  const fewerFlowCalls = droppingItems(
+    (plan: Plan) => plan.flows ?? [],
+    (plan, flows) => ({ ...plan, flows }),
+  );
+  const passes = [tryingVariants(simplerMoves), fewerCalls, fewerFlowCalls, tryingVariants(simplerArguments)];
   const plan = await reduce(first.plan, { fails, passes, runsMax });
   return { plan, difference };
 }

@@ -19,7 +19,7 @@ export const states = ["waiting", "prioritized", "delayed", "active", "completed
 export type State = (typeof states)[number];
 /** The deduplication IDs that programs use. */
 export const dedupeIds = ["d1", "d2"] as const;
-/** The name of each side's queue. Sides differ in their prefix. */
+/** The name of a side's queue, unless it has several. Sides differ in their prefix. */
 export const queueName = "mail";
 
 /** The data of a job. `n` is unique in its program, and `does` tells the processor what to do. */
@@ -67,7 +67,8 @@ let sidesOpened = 0;
 export class Side {
   readonly backend: Backend;
   readonly clock: Clock;
-  readonly prefix = `side${++sidesOpened}`;
+  readonly name: string;
+  readonly prefix: string;
   readonly queue: AnyQueue;
   /** Fetches jobs when a program says so, and checks for stalled ones. */
   readonly hand: AnyWorker;
@@ -77,10 +78,12 @@ export class Side {
   readonly errors: string[] = [];
   #jobs = new Map<Place[0], Job<Data, unknown>[]>();
 
-  constructor(backend: Backend, clock: Clock) {
+  constructor(backend: Backend, clock: Clock, name = queueName, prefix = `side${++sidesOpened}`) {
+    this.name = name;
+    this.prefix = prefix;
     this.backend = backend;
     this.clock = clock;
-    this.queue = new Queue(queueName, { ...this.options, settings: { backoffStrategy } as object }, backend.factory);
+    this.queue = new Queue(name, { ...this.options, settings: { backoffStrategy } as object }, backend.factory);
     this.queue.on("error", this.onError);
     this.hand = this.worker(null, { stalledInterval: 1 });
   }
@@ -94,7 +97,7 @@ export class Side {
   /** A new worker, whose locks outlast any program. The caller closes it. */
   worker(processor: Processor<Data, unknown> | null, options: Partial<WorkerOptions>): AnyWorker {
     const defaults = { name: "w", lockDuration: 20 * dayMs, skipStalledCheck: true, settings: { backoffStrategy } };
-    const worker = new Worker(queueName, processor, { ...this.options, ...defaults, ...options }, this.backend.factory);
+    const worker = new Worker(this.name, processor, { ...this.options, ...defaults, ...options }, this.backend.factory);
     // The listener of `failed` keeps Hearsay from warning about unheard failures.
     return worker.on("error", this.onError).on("failed", () => {});
   }

@@ -1,7 +1,7 @@
 /** The kinds of runs. This file loads neither BullMQ nor Hearsay, so that the search can import it. */
 
-/** `calls` compares Hearsay with Redis. `moves` compares a queue that is moved with one that stays on Redis. */
-export const workloads = ["calls", "moves"] as const;
+/** `calls` and `flows` compare Hearsay with Redis. `moves` compares a queue that is moved with one that stays on Redis. */
+export const workloads = ["calls", "moves", "flows"] as const;
 
 /** One of {@link workloads}. */
 export type Workload = (typeof workloads)[number];

@@ -3,6 +3,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { accepted } from "../../../tools/differential/accepted.ts";
+import { acceptedInFlows } from "../../../tools/differential/flows/accepted.ts";
 import { drawPlan } from "../../../tools/differential/plan.ts";
 import { hasRedisServer } from "../../integrations/redis/redis-server.ts";
 import { tempFolder } from "../../support/cleanup.ts";
@@ -33,6 +34,18 @@ describe.runIf(hasRedisServer)("the comparison with Redis", () => {
     expect(await run(...words)).toMatchObject({ code: 0, summary: { matched: 2, differed: 0 } });
   });
 
+  test("finds no difference in a random program with flows", async () => {
+    expect(await run("--workload", "flows", "--runs", "1", "--steps", "30")).toMatchObject({
+      code: 0,
+      summary: { matched: 1 },
+    });
+  });
+
+  const child = { queue: "right", opts: { jobId: "own-b" }, children: [] };
+  const flows = [
+    ["addFlow", { tree: { queue: "left", opts: { jobId: "own-a" }, children: [child] } }],
+    ["remove", { job: ["waiting-children", 0], removeChildren: true }],
+  ];
   const move = { route: ["redis", "hearsay"], killsWorker: false, overlap: [], kills: [20] };
   test.each([
     ["a result", "wrong-count", { program: [["getCounts", { hours: 0 }]] }, "result.schedulers"],
@@ -42,6 +55,7 @@ describe.runIf(hasRedisServer)("the comparison with Redis", () => {
       { program: [add(1), ["updateProgress", { job: ["waiting", 0], value: 5 }]] },
       "events",
     ],
+    ["another queue of a flow", "orphaned-children", { program: [], flows }, "jobs"],
     ["when a moved job runs", "late-bulk", { program: [add(1, { delay: 7_200_000 })], move }, "runs"],
   ])("finds a fault that shows only in %s", async (_what, plant, plan, where) => {
     const found = await run("--replay", saved(plan), "--plant", plant, "--shrink", "0");
@@ -65,7 +79,9 @@ describe.runIf(hasRedisServer)("the comparison with Redis", () => {
 
   test("has a plan for each accepted difference, which differs only if that is exposed", async () => {
     const folder = "test/tools/differential/accepted";
-    const names = Object.keys(accepted).sort();
+    // The plan of a circle would never end on Redis.
+    const { circle: _, ...inFlows } = acceptedInFlows;
+    const names = Object.keys({ ...accepted, ...inFlows }).sort();
     expect(readdirSync(folder).sort()).toEqual(names.map((name) => `${name}.json`));
     const words = ["--shrink", "0", "--replay", ...names.map((name) => `${folder}/${name}.json`)];
     expect(await run(...words)).toMatchObject({ code: 0, differences: [], summary: { matched: names.length } });

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type IQueueBackend, QueueEvents, QueueEventsProducer } from "bullmq";
-import { queueName, type Side } from "../side.ts";
+import type { Side } from "../side.ts";
 
 /** An event of `QueueEvents` with its fields, or an `error` of any object. */
 export interface QueueEvent {
@@ -13,6 +13,7 @@ export interface QueueEvent {
 const types = [
   ...(["added", "waiting", "delayed", "active", "progress", "completed", "failed", "retries-exhausted"] as const),
   ...(["removed", "duplicated", "deduplicated", "paused", "resumed", "cleaned", "drained", "stalled"] as const),
+  "waiting-children" as const,
 ];
 const firstResendMs = 100;
 
@@ -26,8 +27,8 @@ export class EventLog {
 
   constructor(side: Side) {
     this.#side = side;
-    this.#listener = new QueueEvents(queueName, side.options, side.backend.factory).on("error", side.onError);
-    this.#producer = new QueueEventsProducer(queueName, side.options, () => side.queue.getBackend());
+    this.#listener = new QueueEvents(side.name, side.options, side.backend.factory).on("error", side.onError);
+    this.#producer = new QueueEventsProducer(side.name, side.options, () => side.queue.getBackend());
     for (const type of types)
       this.#listener.on(type, (fields: unknown) =>
         this.#events.push({ type, ...(typeof fields === "object" && fields) }),

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Accepted, Seen } from "../accepted.ts";
 import type { World } from "../backends.ts";
 import { type Difference, firstDifference } from "../compare.ts";
+import type { AcceptedInFlows } from "../flows/accepted.ts";
 import { type Side, type Snapshot, viewOf } from "../side.ts";
 import type { Totals } from "../totals.ts";
 import { EventLog } from "./event-log.ts";
@@ -15,6 +16,7 @@ export interface Setting {
   readonly world: World;
   /** The accepted differences that are not exposed. */
   readonly rules: readonly Accepted[];
+  readonly flowRules: readonly AcceptedInFlows[];
   readonly totals: Totals;
 }
 
