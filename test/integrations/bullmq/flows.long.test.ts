@@ -1,10 +1,15 @@
 /** Flows in data directories: large ones, limits, failovers and exports. */
+import { FlowProducer } from "bullmq";
 import { expect, test } from "vitest";
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { childrenMax, isJob, Transfer, withProducers } from "../../../src/durable/queue/internal.ts";
 import { registryOf } from "../../../src/durable/queue/local-queues.ts";
+import { createPeer } from "../../../src/index.ts";
+import { createBackendFactory } from "../../../src/integrations/bullmq/index.ts";
 import { attributeOf, jobLines, wholeJobOf } from "../../../src/operate/cli/commands/queue/export-jobs.ts";
+import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 import { virtualWorld } from "./virtual-world.ts";
+import { bullOn } from "./world.ts";
 
 const partsOf = (count: number, data: unknown = 0, opts = {}) =>
   Array.from({ length: count }, (_, index) => ({
@@ -25,6 +30,16 @@ async function directory(options = {}) {
   const one = await world.start({ dataDir: "a", copies: 1, ...options });
   return { ...world, one, flows: one.flows(), mail: one.queue(), parts: one.queue("parts") };
 }
+
+test("on a real disk, a child's completion wakes the worker of its parent's queue", async () => {
+  const peer = closedAtEnd(await createPeer({ listen: "127.0.0.1:0", dataDir: tempFolder(), maxPauseMs: 60_000 }));
+  const { factory, worker, events } = bullOn(createBackendFactory(peer));
+  const [parents, listener] = [worker((job) => job.getChildrenValues()), events()];
+  await new Promise((resolve) => parents.once("drained", resolve));
+  const { job } = await closedAtEnd(new FlowProducer({ connection: {} }, factory)).add(parentOf(partsOf(1)));
+  worker(async () => "done", {}, "parts");
+  expect(await job.waitUntilFinished(listener)).toEqual({ "bull:parts:p0": "done" });
+});
 
 test("a flow of several pages is added whole, and its parent waits for the last child, even if the first have finished", async () => {
   const { until, flows, parts, one } = await directory();
