@@ -202,3 +202,16 @@ test.each([
 ])("an import refuses the attribute %s with the value %j", (attribute, value, message) => {
   expect(() => attributeOf({ job: "a.1", attribute, version: 1, value }, 1_000)).toThrow(message);
 });
+
+test("a parent that removeUnprocessedChildren removes does not stop waiting first, if one of its children is spared", async () => {
+  const { until, network, flows, one } = await directory();
+  const middle = { name: "middle", queueName: "other", children: partsOf(2) };
+  const { job } = await until(flows.add(parentOf([middle])));
+  await one.worker("parts").next();
+  const [listener, seen] = [one.events("other"), []];
+  for (const type of ["waiting", "removed"]) listener.on(type, ({ prev }) => seen.push([type, prev]));
+  await until(listener.waitUntilReady());
+  await until(job.removeUnprocessedChildren());
+  await network.advance(1_000);
+  expect(seen).toEqual([["removed", "waiting-children"]]);
+});

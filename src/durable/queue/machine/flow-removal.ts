@@ -57,6 +57,9 @@ class Removal {
           this.#left -= countChildren(child.job);
           abandon(child.step, child.job);
           child.step.remove(child.job);
+        } else if (child !== undefined && this.#spares && !stays) {
+          // This parent goes too. It forgets the spared child below, which must not end its wait meanwhile.
+          setHold(parent, "removing");
         }
         this.#left--;
         if (stays) this.after = row.turn;
