@@ -79,6 +79,8 @@ check_sources_and_fixed_seeds() {
     step "runs repeat" runs_repeat
     step "machine checker" npm run -s check -- --workload machines --runs 20 --random-seed 1
     step "store checker" npm run -s check -- --workload keys locks --runs 6 --random-seed 1
+    # Only plans from this seed on have transactions and groups.
+    step "transaction checker" npm run -s check -- --workload keys --runs 4 --random-seed 100001
     step stories npm run -s check -- --workload stories --runs 30 --random-seed 1
     step "sample of programs" npm run -s check -- --workload programs --sample
   } &
