@@ -102,6 +102,11 @@ export class Blocks {
     return this.#last;
   }
 
+  /** Whether a queue has any block of this producer. */
+  has(queue: number, producer: string): boolean {
+    return this.#statements.blocksFrom.get(queue, producer, 0, 1)?.producer === producer;
+  }
+
   /** The block of a stored job's row. */
   ofRow(id: number): Block {
     const blockId = Math.floor(id / blockSize);

@@ -160,9 +160,15 @@ export function holdsBack(step: Step, job: Job): boolean {
   return true;
 }
 
-/** The ID of the first run of a definition. Each definition has a producer of its own. */
+/**
+ * The ID of the first run of a definition. Each definition has a producer of its own. A queue that was rebuilt from its
+ * rows, or has imported runs, may have the producer of a turn already.
+ */
 export function firstRun({ queue }: Step, member: string): JobKey {
-  return { producer: `${member}-s${queue.nextTurn().toString(36)}`, seq: 1 };
+  for (;;) {
+    const key = { producer: `${member}-s${queue.nextTurn().toString(36)}`, seq: 1 };
+    if (!queue.tables.blocks.has(queue.id, key.producer)) return key;
+  }
 }
 
 function retime(step: Step, schedule: ScheduleEntry, job: Job): void {

@@ -116,3 +116,24 @@ test("wherever bytes are flipped, a lone directory goes on, keeps most jobs, and
   expect(world.messagesOf("file-damaged").length).toBeGreaterThan(rounds / 2);
   expect(kept).toBeGreaterThan(0.8 * rounds * values.length);
 });
+
+test("a schedule that is replayed after a salvage does not take the run of another", async () => {
+  for (let removed = 0; removed < 5; removed++) {
+    const world = await machines({ dataDir: "a", peers: 1 });
+    const [disk, queue] = [world.disk("a"), await open(world, world.peers[0]!)];
+    // The rebuilt queue has used fewer turns than the old one, by a number that depends on the jobs that are gone.
+    for (let count = 0; count < removed; count++) await world.until(queue.remove(await world.until(queue.add("gone"))));
+    await world.until(queue.schedule("first", "first", { everyMs: 60_000 }));
+    await world.network.advance(1_000);
+    await world.until(queue.schedule("second", "second", { everyMs: 60_000 }));
+    world.network.crash(world.peers[0]!);
+    const log = disk.replicaFiles.findLast((name) => name.endsWith("raft"))!;
+    const bytes = disk.readReplicaFile(log);
+    bytes[bytes.indexOf("first")]! ^= 1;
+    disk.writeReplicaFile(log, bytes);
+    const next = await open(world, world.start("a"));
+    await world.network.advance(60_000);
+    expect(await runAll(world, next), `after ${removed} jobs`).toEqual(["first", "second"]);
+    expect(world.messagesOf("file-damaged")).toHaveLength(1);
+  }
+});
