@@ -228,6 +228,7 @@ export class Servers {
         const all = [resource, ...participants.flatMap((other) => state.resources.byName.get(other) ?? [])];
         driver.whenCopied(() => Math.max(...all.map(parts.copiesOf)), unlessEnded(done));
       },
+      whyClosed: (name) => this.#running.get(name)?.server.whyClosed?.(),
       copiesOf(name) {
         const other = state.resources.byName.get(name);
         if (other === undefined) return state.resources.homes.has(name) ? "elsewhere" : undefined;

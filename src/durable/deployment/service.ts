@@ -158,6 +158,8 @@ export interface ServerContext<Change = unknown, Outcome = unknown> {
    * @param participants - the names of resources whose `copies` must have it too
    */
   whenCopied(done: () => void, participants?: readonly string[]): void;
+  /** See {@link Server.whyClosed}. */
+  whyClosed(name: string): string | undefined;
   /** The copies of another resource. `elsewhere` if another deployment has it, and undefined if none is known to. */
   copiesOf(name: string): Pick<ReplicationStatus, "copies" | "missingCopies"> | "elsewhere" | undefined;
   /**
@@ -207,6 +209,8 @@ export interface Server {
   changed(): void;
   /** The resource has taken part in the change of another, with this outcome. */
   participated?(outcome: unknown): void;
+  /** Set while it takes no calls. Its resource must then take no part in the changes of others either. */
+  whyClosed?(): string | undefined;
   summary(): Summary;
   /** Frees what the server holds. Its timers and callbacks have been canceled. */
   end(): void;

@@ -25,7 +25,7 @@ export interface Findings {
   readonly isComplete: boolean;
 }
 
-class Gate implements Server {
+class Gate implements Required<Server> {
   readonly context: ServerContext;
   inner: Server | undefined;
   /** Whether a step is proposed, and not applied yet. */
@@ -51,6 +51,10 @@ class Gate implements Server {
     const { server } = this;
     if (server !== undefined) server.respond(request, from, reply);
     else reply(encodeMessage({ ok: false, reason: this.#parts.reason() } as object));
+  }
+
+  whyClosed(): string | undefined {
+    return this.server === undefined ? this.#parts.reason() : undefined;
   }
 
   participated(outcome: unknown): void {

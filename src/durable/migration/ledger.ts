@@ -137,7 +137,7 @@ export class Ledger {
 }
 
 /** The state machine of queues or stores, which also takes the steps of their imports. */
-export class ImportingMachine implements StateMachine {
+export class ImportingMachine implements Required<StateMachine> {
   readonly inner: StateMachine;
   readonly ledger: Ledger;
 

@@ -134,6 +134,20 @@ describe.skipIf(release === undefined)("three directories", () => {
     expect(await count(world, "a", "single")).toBe(3);
   });
 
+  test("let a transaction with a job of such a queue wait too", async () => {
+    const world = await started("abc");
+    await add(world, "a", "single", 3, { copies: 1 });
+    await world.upgrade();
+    world.start("ab");
+    const single = await world.until(world.library.openQueue(world.at("a"), "single"));
+    const keys = await world.until(world.library.openKeys(world.at("a"), "app"));
+    const steps = [{ add: single, payload: "x", delayMs: hourMs }];
+    await expect(world.until(keys.atomic(steps, { waitMs: 15_000 }))).rejects.toThrow("queue recover single");
+    world.start("c");
+    await world.until(keys.atomic(steps));
+    expect(await count(world, "a", "single")).toBe(4);
+  });
+
   test("give no backup that lacks such a queue, unless an incomplete one is asked for", async () => {
     const world = await started("abc");
     await add(world, "a", "single", 3, { copies: 1 });

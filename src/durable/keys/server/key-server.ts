@@ -157,9 +157,13 @@ class KeyServer implements Server {
         this.#leases.endThoseOf(exited, directory);
     }
     if (this.#refuseForCopies(reply)) return;
-    // A queue that has just been opened is about to be created. Until then the whole batch waits, which keeps its order.
-    const unknown = queuesOf(batch.commands).find((name) => context.copiesOf(name) === undefined);
-    if (unknown !== undefined) reply(refusalOf(`no data directory stores ${titleOf(unknown)}`));
+    // A queue may be about to be created or imported. Until then the whole batch waits, which keeps its order.
+    const [wait] = queuesOf(batch.commands).flatMap((name) => {
+      if (context.copiesOf(name) === undefined) return `no data directory stores ${titleOf(name)}`;
+      const reason = context.whyClosed(name);
+      return reason === undefined ? [] : `it needs ${titleOf(name)}, but ${reason}`;
+    });
+    if (wait !== undefined) reply(refusalOf(wait));
     else if (this.#isOnlyWaiting(batch)) context.read(() => this.#poll(batch, request, reply));
     else this.#propose(batch, request, reply);
   }
