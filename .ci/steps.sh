@@ -93,6 +93,8 @@ check_sources_and_fixed_seeds() {
   # Only plans from this seed on call `waitFor`.
   step "waitFor checker" npm run -s check -- --workload queues --runs 20 --random-seed 100000
   step "BullMQ checker" npm run -s check -- --workload bullmq --runs 30 --random-seed 1
+  # Only plans from this seed on have flows.
+  step "flow checker" npm run -s check -- --workload bullmq --runs 4 --random-seed 5000000
   step "directory checker" npm run -s check -- --workload directories --runs 30 --random-seed 1
   check_special_seeds "${1:-8}"
   # Without an argument, `wait` would succeed even if the series was killed before it recorded its steps.
