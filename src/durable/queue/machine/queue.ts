@@ -202,7 +202,10 @@ export class Queue {
     if (this.count(list) === 0 || limit <= 0) return [];
     if (list === lists.ready && this.#unwritten.size > 0)
       return [...this.#unwritten].sort(compareStarts).slice(0, limit);
-    return this.#jobsIn(list, this.tables.statements.firstJobs.all(this.codeOf(list), limit));
+    const rows = this.tables.statements.firstJobs.all(this.codeOf(list), limit);
+    // Damage to a page can hide a row from the search, but not from the count.
+    if (rows.length === 0 && list !== lists.running) throw new DamageError("the index of the jobs lacks a job");
+    return this.#jobsIn(list, rows);
   }
 
   /** The first jobs of a list whose {@link firstTime} would be no later than this. */

@@ -4,6 +4,7 @@ import { encodeDeploymentChange } from "../../../../src/durable/deployment/repli
 import { replyLimitsOf } from "../../../../src/durable/queue/machine/batches.ts";
 import { type JobOutcome, proposalOf, restoreProposal } from "../../../../src/durable/queue/machine/changes.ts";
 import { exportPages } from "../../../../src/durable/queue/machine/export.ts";
+import { lists } from "../../../../src/durable/queue/machine/job.ts";
 import { nextWorkAt } from "../../../../src/durable/queue/machine/job-machine.ts";
 import { stepRows } from "../../../../src/durable/queue/machine/step.ts";
 import { statementTexts } from "../../../../src/durable/queue/machine/tables.ts";
@@ -119,6 +120,13 @@ test("a damaged job is never served, and an export can leave it out", async () =
   const errors: Error[] = [];
   expect(exported((error) => errors.push(error))).toMatchObject([job(1), job(3)]);
   expect(errors).toHaveLength(1);
+});
+
+test("a waiting job whose row has vanished is reported as damage", async () => {
+  const { replica, restore, queue } = await openQueue();
+  restore([job(1)]);
+  replica.storage.sql.exec("delete from jobs");
+  expect(() => queue().first(lists.ready, 1)).toThrow(DamageError);
 });
 
 test("a queue whose state has a damaged ID does not count as empty", async () => {
