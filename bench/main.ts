@@ -13,6 +13,7 @@ import { fleetTable } from "./fleet/rows.ts";
 import { scenarioNames } from "./fleet/scenarios.ts";
 import { fleetSystems } from "./fleet/systems.ts";
 import { benchFleet, type FleetOptions } from "./fleet.ts";
+import { benchFlows, type FlowsOptions, flowsTable } from "./flows.ts";
 import { fullScript, gossipParts, quickScript } from "./gossip/parts.ts";
 import { gossipTable } from "./gossip/rows.ts";
 import { gossipSystems, isRival, usualGossipSystems } from "./gossip/systems.ts";
@@ -355,6 +356,18 @@ program
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
   .action(async ({ json, ...plan }: { json?: boolean } & Omit<WebOptions, "progress">) => {
     report(await benchWeb({ ...plan, progress }), webTable, json);
+  });
+
+program
+  .command("flows")
+  .description("BullMQ's flows with few and with many children, on one data directory and on Redis (Linux)")
+  .option("--children <list>", "children of each parent", integers(1, 100_000), [2, 2_000])
+  .option("--jobs <n>", "jobs of a turn, rounded up to whole flows", integer(1, 1_000_000), 6_000)
+  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 100), 3)
+  .option("--json", "print one JSON object for each figure")
+  .option("--profile <dir>", "write a CPU profile of each process to this folder")
+  .action(async ({ json, ...plan }: { json?: boolean } & Omit<FlowsOptions, "progress">) => {
+    report(await benchFlows({ ...plan, progress }), flowsTable, json);
   });
 
 program

@@ -7,14 +7,14 @@
  * minute, so Hearsay skips most touches of a session. `cart` shows the cost if each request has to write its session.
  */
 import { type ChildProcess, fork } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { Agent, get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ended, nextMessage, order, profileFlags } from "./children.ts";
 import { columns } from "./figures.ts";
-import { unlessGone } from "./fleet/proc.ts";
+import { cpuUsOf } from "./fleet/proc.ts";
 import { BenchError } from "./harness/workspace.ts";
 import { median, sum, threeDigits } from "./statistics.ts";
 import { startRedis } from "./systems/servers.ts";
@@ -52,14 +52,6 @@ const warmUpRounds = 2;
 const billingMaxMs = 60_000;
 /** A process may write a profile as it ends. */
 const exitMaxMs = 30_000;
-
-function cpuUsOf(pid: number): number {
-  const threads = readdirSync(`/proc/${pid}/task`);
-  const lines = threads.map((thread) =>
-    unlessGone(() => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")),
-  );
-  return sum(lines.map((line) => Number.parseInt(line ?? "0", 10))) / 1_000;
-}
 
 /** The processes of one system, and its users. */
 class Site {

@@ -27,3 +27,12 @@ export function unlessGone<Result>(read: () => Result): Result | undefined {
     throw error;
   }
 }
+
+/** The CPU time of all threads of a process, with the kernel's share, in microseconds. */
+export function cpuUsOf(pid: number): number {
+  const threads = readdirSync(`/proc/${pid}/task`);
+  const lines = threads.map((thread) =>
+    unlessGone(() => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")),
+  );
+  return lines.reduce((total, line) => total + Number.parseInt(line ?? "0", 10), 0) / 1_000;
+}
