@@ -46,6 +46,7 @@ const bodies: Record<string, unknown> = {
 };
 
 const queries: Record<string, string> = {
+  "/api/v1/shards/key": "?key=room",
   "/api/v1/stores/keys": "?store=app",
   "/api/v1/stores/locks": "?store=app",
   "/api/v1/stores/value": "?store=app&key=motd",
@@ -107,7 +108,7 @@ describe("responses match the API description", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 44, seed: 8, network: 55 }[kind]);
+      expect(called).toHaveLength({ peer: 45, seed: 8, network: 56 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

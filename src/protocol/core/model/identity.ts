@@ -7,7 +7,7 @@ declare const peerIdBrand: unique symbol;
 
 /**
  * A peer's identity: the first 16 bytes of the SHA-256 of its Ed25519 public key, as 32 lower-case hex digits. The
- * simulator uses any 32 hex digits. Only {@link parsePeerId} makes a `PeerId`.
+ * simulator uses any 32 hex digits. Only `parsePeerId` makes a `PeerId`.
  */
 export type PeerId = string & { readonly [peerIdBrand]: true };
 

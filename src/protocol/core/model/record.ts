@@ -12,7 +12,7 @@ import type { Dialect } from "../effects.ts";
 import type { Address } from "./address.ts";
 import type { Contact, PeerId } from "./identity.ts";
 
-/** What an application says about its peer: short strings by name. See {@link tagsFault} for the limits. */
+/** What an application says about its peer: short strings by name. Their sizes are limited. */
 export type Tags = Readonly<Record<string, string>>;
 
 /**
