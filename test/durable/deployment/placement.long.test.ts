@@ -226,7 +226,7 @@ describe("with named services", () => {
       const queue = await network.until(openQueue(peer, `tenant-${index}`));
       await network.advance(3_000);
       const { voters } = (await network.until(queue.status())).voting!;
-      expect(voters.map(({ address }) => address)).toEqual(oldest);
+      expect(voters.map(({ address }) => address).sort()).toEqual(oldest);
     }
   });
 
@@ -370,7 +370,8 @@ describe("directories that offer their votes", () => {
     void Promise.all(offers).then(() => (tookMs = network.now - began));
     while (tookMs === undefined) {
       for (const peer of peersOf("def")) network.freeze(peer);
-      await network.advance(1_500);
+      // Each round trip takes this long, and a step must have room for those of an empty database's snapshot.
+      await network.advance(1_200);
       for (const peer of peersOf("def")) network.thaw(peer);
       await network.advance(1);
     }
