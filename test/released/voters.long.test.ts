@@ -77,6 +77,9 @@ describe.each(versions)("the voters of release %s", (version) => {
     const outdated = await start("c");
     const empty = await startOn(tempFolder());
     await empty.ready({ atLeast: 3 });
+    // Its replica starts later than its peer.
+    const mail = await openQueue(empty, "mail");
+    await expect.poll(async () => (await mail.status()).replicas.length).toBe(2);
     await Promise.all([expectUnavailable(outdated), expectUnavailable(empty)]);
   });
 
