@@ -31,6 +31,8 @@ export interface FlowsFigure {
   readonly children: number;
   readonly jobsPerSecond: number;
   readonly cpuUsPerJob: number;
+  /** Flows have no goal. */
+  readonly met: null;
 }
 
 /** The application on one system. */
@@ -50,7 +52,7 @@ async function turn({ system, child, pids }: Run, children: number, jobsMin: num
   const { complete } = await order<{ complete: number }>(child, { flows, children }, system);
   if (complete !== flows) throw new BenchError(`${flows - complete} parents on ${system} have missed a child`);
   const jobsPerSecond = (1_000 * jobs) / (performance.now() - beganAt);
-  return { system, children, jobsPerSecond, cpuUsPerJob: (sum(pids.map(cpuUsOf)) - beforeUs) / jobs };
+  return { system, children, jobsPerSecond, cpuUsPerJob: (sum(pids.map(cpuUsOf)) - beforeUs) / jobs, met: null };
 }
 
 /** The systems take turns, so both meet the same noise. */
