@@ -359,7 +359,7 @@ describe("directories that offer their votes", () => {
     expect(await timeOf("b")).toBe(8_000);
   });
 
-  test("wait for as long as the voters keep changing, although the new machines are busy", async () => {
+  async function expectHandoverToBusyMachines(blockMs: number) {
     const world = await machines("abc");
     const { network, peersOf } = world;
     await world.add("a");
@@ -370,12 +370,17 @@ describe("directories that offer their votes", () => {
     void Promise.all(offers).then(() => (tookMs = network.now - began));
     while (tookMs === undefined) {
       for (const peer of peersOf("def")) network.freeze(peer);
-      // Each round trip takes this long, and a step must have room for those of an empty database's snapshot.
-      await network.advance(1_200);
+      await network.advance(blockMs);
       for (const peer of peersOf("def")) network.thaw(peer);
       await network.advance(1);
     }
     await world.crash("abc");
     expect([tookMs > 8_000, await world.count("d")]).toEqual([true, 1]);
-  });
+  }
+
+  test("wait for as long as the voters keep changing, although the new machines are busy", () =>
+    expectHandoverToBusyMachines(1_200));
+
+  // Known failure: even an empty database's snapshot takes so many round trips that the offer gives up meanwhile.
+  test.fails("also wait for new machines that block for 1.5 s at a time", () => expectHandoverToBusyMachines(1_500));
 });
