@@ -324,9 +324,8 @@ export class RaftDriver {
     let hasAnswered = false;
     for (const [id, { all, index }] of this.#reads) {
       if (index === undefined || index > appliedIndex) break;
-      // A lease says that no other replica leads. It can't say that no other process has become this replica. A lone voter
-      // has no lease, and has checked that already.
-      if (!hasAnswered && !this.#isAlone) mustHold(this.#parts.storage);
+      // Raft says that no other replica leads. It can't say that no other process has become this replica.
+      if (!hasAnswered) mustHold(this.#parts.storage);
       hasAnswered = true;
       this.#reads.delete(id);
       for (const done of all) done();

@@ -131,11 +131,11 @@ export class ReplicaFiles {
     });
   }
 
-  /** Changes a part of the label on which no promise depends, so that it need not be synced. */
-  relabel(change: Partial<Label>): void {
+  /** Changes a part of the label on which no promise depends, so that by default no sync is made for it. */
+  relabel(change: Partial<Label>, isLazy = true): void {
     const { storage } = this.running!;
     this.label = { ...this.label, ...change };
-    storage.setLabel(JSON.stringify(this.label));
+    storage.setLabel(JSON.stringify(this.label), isLazy);
     storage.write();
   }
 
@@ -149,7 +149,7 @@ export class ReplicaFiles {
     const hasChanged = skewMs < label.skewMs || skewMs - label.skewMs >= skewToleranceMs;
     const doubt = isAlone && skewMs - earlierMs >= skewToleranceMs ? { skewMs: earlierMs, since: now } : undefined;
     if (hasChanged) {
-      this.relabel({ skewMs, doubt });
+      this.relabel({ skewMs, doubt }, false);
       // An idle deployment has no other sync. If this one fails, then so does the driver's next.
       running.storage.sync(() => {});
     } else if (label.doubt !== undefined && now - label.doubt.since >= doubtMaxMs) this.relabel({ doubt: undefined });

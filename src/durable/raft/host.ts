@@ -58,7 +58,7 @@ export type Effect =
    * `synced`. If either fails, it never does, and gives up this Raft. Numbers rise.
    */
   | { readonly type: "sync"; readonly number: number }
-  /** The host answers this read from a state that has applied at least `index`. */
+  /** The host checks that it still holds its directory, and answers from a state that has applied at least `index`. */
   | { readonly type: "read"; readonly id: number; readonly index: number }
   /** This replica does not lead, so the read must go to another. */
   | { readonly type: "readRefused"; readonly id: number }

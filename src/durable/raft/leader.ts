@@ -286,8 +286,9 @@ export class Leader {
   #owesReply(id: ReplicaId, progress: Progress): boolean {
     if ((progress.isExcluded || this.#replica.down.has(id)) && !this.#hasOpenWork) return false;
     if (progress.matchIndex < this.#log.lastIndex) return true;
+    if (id === this.#self) return false;
     if (this.#reads.size > 0 && progress.readRound < this.#readRound && this.#log.isVoter(id)) return true;
-    return id !== this.#self && progress.commitIndex < this.#log.commitIndex;
+    return progress.commitIndex < this.#log.commitIndex;
   }
 
   // Reads
@@ -299,25 +300,34 @@ export class Leader {
     }
     // ReadIndex: only the echo of a message that is made after this call proves that no other replica led before it.
     this.#reads.push({ id, round: ++this.#readRound });
-    for (const voter of this.#log.members.voters) this.contact(voter);
+    for (const voter of this.#log.members.voters) if (voter !== this.#self) this.contact(voter);
+    this.#releaseReads();
   }
 
   #releaseReads(): void {
     if (this.#reads.size === 0 || !this.hasCommittedInTerm) return;
-    const round = this.#reachedByMajority(({ readRound }) => readRound);
+    const round = this.#echoedByMajority(({ readRound }) => readRound);
     while (this.#reads.first !== undefined && this.#reads.first.round <= round)
       this.#outbox.emit({ type: "read", id: this.#reads.shift()!.id, index: this.#log.commitIndex });
   }
 
   /** Each voter that acknowledges a message promises to vote for nobody during the next `leaseMs`. */
   get #hasLease(): boolean {
-    // A lone voter that restarts leads at once, while the former holder of its directory may still run. During a
-    // change from or to one voter, a replica may take itself for a lone voter.
-    if (this.#log.members.voters.length === 1 || this.#log.isChangePending) return false;
+    // During a change from or to one voter, a replica may take itself for a lone voter, which promises nothing.
+    if (this.#log.isChangePending) return false;
     // TimeoutNow releases the voters from their promise, and may arrive at any later time of this term.
     if (this.#hasSentTimeoutNow || !this.hasCommittedInTerm) return false;
-    const startMs = this.#reachedByMajority(({ sentAtMs }) => sentAtMs);
+    const startMs = this.#echoedByMajority(({ sentAtMs }) => sentAtMs);
     return this.#elapsedMs < startMs + this.#options.leaseMs * leaseShare;
+  }
+
+  /**
+   * The latest round or time that a majority has echoed. A read must not wait for the leader's disk, so the leader counts
+   * itself at once, and its host checks the directory before it answers.
+   */
+  #echoedByMajority(valueFor: (progress: Progress) => number): number {
+    const own = this.#progress.get(this.#self);
+    return this.#reachedByMajority((progress) => (progress === own ? Infinity : valueFor(progress)));
   }
 
   get #elapsedMs(): number {

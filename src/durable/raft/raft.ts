@@ -53,6 +53,8 @@ export class Raft {
   #ticksLeft: number | undefined;
   /** A leader may have a lease until then, so this replica votes for nobody (§4.2.3, §6.4.1). */
   #promisedUntilMs: number;
+  /** The last term in which this replica has given up its pre-vote for that of another. */
+  #gaveWayInTerm: number | undefined;
   /** What the effects have told the host so far. */
   #reportedRole: Effect & { type: "role" };
   #reportedCommitIndex: number;
@@ -415,7 +417,22 @@ export class Raft {
     const isFree = this.#leader === undefined && !this.#isPromised;
     const isGranted = isFree && this.#log.isNoNewerThan(lastLogIndex, lastLogTerm);
     this.#outbox.send({ type: "PreVoteReply", ...this.#headerFor(from), isGranted });
+    const hasSameLog = lastLogIndex === this.#log.lastIndex && lastLogTerm === this.#log.lastTerm;
+    if (isGranted && (!hasSameLog || from < this.id)) this.#giveWay();
     this.#onLeaderMissed(from);
+  }
+
+  /**
+   * Ends this replica's pre-vote, because a rival has a newer log, or the same log and a lower ID.
+   *
+   * Say that the failure detectors of replicas 2 and 3 report the death of leader 1 at the same moment. Each would grant
+   * the other's pre-vote, and then vote for itself. The rival may be unable to reach a majority, so a replica gives way
+   * only once in a term.
+   */
+  #giveWay(): void {
+    if (this.#election?.isPreVote !== true || this.#gaveWayInTerm === this.term) return;
+    this.#gaveWayInTerm = this.term;
+    this.#election = undefined;
   }
 
   /** Learners and strangers vote too, because they may be voters in an entry that they have not seen yet (§4.1). */

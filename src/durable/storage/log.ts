@@ -60,7 +60,10 @@ export class Log implements RaftStorage {
   #segments: number[];
   #file: WritableFile | undefined;
   #unwritten: Buffer[] = [];
-  /** Offsets in that segment: its end with the unwritten records, the end of the last change, and of what is synced. */
+  /**
+   * Offsets in that segment: its end with the unwritten records, the end of the last change that needs a sync, and the
+   * end of what is synced.
+   */
   #size = 0;
   #changedSize = 0;
   #syncedSize = 0;
@@ -172,18 +175,27 @@ export class Log implements RaftStorage {
     if (index <= this.base.index) return;
     this.#mustHave(index);
     const count = index - this.base.index;
-    this.change({ base: { index, term: this.termAt(index)!, members: this.configurationAt(index).members } });
+    const base = { index, term: this.termAt(index)!, members: this.configurationAt(index).members };
+    const keepsSegments = (this.#slots[count]?.segment ?? this.#segment) === this.#segments[0];
+    this.change({ base }, keepsSegments);
     for (const slot of this.#slots.splice(0, count)) this.#uncache(slot);
     this.#configurations = this.#configurations.filter((each) => each.index > index);
-    if (this.#firstNeededSegment === this.#segments[0]) return;
+    if (keepsSegments) return;
     // Without the new base, the deleted segments would be missed after a crash.
     this.syncNow();
     this.removeUnneededSegments();
   }
 
-  /** Records new values for some of the state. */
-  change(change: Change): void {
+  /**
+   * Records new values for some of the state.
+   *
+   * @param isLazy - whether a crash may undo the change. It then causes no sync, for which a follower's next reply would
+   *   wait, and becomes durable with the next change that needs one
+   */
+  change(change: Change, isLazy = false): void {
+    const changedSize = this.#changedSize;
     this.#add(encodeChange(change, this.#state.id));
+    if (isLazy) this.#changedSize = changedSize;
     const { lastIndex: _, ...values } = change;
     this.#state = { ...this.#state, ...values };
   }

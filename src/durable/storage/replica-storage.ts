@@ -110,9 +110,9 @@ export class ReplicaStorage implements Storage {
     return this.#log.state.label ?? undefined;
   }
 
-  setLabel(label: string): void {
+  setLabel(label: string, isLazy = false): void {
     if (this.label === undefined) this.#files.fence?.();
-    this.#log.change({ label });
+    this.#log.change({ label }, isLazy);
   }
 
   begin(base: Base): void {

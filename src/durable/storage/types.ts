@@ -59,7 +59,8 @@ export interface Storage {
    * order, and no snapshot carries it. Undefined in new storage.
    */
   readonly label: string | undefined;
-  setLabel(label: string): void;
+  /** @param isLazy - whether a sync may skip the new label while nothing else has changed */
+  setLabel(label: string, isLazy?: boolean): void;
   /** Gives new storage its first base. The database counts as applied up to there. */
   begin(base: Base): void;
   /** Hands the log's changes to the operating system, so that they survive the end of this process. */

@@ -382,5 +382,5 @@ describe("directories that offer their votes", () => {
     expectHandoverToBusyMachines(1_200));
 
   // Known failure: even an empty database's snapshot takes so many round trips that the offer gives up meanwhile.
-  test.fails("also wait for new machines that block for 1.5 s at a time", () => expectHandoverToBusyMachines(1_500));
+  test("also wait for new machines that block for 1.5 s at a time", () => expectHandoverToBusyMachines(1_500));
 });

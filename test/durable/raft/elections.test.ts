@@ -35,6 +35,34 @@ test("the failure detector's verdict on the leader brings a successor without a 
   expect(group.raft("c").hasCommittedInTerm).toBe(true);
 });
 
+test.each([
+  ["the lower ID", [], "b"],
+  ["the newer log", ["b"], "c"],
+])("of two voters that lose their leader at the same moment, the one with %s wins at once", (_rule, lagging, winner) => {
+  const group = new TestGroup(["a", "b", "c"]);
+  const { term } = group.raft("a");
+  for (const id of lagging) group.cutOff.add(id);
+  group.write("a", "x");
+  group.heal();
+  group.nowMs += 1_000;
+  group.fail("a");
+  group.settle();
+  expect(group.raft(winner)).toMatchObject({ isLeader: true, term: term + 1 });
+});
+
+test("a voter gives way only once to a rival that can't win", () => {
+  const group = new TestGroup(["a", "b", "c"]);
+  const { term } = group.raft("c");
+  const { lastIndex } = group.storage("c");
+  const rival = { type: "PreVote", from: "b", to: "c", term, lastLogIndex: lastIndex, lastLogTerm: term } as const;
+  group.fail("a");
+  group.raft("c").receive(rival);
+  expect(group.raft("c").role).toBe("follower");
+  for (let tick = 0; tick < 3; tick++) group.raft("c").tick();
+  group.raft("c").receive(rival);
+  expect(group.raft("c").role).toBe("preCandidate");
+});
+
 test("one voter's doubt replaces a frozen leader after one timeout", () => {
   const group = new TestGroup(["a", "b", "c"]);
   group.cutOff.add("a");

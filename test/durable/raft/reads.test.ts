@@ -71,12 +71,20 @@ test("a leader that has sent TimeoutNow has no lease for the rest of its term", 
   expect(answered(group, "a")).toEqual([]);
 });
 
-test.each([
-  ["a lone voter", ["a"]],
-  ["a follower", ["a", "b"]],
-])("%s checks its directory before it vouches for a read", (_who, voters) => {
+test.each([[["a"]], [["a", "b"]], [["a", "b", "c"]]])("a read does not wait for the leader's disk (%j)", (voters) => {
   const group = new TestGroup(voters);
-  group.slowDisks.add(voters.at(-1)!);
+  group.slowDisks.add("a");
+  group.cutOff.add("c");
+  group.write("a", "x");
+  group.nowMs += 1_000;
+  group.raft("a").read(1);
+  group.settle();
+  expect(answered(group, "a")).toEqual([1]);
+});
+
+test("a follower checks its directory before it vouches for a read", () => {
+  const group = new TestGroup(["a", "b"]);
+  group.slowDisks.add("b");
   group.raft("a").read(1);
   group.settle();
   expect(answered(group, "a")).toEqual([]);

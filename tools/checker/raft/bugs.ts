@@ -116,7 +116,6 @@ export const raftBugs: Readonly<Record<string, RaftBug>> = {
     "isAlone ? -Infinity : options.now() + options.leaseMs",
     "-Infinity",
   ),
-  "lease-of-lone-voter": bug("linearizable reads", 21, "leader", "this.#log.members.voters.length === 1 || "),
   "lease-without-promise": bug(
     "linearizable reads",
     38,

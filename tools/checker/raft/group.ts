@@ -263,6 +263,7 @@ export class Process {
         break;
       case "read": {
         const minIndex = this.#endRead(effect.id);
+        if (this.replica.holder !== this) break;
         check(effect.index >= minIndex, "linearizable reads", `${this.replica.id} reads without entry ${minIndex}`);
         check(effect.index <= this.state.appliedIndex, "liveness", "a read waits for an entry that is not committed");
         group.counts.reads++;
