@@ -1,4 +1,5 @@
 /** The messages between replicas: Raft's, and the chunks of snapshots. Each names its history, and has its sender's clock. */
+import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { decodeMessage, encodeMessage } from "../raft/codec.ts";
 import type { Message } from "../raft/messages.ts";
 import type { ReplicaId } from "../raft/types.ts";
@@ -132,7 +133,9 @@ export class Links {
     outgoing.sentBytes += chunk.length;
     outgoing.cancelTimeout?.();
     outgoing.cancelTimeout = runtime.after(chunkTimeoutMs, () => run(() => this.#endTransfer(to)));
-    post(peer, Buffer.concat([head, message, chunk]));
+    // The empty pages of a small database would take several round trips on a new connection, and a shutdown may wait for
+    // them. Compressing all chunks would keep the leader from its calls.
+    post(peer, Buffer.concat([head, message, sentBytes === 0 ? deflateRawSync(chunk, { level: 1 }) : chunk]));
   }
 
   /** @param takenBytes - how much the receiver has, or -1 if it has lost the thread */
@@ -167,8 +170,10 @@ export class Links {
     const incoming = this.#incoming;
     const isNext = isWanted && incoming?.bytes === offset && incoming.message.equals(encoded);
     if (isNext) {
-      incoming.draft.append(body.subarray(end));
-      incoming.bytes += body.length - end;
+      const sent = body.subarray(end);
+      const chunk = offset === 0 ? inflateRawSync(sent, { maxOutputLength: chunkBytes }) : sent;
+      incoming.draft.append(chunk);
+      incoming.bytes += chunk.length;
     }
     if (isNext && incoming.bytes === totalBytes) {
       this.#incoming = undefined;

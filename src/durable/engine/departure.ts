@@ -143,10 +143,10 @@ export class Departure {
     this.#directory.host?.refresh();
   }
 
-  /** Changes with each step toward new voters: a directory becomes a learner, is filled, and gets its vote. */
+  /** Changes with each step toward new voters. To fill a learner takes several round trips, and so is a step of its own. */
   get #progress(): string {
-    const { voters, leadership, hosts } = this.#directory.survey;
-    return JSON.stringify([voters, leadership?.learners, hosts.filter(({ hasData }) => hasData).length]);
+    const { voters, hosts } = this.#directory.survey;
+    return JSON.stringify([voters, hosts.filter(({ hasData }) => hasData).length]);
   }
 
   get #isLastProcess(): boolean {

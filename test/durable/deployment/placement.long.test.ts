@@ -226,7 +226,7 @@ describe("with named services", () => {
       const queue = await network.until(openQueue(peer, `tenant-${index}`));
       await network.advance(3_000);
       const { voters } = (await network.until(queue.status())).voting!;
-      expect(voters.map(({ address }) => address).sort()).toEqual(oldest);
+      expect(voters.map(({ address }) => address)).toEqual(oldest);
     }
   });
 
@@ -359,7 +359,7 @@ describe("directories that offer their votes", () => {
     expect(await timeOf("b")).toBe(8_000);
   });
 
-  async function expectHandoverToBusyMachines(blockMs: number) {
+  test("wait for as long as the voters keep changing, although the new machines are busy", async () => {
     const world = await machines("abc");
     const { network, peersOf } = world;
     await world.add("a");
@@ -370,17 +370,11 @@ describe("directories that offer their votes", () => {
     void Promise.all(offers).then(() => (tookMs = network.now - began));
     while (tookMs === undefined) {
       for (const peer of peersOf("def")) network.freeze(peer);
-      await network.advance(blockMs);
+      await network.advance(1_500);
       for (const peer of peersOf("def")) network.thaw(peer);
       await network.advance(1);
     }
     await world.crash("abc");
     expect([tookMs > 8_000, await world.count("d")]).toEqual([true, 1]);
-  }
-
-  test("wait for as long as the voters keep changing, although the new machines are busy", () =>
-    expectHandoverToBusyMachines(1_200));
-
-  // Known failure: even an empty database's snapshot takes so many round trips that the offer gives up meanwhile.
-  test("also wait for new machines that block for 1.5 s at a time", () => expectHandoverToBusyMachines(1_500));
+  });
 });
