@@ -55,6 +55,8 @@ export class Servers {
   readonly #calls = new Map<number, (reply: Uint8Array | undefined) => void>();
   /** The names whose summary may have changed since it was posted. */
   readonly #unsummarized = new Set<string>();
+  /** The names whose server is new. The host has no summary of it yet, so its first one does not wait for the pause. */
+  readonly #newlyServed = new Set<string>();
   #soon: (() => void)[] = [];
   #lastCall = 0;
   #isPausingSummaries = false;
@@ -96,6 +98,7 @@ export class Servers {
     known?.end();
     if (resource !== undefined && this.#parts.isServing()) this.#start(name);
     this.#unsummarized.add(name);
+    this.#newlyServed.add(name);
   }
 
   /** Ends all servers, and starts those of the replica's present role. */
@@ -153,11 +156,12 @@ export class Servers {
 
   /** @param isUrgent - whether a drain depends on them */
   postSummaries(isUrgent: boolean): void {
-    if (this.#unsummarized.size === 0 || (this.#isPausingSummaries && !isUrgent)) return;
+    const due = this.#isPausingSummaries && !isUrgent ? this.#newlyServed : this.#unsummarized;
+    if (due.size === 0) return;
     const { emit, runtime, run } = this.#parts;
-    const names = [...this.#unsummarized];
-    for (const name of names) emit({ type: "summary", name, summary: this.summaryOf(name) });
-    this.#unsummarized.clear();
+    for (const name of [...due]) emit({ type: "summary", name, summary: this.summaryOf(name) });
+    due.clear();
+    this.#newlyServed.clear();
     if (this.#isPausingSummaries) return;
     this.#isPausingSummaries = true;
     runtime.after(summaryPauseMs, () =>

@@ -54,7 +54,12 @@ export function noteWorker(peer: Peer): void {
   registry.onFirstWorker?.();
 }
 
-/** What this process knows of each queue that it has open. It sends nothing, so it suits metrics scrapes. */
+/**
+ * What this process knows of each queue that it has open. It sends nothing, so it suits metrics scrapes.
+ *
+ * The numbers can be a quarter of a second old, and a queue that has just been opened may have no leader yet. To see the
+ * effect of a call, use `Queue.status`.
+ */
 export function localQueues(peer: Peer): LocalQueue[] {
   return [...registryOf(peer).byName].flatMap(([name, entry]) => (isStore(name) ? [] : entry.snapshot()));
 }
