@@ -166,6 +166,13 @@ test("a full queue refuses the whole transaction, unless its jobs are duplicates
   expect(await content()).toEqual([{ a: 1 }, ["stored", "1"]]);
 });
 
+test("jobs that exceed the limits of an empty queue are refused without blaming its disk", async () => {
+  const { keys, billing, until } = await shop(oneMachine, { maxJobs: 2, maxBytes: 1_000 });
+  const steps = ["1", "2", "3"].map((payload) => ({ add: billing, payload }));
+  await expect(until(keys.atomic(steps))).rejects.toThrow(/maxJobs is 2, and maxBytes is 1000; the call adds 3 jobs$/);
+  await expect(until(billing.add("x".repeat(1_001)))).rejects.toThrow(/maxBytes is 1000$/);
+});
+
 test("a full store counts the steps together, and evicts none of the keys that they name", async () => {
   const { billing, peer, open, until, contentOf } = await shop();
   const keys = await open(peer, "small", { maxBytes: 3 * 162 });

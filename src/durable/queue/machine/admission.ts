@@ -67,7 +67,7 @@ export function addJobs(step: Step, records: readonly QueueRecord[]): AddVerdict
     verdicts ??= { refused: {}, duplicates: {}, reasons: {} };
     if (verdict === "full") {
       verdicts.refused[record.seq] = { error: "busy" };
-      verdicts.reasons.busy ??= whyFull(step);
+      verdicts.reasons.busy ??= whyFull(step, { jobs: 1, bytes: contentBytes(record) });
     } else {
       const { id, name } = verdict.duplicateOf;
       if (!verdict.isParked) verdicts.refused[record.seq] = { id };

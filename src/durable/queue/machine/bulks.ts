@@ -70,8 +70,10 @@ function fitsBesideBulks(view: View, own: Bulk | undefined, demand: Readonly<Dem
 /** Why the jobs of a transaction can't all be added now, like those of a bulk of one page. It changes nothing. */
 export function refusalOfTransaction(view: View, records: readonly JobRecord[]): CommandResult<never> | undefined {
   if (isAddingBulk(view.queue.state)) return { refusal: "deferred" };
-  if (fitsBesideBulks(view, undefined, demandOf(view, records, new Set()))) return undefined;
-  return { refusal: "queue-full", reason: `the queue ${JSON.stringify(view.resource.name)} is full: ${whyFull(view)}` };
+  const demand = demandOf(view, records, new Set());
+  if (fitsBesideBulks(view, undefined, demand)) return undefined;
+  const reason = `the queue ${JSON.stringify(view.resource.name)} is full: ${whyFull(view, demand)}`;
+  return { refusal: "queue-full", reason };
 }
 
 /** What a bulk needs of its own queue, and of others. */
@@ -114,7 +116,7 @@ function refusalElsewhere(step: Step, demand: QueueDemand): CommandResult<never>
   if (fitsBesideBulks(view, undefined, demand)) return undefined;
   return {
     refusal: "busy",
-    reason: `no job of the flow was added, because the queue ${other} is full: ${whyFull(view)}`,
+    reason: `no job of the flow was added, because the queue ${other} is full: ${whyFull(view, demand)}`,
   };
 }
 
@@ -125,7 +127,7 @@ function refusalOf(
 ): CommandResult<never> | undefined {
   const refusal: CommandResult<never> | undefined = fitsBesideBulks(step, own, demand)
     ? elsewhere.map((one) => refusalElsewhere(step, one)).find((one) => one !== undefined)
-    : { refusal: "busy", reason: `no job of the bulk was added, because ${whyFull(step)}` };
+    : { refusal: "busy", reason: `no job of the bulk was added, because ${whyFull(step, demand)}` };
   if (refusal !== undefined && own !== undefined) own.phase = "dropped";
   return refusal;
 }

@@ -72,17 +72,23 @@ export function usageOf({ queue, resource }: View): Pick<QueueStatus, "maxJobs" 
   };
 }
 
-/** The message for `busy`. */
-export function whyFull({ queue, resource }: View): string {
+/**
+ * The message for `busy`.
+ *
+ * @param more - what was refused. It may be too much even for an empty queue, whose use shows no limit to blame
+ */
+export function whyFull({ queue, resource }: View, more: Readonly<Demand> = nothing): string {
   const { maxJobs, maxBytes } = resource.limits;
   const failed = queue.count(lists.failed) + queue.count(lists.failedRun);
   const given = Object.entries({ maxJobs, maxBytes }).filter(([, limit]) => limit !== undefined);
   const parts = [`it has ${queue.size} jobs (${failed} failed) and ${queue.bytes} bytes`];
   if (given.length > 0) parts.push(given.map(([name, limit]) => `${name} is ${limit}`).join(", and "));
-  const { jobs, bytes } = pinnedOf(queue);
+  const pinned = pinnedOf(queue);
+  const [jobs, bytes] = [pinned.jobs + more.jobs, pinned.bytes + more.bytes];
   const ownShare = Math.max(jobs / (maxJobs ?? unlimited), bytes / (maxBytes ?? unlimited));
   if (given.length === 0 || diskBytesFor(jobs, bytes) >= ownShare * resource.capacityBytes)
     parts.push(`its smallest replica has ${resource.capacityBytes} bytes of space for it`);
+  if (more.jobs > 1) parts.push(`the call adds ${more.jobs} jobs`);
   const remedy =
     "Failed jobs take up capacity: retry or remove them, and keep fewer with keepFailed, or removeOnFail in BullMQ";
   return failed === 0 ? parts.join("; ") : `${parts.join("; ")}. ${remedy}`;

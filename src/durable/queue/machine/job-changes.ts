@@ -28,7 +28,7 @@ const isAttribute = (name: string): name is AttributeName =>
 function refusalToGrow(step: Step, job: Job, growth: number): CommandResult<never> | undefined {
   const more = textOf(growth);
   if (growth > 0 && !makeSpace(step, more) && !(job.isRunning && fits(step, more, runningReserve)))
-    return { refusal: "busy", reason: whyFull(step) };
+    return { refusal: "busy", reason: whyFull(step, more) };
   // Making space may have evicted this job.
   return job.list === lists.gone ? { refusal: "missing" } : undefined;
 }

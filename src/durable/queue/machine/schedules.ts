@@ -201,8 +201,9 @@ function store(step: Step, name: string, schedule: ScheduleEntry): CommandResult
   if (bytes > pageBytes)
     return { refusal: "too-large", reason: `the schedule takes ${bytes} bytes, and the limit is ${pageBytes}` };
   // The payload needs space twice, because it is stored in the schedule's entry and in its next run.
-  if (entries.schedule(name) === undefined && !makeSpace(step, { jobs: 1, bytes: 2 * bytes }))
-    return { refusal: "busy", reason: whyFull(step) };
+  const demand = { jobs: 1, bytes: 2 * bytes };
+  if (entries.schedule(name) === undefined && !makeSpace(step, demand))
+    return { refusal: "busy", reason: whyFull(step, demand) };
   if (step.state.crons === 0) step.state.cronSkewMs = step.state.skewMs;
   entries.set("schedule", name, schedule);
   return undefined;
