@@ -208,8 +208,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a reply is matched to the next request",
     file: "src/protocol/core/session/pending-requests.ts",
-    from: "return this.#byName.get(processKey)?.current.get(seq);",
-    to: "return this.#byName.get(processKey)?.current.get(seq + 1) ?? this.#byName.get(processKey)?.current.get(seq);",
+    from: "return this.#byName.get(processKey)?.get(seq);",
+    to: "return this.#byName.get(processKey)?.get(seq + 1) ?? this.#byName.get(processKey)?.get(seq);",
     violates: "questions are answered",
     foundBy: 2_762,
   },

@@ -177,7 +177,7 @@ export class AnswerStream {
   /** Cancels the stream at its responder, unless it has ended. Must not be called during a core input. */
   stop(): void {
     const { open, unicast, providers } = this.#sources;
-    if (!open.current.delete(this.#request.note.call)) return;
+    if (!open.delete(this.#request.note.call)) return;
     for (const { token } of this.#credits.takeAll()) unicast.forget(token);
     if (this.#end !== "end") providers.cancel(this.#peer, { call: this.#request.note.call });
   }

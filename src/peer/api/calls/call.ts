@@ -167,7 +167,7 @@ export abstract class Call<Result> implements ReplyHandler {
     const { provider } = this;
     this.isSettled = true;
     this.provider = undefined;
-    this.sources.open.current.delete(this.request.note.call);
+    this.sources.open.delete(this.request.note.call);
     this.#stopTimer?.();
     this.#stopWatching?.();
     this.ended(provider);

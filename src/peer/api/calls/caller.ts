@@ -70,7 +70,7 @@ export class Caller {
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
       changed: () => this.#advance(),
       returned: (provider) =>
-        [...this.#sources.open.current].flatMap(([number, call]) => {
+        [...this.#sources.open.entries()].flatMap(([number, call]) => {
           if (call instanceof DispatchedJob) call.workerReturned(provider);
           return call.awaits(provider.peer.id) ? number : [];
         }),
@@ -82,14 +82,14 @@ export class Caller {
 
   /** Number of requests, streams and jobs that are not finished. */
   get open(): number {
-    return this.#sources.open.current.size;
+    return this.#sources.open.size;
   }
 
   /** Returns a predicate that becomes true once all currently pending calls have finished. */
   barrier(): () => boolean {
     const { open } = this.#sources;
-    const numbers = [...open.current.keys()];
-    return () => !numbers.some((number) => open.current.has(number));
+    const numbers = [...open.keys()];
+    return () => !numbers.some((number) => open.has(number));
   }
 
   /** The jobs that wait for a worker, by topic. */
@@ -160,7 +160,7 @@ export class Caller {
   /** Rejects all pending calls with `closed`, after the core has stopped. */
   end(): void {
     const error = closedError();
-    for (const call of [...this.#sources.open.current.values()]) call.fail(error);
+    for (const call of [...this.#sources.open.values()]) call.fail(error);
   }
 
   #addQueues(topic: string): JobQueues {

@@ -236,7 +236,7 @@ export class Request extends Call<Answer | AnswerStream> {
     this.#backlog = backlog;
     this.#ownerWait = { describe, cancel };
     if (isStanding)
-      schedule.soon(() => backlog.onStandingRefusal(owner.load.inFlight, open.current.size + providers.shedRequests));
+      schedule.soon(() => backlog.onStandingRefusal(owner.load.inFlight, open.size + providers.shedRequests));
   }
 
   /**

@@ -230,7 +230,7 @@ export class Unicast {
 
   /** Stops waiting for a reply. The other peer is not notified. */
   forget(token: number): void {
-    if (this.#pending.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
+    if (this.#pending.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
   }
 
   /**
@@ -241,7 +241,7 @@ export class Unicast {
     let isCancelled = false;
     const cancel = this.#schedule.after(delayMs, () => {
       const replied = tokens()
-        .map((token) => this.#pending.current.get(token))
+        .map((token) => this.#pending.get(token))
         .find((open) => open?.queued);
       if (replied === undefined) code();
       else this.#schedule.queue.resume(replied.to, () => isCancelled || code());
@@ -254,7 +254,7 @@ export class Unicast {
 
   /** Withdraws a request that is still waiting for a connection. @returns false if it may have been sent */
   withdraw(token: number): boolean {
-    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#pending.current.delete(token);
+    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#pending.delete(token);
   }
 
   /** Sends a reply. If it can't be delivered, the core reports a failure to the caller. */
@@ -338,13 +338,12 @@ export class Unicast {
   end(): void {
     for (const wait of this.#sending.values()) wait.reject(closedError());
     this.#sending.clear();
-    for (const token of [...this.#pending.current.keys()])
-      this.#take(token)?.missing("closed", unanswered.closed, undefined);
+    for (const token of [...this.#pending.keys()]) this.#take(token)?.missing("closed", unanswered.closed, undefined);
   }
 
   /** Delivers the outcome of a request after everything that the same peer has sent before it. */
   #deliverInOrder(token: number, isPlain: boolean, deliver: () => void): void {
-    const open = this.#pending.current.get(token);
+    const open = this.#pending.get(token);
     if (!open?.isOrdered) {
       deliver();
       return;
@@ -358,15 +357,15 @@ export class Unicast {
   }
 
   #take(token: number): ReplyHandler | undefined {
-    const handler = this.#pending.current.get(token)?.handler;
-    this.#pending.current.delete(token);
+    const handler = this.#pending.get(token)?.handler;
+    this.#pending.delete(token);
     return handler;
   }
 
   #onReply(token: number, { kind, batch }: Direct, note: Note | undefined, hasExpired: boolean): void {
-    const handler = this.#pending.current.get(token)?.handler;
+    const handler = this.#pending.get(token)?.handler;
     if (handler === undefined) return;
-    if (!handler.staysOpen) this.#pending.current.delete(token);
+    if (!handler.staysOpen) this.#pending.delete(token);
     const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
     if (note?.state === "busy") handler.missing("busy", "it is overloaded, and has not started the call", note);
     else if (kind === "no-handler") handler.missing("no-handler", "it has no responder for this topic", note);

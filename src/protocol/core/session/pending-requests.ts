@@ -36,16 +36,16 @@ export class PendingRequests {
 
   /** All requests, oldest first. They may be deleted during the iteration. */
   all(): Iterable<PendingRequest> {
-    return this.#byToken.current.values();
+    return this.#byToken.values();
   }
 
   get(token: number): PendingRequest | undefined {
-    return this.#byToken.current.get(token);
+    return this.#byToken.get(token);
   }
 
   /** Finds a request by the `epochKey` of its responder and its sequence number. */
   find(processKey: string, seq: number): PendingRequest | undefined {
-    return this.#byName.get(processKey)?.current.get(seq);
+    return this.#byName.get(processKey)?.get(seq);
   }
 
   add(token: number, to: PeerId, deadline: number, staysOpen = false, isMovable = false): void {
@@ -56,12 +56,12 @@ export class PendingRequests {
 
   /** Records a request's sequence number, unless the request has already ended. */
   numbered(token: number, processKey: string, seq: number): void {
-    const request = this.#byToken.current.get(token);
+    const request = this.#byToken.get(token);
     if (request === undefined) return;
     request.processKey = processKey;
     request.seq = seq;
     const others = this.#byName.get(processKey) ?? new BusyMap();
-    if (others.current.size === 0) this.#byName.set(processKey, others);
+    if (others.size === 0) this.#byName.set(processKey, others);
     others.set(seq, request);
   }
 
@@ -73,12 +73,12 @@ export class PendingRequests {
   }
 
   delete(token: number): void {
-    const request = this.#byToken.current.get(token);
+    const request = this.#byToken.get(token);
     if (request === undefined) return;
-    this.#byToken.current.delete(token);
+    this.#byToken.delete(token);
     this.#heap.remove(request);
     if (request.processKey === undefined) return;
     const others = this.#byName.get(request.processKey);
-    if (others?.current.delete(request.seq) && others.current.size === 0) this.#byName.delete(request.processKey);
+    if (others?.delete(request.seq) && others.size === 0) this.#byName.delete(request.processKey);
   }
 }
