@@ -1,6 +1,7 @@
 /** The calls of one handle that wait for the store: their limits, and the order of reads and writes. */
 
 import { HearsayError } from "../../peer/api/errors.ts";
+import { BusyMap } from "../../protocol/core/collections/busy-map.ts";
 import { heapBudget, titleOf } from "../queue/internal.ts";
 
 /** The open writes of one key that no read separates. */
@@ -17,7 +18,7 @@ interface Writes {
  */
 export class OpenCalls {
   readonly #queue: string;
-  readonly #writes = new Map<string, Writes>();
+  readonly #writes = new BusyMap<string, Writes>();
   #count = 0;
   #bytes = 0;
 

@@ -6,6 +6,7 @@
  */
 
 export { firstReaching } from "../../protocol/core/collections/binary-search.ts";
+export { BusySet } from "../../protocol/core/collections/busy-map.ts";
 export { Directory } from "../engine/directory.ts";
 export { keepAlone } from "../engine/memory/lone-replica.ts";
 export { olderReleaseAt } from "../engine/older-processes.ts";

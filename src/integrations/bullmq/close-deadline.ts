@@ -3,6 +3,7 @@
  * job have no timeout, because a result must not be dropped while a replica may still return. Without a limit, a
  * supervisor would kill the waiting process, and the lost result would never be reported.
  */
+import { BusySet } from "../../durable/queue/internal.ts";
 import type { Clock } from "./clock.ts";
 
 /** Enough for a replica to restart, and less than the 30 s that Kubernetes waits by default. */
@@ -12,7 +13,7 @@ export const closeWaitMs = 20_000;
 export class CloseDeadline {
   readonly #clock: () => Clock;
   readonly #errorOf: () => Error;
-  readonly #rejects = new Set<(error: unknown) => void>();
+  readonly #rejects = new BusySet<(error: unknown) => void>();
   /** Undefined until the close begins. */
   #waitMs: number | undefined;
   #cancelTimer: (() => void) | undefined;

@@ -3,6 +3,7 @@
 import { HearsayError } from "../../../peer/api/errors.ts";
 import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
 import { abortable, type Wait } from "../../../peer/api/scheduling/waiting.ts";
+import { BusyMap } from "../../../protocol/core/collections/busy-map.ts";
 import { repeatDelayMs } from "../group/condition.ts";
 import type { Group } from "../group/group.ts";
 import { type JobRecord, type QueueRecord, recordBytes } from "../model/records.ts";
@@ -97,7 +98,7 @@ export class Client {
   readonly jobNumbers: JobNumbers;
   readonly #group: Group;
   /** The functions that reject open calls, with the handles that have made them. */
-  readonly #calls = new Map<(error: unknown) => void, object>();
+  readonly #calls = new BusyMap<(error: unknown) => void, object>();
   readonly #producer: Producer;
   readonly #notes = new PendingNotes();
   readonly #notifySoon: () => void;
@@ -137,7 +138,7 @@ export class Client {
 
   /** Rejects the open calls of a handle. Default: of all handles. */
   abort(owner?: object, error: Error = queueClosedError(this.#group.queue)): void {
-    for (const [reject, one] of this.#calls) if (owner === undefined || one === owner) reject(error);
+    for (const [reject, one] of this.#calls.entries()) if (owner === undefined || one === owner) reject(error);
     if (owner === undefined) for (const lane of Object.values(this.lanes)) lane.end();
   }
 

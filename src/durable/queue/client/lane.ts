@@ -3,6 +3,7 @@
  * answers.
  */
 
+import { BusySet } from "../../../protocol/core/collections/busy-map.ts";
 import { LateCalls } from "../../engine/late-calls.ts";
 import type { Group } from "../group/group.ts";
 import { leadOf } from "../group/members.ts";
@@ -59,7 +60,7 @@ export class Lane {
   readonly #group: Group;
   readonly #name: LaneName;
   readonly #owner: LaneOwner;
-  readonly #pending = new Set<Pending>();
+  readonly #pending = new BusySet<Pending>();
   #isSending = false;
 
   constructor(group: Group, name: LaneName, owner: LaneOwner) {

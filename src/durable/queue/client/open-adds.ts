@@ -5,6 +5,7 @@
  * an event's ID among those that `add` has returned would then miss the event, so listeners wait for these calls.
  */
 
+import { BusyMap } from "../../../protocol/core/collections/busy-map.ts";
 import type { EventHead } from "../model/events.ts";
 import { MultiMap } from "../model/multi-map.ts";
 import { type JobRecord, keyOf } from "../model/records.ts";
@@ -24,7 +25,7 @@ export interface OpenAdd {
 export class OpenAdds {
   readonly #self: string;
   readonly #now: () => number;
-  readonly #bySeq = new Map<number, OpenAdd>();
+  readonly #bySeq = new BusyMap<number, OpenAdd>();
   readonly #byKey = new MultiMap<OpenAdd>();
   readonly #byDedupeKey = new MultiMap<OpenAdd>();
 

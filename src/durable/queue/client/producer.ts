@@ -2,6 +2,7 @@
 
 import { HearsayError } from "../../../peer/api/errors.ts";
 import type { Wait } from "../../../peer/api/scheduling/waiting.ts";
+import { BusySet } from "../../../protocol/core/collections/busy-map.ts";
 import type { Group } from "../group/group.ts";
 import { idOf, type JobRecord, nameOf } from "../model/records.ts";
 import type { AddVerdicts } from "../protocol/commands.ts";
@@ -58,7 +59,7 @@ export class Producer {
   readonly #group: Group;
   readonly #lane: Lane;
   /** In the order of the calls. The jobs that have been sent have a number. */
-  readonly #pending = new Set<PendingJob | PendingBulk>();
+  readonly #pending = new BusySet<PendingJob | PendingBulk>();
   readonly #numbers: JobNumbers;
   #pendingBytes = 0;
   #isSending = false;

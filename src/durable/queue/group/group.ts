@@ -1,10 +1,12 @@
 /** One process's view of a queue's members, and its calls to them. */
+
 import { unconfiguredText } from "../../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../../peer/api/extension.ts";
 import type { Presence } from "../../../peer/api/maps/shared-maps.ts";
 import { type Bytes, json } from "../../../peer/api/messages/payload.ts";
 import type { Peer } from "../../../peer/api/peer.ts";
 import type { Schedule } from "../../../peer/api/scheduling/schedule.ts";
+import { BusySet } from "../../../protocol/core/collections/busy-map.ts";
 import type { Writable } from "../../../protocol/core/writable.ts";
 import { OlderProcesses } from "../../engine/older-processes.ts";
 import { pageMaxBytes } from "../model/pages.ts";
@@ -87,7 +89,7 @@ export class Group {
   readonly #listener: GroupListener;
   readonly #stop: () => void;
   /** The open calls to leaders. */
-  readonly #leaderCalls = new Set<{ readonly leader: string; ticks: number; giveUp(): void }>();
+  readonly #leaderCalls = new BusySet<{ readonly leader: string; ticks: number; giveUp(): void }>();
   #isWatchingCalls = false;
   #announcement: Announcement | undefined;
   /** Whether the shared maps have refused the last announcement, which has then been reported. */

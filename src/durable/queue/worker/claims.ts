@@ -6,6 +6,7 @@
  * session is restarted.
  */
 
+import { BusyMap } from "../../../protocol/core/collections/busy-map.ts";
 import type { Client } from "../client/client.ts";
 import { errorOf, queueClosedError } from "../client/errors.ts";
 import { Condition, repeatDelayMs } from "../group/condition.ts";
@@ -78,8 +79,8 @@ export class Claims {
   readonly #claimers = new Set<object>();
   /** Claimers that have closed, and may never finish their jobs. */
   readonly #closed = new WeakSet<object>();
-  readonly #byId = new Map<string, Claim>();
-  readonly #byHandle = new Map<string, Claim>();
+  readonly #byId = new BusyMap<string, Claim>();
+  readonly #byHandle = new BusyMap<string, Claim>();
   #wakeUps = 0;
   #isStopped = false;
 

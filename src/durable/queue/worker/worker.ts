@@ -1,6 +1,8 @@
 /** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
+
 import { closedError, detailOf, HearsayError } from "../../../peer/api/errors.ts";
 import { redactPayload, withoutPasswords } from "../../../peer/api/messages/redaction.ts";
+import { BusyMap, BusySet } from "../../../protocol/core/collections/busy-map.ts";
 import { Queue } from "../../../protocol/core/collections/queue.ts";
 import type { Address } from "../../../protocol/core/model/address.ts";
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
@@ -98,11 +100,11 @@ export class Worker {
   readonly #group: Group;
   readonly #starter: JobStarter;
   readonly #host: WorkerHost;
-  readonly #attempts = new Map<string, Attempt>();
+  readonly #attempts = new BusyMap<string, Attempt>();
   /** Results that the leader has not confirmed as replicated, by job id. */
-  readonly #results = new Map<string, ResultRecord>();
+  readonly #results = new BusyMap<string, ResultRecord>();
   /** The results that have reached no leader yet. */
-  readonly #unreported = new Set<ResultRecord>();
+  readonly #unreported = new BusySet<ResultRecord>();
   #active: Capacity | undefined;
   /** What runs awaited jobs while the worker has stopped. */
   #forAwaited: Capacity | undefined;

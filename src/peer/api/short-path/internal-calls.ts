@@ -12,6 +12,7 @@
  *
  * Specification: docs/internals/protocol/formats.md, "The short path".
  */
+import { BusyMap } from "../../../protocol/core/collections/busy-map.ts";
 import type { PeerId } from "../../../protocol/core/model/identity.ts";
 import { divertedTopic } from "../calls/control.ts";
 import type { InboundCall } from "../calls/inbound-call.ts";
@@ -58,7 +59,7 @@ export class InternalCalls implements ChannelListener {
   readonly #server: Server;
   readonly #channels: Channels | undefined;
   readonly #responders = new Map<string, InternalResponder>();
-  readonly #calls = new Map<number, OpenCall>();
+  readonly #calls = new BusyMap<number, OpenCall>();
   #lastCall = 0;
   #divertedAnswers = 0;
   #isTicking = false;
@@ -216,7 +217,7 @@ export class InternalCalls implements ChannelListener {
   }
 
   #giveUp(isOver: (open: OpenCall) => boolean): void {
-    for (const [call, open] of this.#calls) if (isOver(open)) this.#take(call)!.end();
+    for (const [call, open] of this.#calls.entries()) if (isOver(open)) this.#take(call)!.end();
   }
 
   #tickLater(): void {

@@ -3,7 +3,7 @@
  *
  * V8 gives a `Map` a new hash table whenever deleted entries have filled the old one, and the old table points to the
  * new. Once one table is in the old generation, all later ones therefore survive every minor garbage collection, with
- * all that their entries refer to. That can cost a third of a call's time. Periodically copying the entries to a new
+ * all that their entries refer to. That can cost a quarter of a call's CPU. Periodically copying the entries to a new
  * `Map` breaks the chain.
  */
 export class BusyMap<Key, Value> {
