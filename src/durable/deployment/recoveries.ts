@@ -1,4 +1,5 @@
 /** Answers `recover`. Only an operator can know that the missing voters are gone for good, and not merely out of reach. */
+import { defaultRaftSettings } from "../raft/host.ts";
 import type { Input, Output, Runtime, View } from "./channel.ts";
 import { copiesOf } from "./copies.ts";
 import { isAtRest } from "./placement.ts";
@@ -67,14 +68,17 @@ export class Recoveries {
       this.#answer(id, "later");
     };
     const cancel = runtime.after(settleMaxMs, () => run(giveUp));
-    files.running.driver.read(() => {
+    const decide = (): void => {
       if (isAnswered) return;
       cancel();
       const { kin, voters } = this.#parts.survey();
       // With a majority, only a lack of machines for the `copies` is left to recover from. That needs no new history.
       if (this.#highestCopies > Math.max(kin.length, voters.length)) this.#grant(request);
       else this.#answer(id, "needless");
-    });
+    };
+    // A read would still pass on the lease that their earlier answers have granted.
+    const read = (): void => (upkeep() === undefined ? undefined : files.running?.driver.read(decide));
+    runtime.after(defaultRaftSettings.leaseMs, () => run(read));
   }
 
   /** Gives a leader the operator's `copies`. Call it before each review of its upkeep. */

@@ -67,7 +67,8 @@ export interface Storage {
   write(): void;
   /**
    * Makes the log's changes durable, and then checks that this process still holds the files. Callbacks run in the
-   * order of their calls, and may run before this returns.
+   * order of their calls, and may run before this returns. A compaction or a lazy label becomes durable only together
+   * with a later change.
    */
   sync(done: (error?: Error) => void): void;
   /** Whether this process still holds the files. It costs one system call. */

@@ -77,15 +77,6 @@ describe("a directory is one copy", () => {
     expect(await second.waiting()).toEqual(["a", "b", "c"]);
   });
 
-  test("a holder that has been replaced answers no read from its old state", async () => {
-    const world = new DirectoryWorld();
-    const [first, second] = [await producer(world, "a"), await producer(world)];
-    const thaw = world.disturb(first, "freeze");
-    await world.until(second.mail.add("b"));
-    thaw();
-    expect(await world.until(first.mail.counts())).toMatchObject({ waiting: 2 });
-  });
-
   test("a holder whose lock was taken since its last check still opens a further queue", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world), await producer(world)];

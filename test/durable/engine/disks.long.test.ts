@@ -2,7 +2,9 @@
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Directory } from "../../../src/durable/engine/directory.ts";
 import { openQueue, recoverQueue } from "../../../src/durable/queue/index.ts";
+import { Raft } from "../../../src/durable/raft/raft.ts";
 import { createPeer } from "../../../src/index.ts";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.ts";
 import { empty, listed, numbers, queueWorld, sleep } from "../queue/support/world.ts";
@@ -240,11 +242,19 @@ test("a voter gives its jobs to a leader that the restored disks of the two othe
   const backups = ["b", "c"].map((name) => [name, disk(name).backUp()] as const);
   await add(["later"]);
   await network.advance(500);
-  for (const { peer } of all.slice(1)) network.crash(peer);
+  const { id } = Directory.of(all[0].peer)!.replica!;
+  for (const { peer } of all) network.crash(peer);
+  const { peer } = await replica({ dataDir: "a" });
+  // The first voter could win the election too, so its requests are lost.
+  const { receive } = Raft.prototype;
+  const spy = vi.spyOn(Raft.prototype, "receive").mockImplementation(function (message) {
+    if (message.type !== "PreVote" || message.from !== id) receive.call(this, message);
+  });
+  onTestFinished(() => spy.mockRestore());
   for (const [name, backup] of backups) {
     disk(name).restore(backup);
     // The answer of the first voter then arrives before the new leader has committed anything.
-    disk(name).volume.beforeCall = () => sleep(all[0].peer, 50);
+    disk(name).volume.beforeCall = () => sleep(peer, 50);
   }
   await network.advance(20_000);
   await Promise.all(["b", "c"].map((dataDir) => replica({ dataDir })));

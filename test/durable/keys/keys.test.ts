@@ -1,11 +1,21 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { openKeys } from "../../../src/durable/keys/index.ts";
 import { listQueues, localQueues, openQueue } from "../../../src/durable/queue/index.ts";
+import { ReplicaStorage } from "../../../src/durable/storage/replica-storage.ts";
 import { createTestNetwork } from "../../../src/index.ts";
 import { startTestPeer } from "../../support/api/loopback.ts";
 import { deployment, layouts, oneMachine, threeMachines } from "./support.ts";
 
 describe.each(layouts)("on %s", (_name, layout) => {
+  test("a leader that has lost its files to another process answers no read from them", async () => {
+    const { peers, open, until } = await deployment(layout);
+    const keys = await open(peers[0]!);
+    await until(keys.set("color", "red"));
+    const spy = vi.spyOn(ReplicaStorage.prototype, "isHeld").mockReturnValue(false);
+    onTestFinished(() => spy.mockRestore());
+    await expect(until(keys.get("color", { waitMs: 500 }))).rejects.toMatchObject({ code: "timeout" });
+  });
+
   test("a write is read by every process, and each has a higher version", async () => {
     const { peers, open, until } = await deployment(layout);
     const [one, other] = [await open(peers[0]!), await open(peers[1]!)];

@@ -28,6 +28,8 @@ export class Model {
   #states: State[] = [{ term: 0, vote: undefined, label: undefined, baseIndex: 0, entries: [] }];
   #written: Floor = { state: 0, applied: 0 };
   #synced: Floor = { state: 0, applied: 0 };
+  /** The last state that a sync must make durable. A compaction or a lazy label needs no sync of its own. */
+  #needed = 0;
   #names = 0;
 
   /** @param largeBytes - the size of a large entry, a few of which should fill a segment */
@@ -51,13 +53,16 @@ export class Model {
     } else if (choice < 7) {
       const { term, vote } = this.#change({ term: state.term + 1, vote: random.below(2) === 0 ? undefined : "a" });
       log.saveVote(term, vote);
-    } else if (choice < 8) storage.setLabel(this.#change({ label: `label ${++this.#names}` }).label!);
-    else if (choice < 10) {
+    } else if (choice < 8) {
+      const isLazy = this.#names % 2 === 0;
+      storage.setLabel(this.#change({ label: `label ${++this.#names}` }, isLazy).label!, isLazy);
+    } else if (choice < 10) {
       storage.write();
       if (isCounted()) this.#written.state = this.#states.length - 1;
     } else if (choice < 12) {
       await sync(storage);
-      this.#written.state = this.#synced.state = this.#states.length - 1;
+      this.#written.state = this.#states.length - 1;
+      this.#synced.state = this.#needed;
     } else if (choice < 16) {
       const index = between(appliedIndex, log.lastIndex);
       storage.sql.exec("create table if not exists rows (text)");
@@ -68,7 +73,7 @@ export class Model {
       if (isCounted()) this.#written.applied = index;
     } else if (choice < 19) {
       this.#synced.applied = storage.checkpoint(random.below(2) === 0);
-      log.compact(this.#change({ baseIndex: between(state.baseIndex, this.#synced.applied) }).baseIndex);
+      log.compact(this.#change({ baseIndex: between(state.baseIndex, this.#synced.applied) }, true).baseIndex);
     } else {
       const entries = [...state.entries.slice(0, appliedIndex), ...this.#newEntries(between(1, 3), state.term)];
       const sender = await new MemoryVolume().open();
@@ -89,6 +94,7 @@ export class Model {
   adopt(storage: Storage): void {
     const state = this.check(storage);
     this.#states = [state];
+    this.#needed = 0;
     this.#written = { state: 0, applied: storage.appliedIndex };
     this.#synced = { ...this.#written };
   }
@@ -110,8 +116,10 @@ export class Model {
     return state!;
   }
 
-  #change(change: Partial<State>): State {
-    this.#states.push({ ...this.#states.at(-1)!, ...change });
+  #change(change: Partial<State>, isLazy = false): State {
+    const before = this.#states.at(-1)!;
+    this.#states.push({ ...before, ...change });
+    if (!isLazy && !isDeepStrictEqual(before, this.#states.at(-1))) this.#needed = this.#states.length - 1;
     return this.#states.at(-1)!;
   }
 
