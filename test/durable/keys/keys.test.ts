@@ -7,13 +7,20 @@ import { startTestPeer } from "../../support/api/loopback.ts";
 import { deployment, layouts, oneMachine, threeMachines } from "./support.ts";
 
 describe.each(layouts)("on %s", (_name, layout) => {
-  test("a leader that has lost its files to another process answers no read from them", async () => {
+  test("a leader that has lost its files gives them up before it answers a read", async () => {
     const { peers, open, until } = await deployment(layout);
     const keys = await open(peers[0]!);
+    const { isHeld } = ReplicaStorage.prototype;
+    const [check, close] = [vi.spyOn(ReplicaStorage.prototype, "isHeld"), vi.spyOn(ReplicaStorage.prototype, "close")];
+    onTestFinished(() => void vi.restoreAllMocks());
     await until(keys.set("color", "red"));
-    const spy = vi.spyOn(ReplicaStorage.prototype, "isHeld").mockReturnValue(false);
-    onTestFinished(() => spy.mockRestore());
-    await expect(until(keys.get("color", { waitMs: 500 }))).rejects.toMatchObject({ code: "timeout" });
+    await until(keys.get("color"));
+    const lost = new Set(check.mock.contexts);
+    check.mockImplementation(function () {
+      return !lost.has(this) && isHeld.call(this);
+    });
+    await until(keys.get("color"));
+    expect(close.mock.contexts.some((storage) => lost.has(storage))).toBe(true);
   });
 
   test("a write is read by every process, and each has a higher version", async () => {
