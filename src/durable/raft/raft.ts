@@ -53,6 +53,10 @@ export class Raft {
   #ticksLeft: number | undefined;
   /** A leader may have a lease until then, so this replica votes for nobody (§4.2.3, §6.4.1). */
   #promisedUntilMs: number;
+  /** Who has been heard since the last pre-vote began, and has not refused its vote. */
+  readonly #answering = new Set<ReplicaId>();
+  /** The candidate that has this replica's vote, while this replica waits for the result. */
+  #backed: ReplicaId | undefined;
   /** The last term in which this replica has given up its pre-vote for that of another. */
   #gaveWayInTerm: number | undefined;
   /** What the effects have told the host so far. */
@@ -200,7 +204,7 @@ export class Raft {
     this.#replica.down.add(member);
     this.#leadership?.onDown(member);
     // The voter that is told last finds the others ready, and wins at once.
-    if (member === this.#leader) this.#startPreVote();
+    if (member === (this.#leader ?? this.#backed)) this.#startPreVote();
   }
 
   /** A call has waited for the leader. All voters check the leader at once, or else their timeouts would add up. */
@@ -235,6 +239,7 @@ export class Raft {
 
   /** A message has arrived. The data of its entries goes into the storage, and must not change afterwards. */
   receive(message: Message): void {
+    if (message.type === "PreVoteReply") this.#answering.add(message.from);
     if (!this.#checkTerm(message)) return;
     switch (message.type) {
       case "PreVote":
@@ -354,7 +359,7 @@ export class Raft {
 
   #becomeFollower(leader: ReplicaId | undefined): void {
     this.#leadership?.stepDown();
-    this.#leadership = this.#election = undefined;
+    this.#leadership = this.#election = this.#backed = undefined;
     this.#leader = leader;
     this.#ticksLeft = leader === undefined && this.#mayCampaign ? this.#randomTicks() : undefined;
   }
@@ -390,6 +395,7 @@ export class Raft {
     this.#becomeFollower(undefined);
     if (!this.#mayCampaign) return;
     this.#election = { isPreVote: true, votes, sync: 0 };
+    this.#answering.clear();
     const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = this.#log;
     for (const voter of this.members.voters)
       this.#outbox.send({ type: "PreVote", ...this.#headerFor(voter), lastLogIndex, lastLogTerm });
@@ -414,7 +420,8 @@ export class Raft {
   #onPreVote({ from, lastLogIndex, lastLogTerm }: PreVote): void {
     // A leader that campaigns has restarted or stepped down.
     if (from === this.#leader && !this.isLeader) this.#becomeFollower(undefined);
-    const isFree = this.#leader === undefined && !this.#isPromised;
+    // A vote may still be on a slow disk when the loser tries again. The loser would then depose the winner.
+    const isFree = this.#leader === undefined && !this.#isPromised && (this.#backed ?? from) === from;
     const isGranted = isFree && this.#log.isNoNewerThan(lastLogIndex, lastLogTerm);
     this.#outbox.send({ type: "PreVoteReply", ...this.#headerFor(from), isGranted });
     const hasSameLog = lastLogIndex === this.#log.lastIndex && lastLogTerm === this.#log.lastTerm;
@@ -442,7 +449,11 @@ export class Raft {
     // A candidate's own request arrives here only after its vote has been synced.
     if (isGranted && from !== this.id) {
       this.#saveVote(this.term, from);
-      if (this.#leader === undefined && this.#mayCampaign) this.#ticksLeft = this.#options.timeoutTicks;
+      if (this.#leader === undefined && this.#mayCampaign) {
+        this.#election = undefined;
+        this.#backed = from;
+        this.#ticksLeft = this.#options.timeoutTicks;
+      }
     }
     this.#outbox.send({ type: "RequestVoteReply", ...this.#headerFor(from), isGranted });
   }
@@ -457,14 +468,19 @@ export class Raft {
     const election = this.#election;
     if (election?.isPreVote !== (type === "PreVoteReply")) return;
     if (!this.#outbox.hasSynced(election.sync)) return;
+    const { voters } = this.members;
+    const isMajority = (counts: (voter: ReplicaId) => boolean): boolean =>
+      voters.filter(counts).length * 2 > voters.length;
     if (!isGranted) {
-      // The vote may be split. The long wait is only for votes that are slow.
-      if (!election.isPreVote) this.#ticksLeft = Math.min(this.#ticksLeft!, this.#randomTicks());
+      if (election.isPreVote) return;
+      // The vote may be split. The long wait is only for votes that are slow, and that could still decide it.
+      this.#answering.delete(from);
+      if (!isMajority((voter) => this.#answering.has(voter)))
+        this.#ticksLeft = Math.min(this.#ticksLeft!, this.#randomTicks());
       return;
     }
     election.votes.add(from);
-    const { voters } = this.members;
-    if (voters.filter((voter) => election.votes.has(voter)).length * 2 <= voters.length) return;
+    if (!isMajority((voter) => election.votes.has(voter))) return;
     if (election.isPreVote) {
       this.#startElection(false);
       return;

@@ -38,17 +38,20 @@ test("the failure detector's verdict on the leader brings a successor without a 
 test.each([
   ["the lower ID", [], "b"],
   ["the newer log", ["b"], "c"],
-])("of two voters that lose their leader at the same moment, the one with %s wins at once", (_rule, lagging, winner) => {
-  const group = new TestGroup(["a", "b", "c"]);
-  const { term } = group.raft("a");
-  for (const id of lagging) group.cutOff.add(id);
-  group.write("a", "x");
-  group.heal();
-  group.nowMs += 1_000;
-  group.fail("a");
-  group.settle();
-  expect(group.raft(winner)).toMatchObject({ isLeader: true, term: term + 1 });
-});
+])(
+  "of two voters that lose their leader at the same moment, the one with %s wins at once",
+  (_rule, lagging, winner) => {
+    const group = new TestGroup(["a", "b", "c"]);
+    const { term } = group.raft("a");
+    for (const id of lagging) group.cutOff.add(id);
+    group.write("a", "x");
+    group.heal();
+    group.nowMs += 1_000;
+    group.fail("a");
+    group.settle();
+    expect(group.raft(winner)).toMatchObject({ isLeader: true, term: term + 1 });
+  },
+);
 
 test("a voter gives way only once to a rival that can't win", () => {
   const group = new TestGroup(["a", "b", "c"]);
@@ -61,6 +64,42 @@ test("a voter gives way only once to a rival that can't win", () => {
   for (let tick = 0; tick < 3; tick++) group.raft("c").tick();
   group.raft("c").receive(rival);
   expect(group.raft("c").role).toBe("preCandidate");
+});
+
+/** All three voters have restarted, and a and b are candidates in one term. The vote of c for a is on its slow disk. */
+function closeElection() {
+  const group = new TestGroup(["a", "b", "c"]);
+  for (const id of ["a", "b", "c"]) group.start(id);
+  group.nowMs += 1_000;
+  const preVotes = ["a", "b", "c"].flatMap((id) => group.step(id));
+  group.deliver(preVotes.filter(({ to }) => to === "c"));
+  group.deliver(group.step("c"));
+  group.slowDisks.add("c");
+  group.settle();
+  expect(["a", "b"].map((id) => group.raft(id).role)).toEqual(["candidate", "candidate"]);
+  return { group, term: group.raft("a").term };
+}
+
+test("rival candidates wait for the slow vote that decides between them", () => {
+  const { group, term } = closeElection();
+  group.tick(5);
+  group.slowDisks.clear();
+  group.settle();
+  expect(group.raft("a")).toMatchObject({ isLeader: true, term });
+});
+
+test("a voter grants no other pre-vote until its candidate is down", () => {
+  const { group, term } = closeElection();
+  group.slowDisks.clear();
+  group.step("c");
+  const isGranted = () => {
+    const lastLogIndex = group.storage("c").lastIndex;
+    group.raft("c").receive({ type: "PreVote", from: "b", to: "c", term, lastLogIndex, lastLogTerm: term - 1 });
+    return group.step("c").find(({ type }) => type === "PreVoteReply").isGranted;
+  };
+  expect(isGranted()).toBe(false);
+  group.raft("c").setAlive("a", false);
+  expect(isGranted()).toBe(true);
 });
 
 test("one voter's doubt replaces a frozen leader after one timeout", () => {
