@@ -30,13 +30,19 @@ function* informedPairs(history: History): Iterable<readonly [HandlerRun, Handle
     latest.set(name, next);
     if (run === undefined) continue;
     const [from, to] = [run.began, isBefore(run.began, next.began) ? next.began : run.began];
+    // A removal may come while the run is still on its way to the worker.
+    const isRemoved = (call: CallRecord): boolean =>
+      mayActBetween(call, run.call.called, to) && mayOutlast(call, dueTimesOf(history, from).earliestMs);
     const isRenewed =
       run.call !== next.call &&
-      (mayBeErased(history, from, to) ||
-        callsFor(history, "unschedule", name).some((call) => mayActBetween(call, from, to)));
+      (mayBeErased(history, from, to) || callsFor(history, "unschedule", name).some(isRemoved));
     if (!isRenewed && (isSingleServer(history, run.call.called, to) || !mayHaveForgotten(history, from, to.at)))
       yield [run, next];
   }
+}
+
+function mayOutlast({ settled }: CallRecord, atMs: number): boolean {
+  return settled?.code !== "resolved" || settled.at >= atMs;
 }
 
 /** A run is due at the first of the schedule's times after the start of the previous run. */
