@@ -144,3 +144,16 @@ test("an explicit copies: 1 on several directories needs their majority", async 
   await crash("b");
   await expect(add("c")).rejects.toThrow("majority of its 3 voters");
 });
+
+test("a call that went to a stalled follower while nobody led moves to the next leader", async () => {
+  const { network, peersOf, startClient, start, crash, at, status, namesByPeer } = await machines("abc", {}, [1, 2], 1);
+  await startClient("x");
+  const leader = namesByPeer.get((await status("x")).leader);
+  const [stalled, other] = "abc".replace(leader, "");
+  await crash(leader + other);
+  network.freeze(peersOf(stalled)[0]);
+  // The stalled process is declared dead only after 30 s.
+  const adding = at("x").add("job", { waitMs: 15_000 });
+  await start(leader + other);
+  await expect(network.until(adding)).resolves.toBeTypeOf("string");
+});

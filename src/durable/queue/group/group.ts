@@ -54,6 +54,13 @@ interface HostedName {
   doubt(): void;
 }
 
+/** An open call, with the name of its receiver, and the number of times that it has been looked at. */
+interface LeaderCall {
+  readonly leader: string;
+  ticks: number;
+  giveUp(): void;
+}
+
 /** Gets the requests and the membership changes of a group, for the roles that this process has in it. */
 export interface GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply>;
@@ -89,7 +96,7 @@ export class Group {
   readonly #listener: GroupListener;
   readonly #stop: () => void;
   /** The open calls to leaders. */
-  readonly #leaderCalls = new BusySet<{ readonly leader: string; ticks: number; giveUp(): void }>();
+  readonly #leaderCalls = new BusySet<LeaderCall>();
   #isWatchingCalls = false;
   #announcement: Announcement | undefined;
   /** Whether the shared maps have refused the last announcement, which has then been reported. */
@@ -343,6 +350,7 @@ export class Group {
       if (this.#leaderCalls.size === 0 || this.changes.isEnded) return;
       let isLate = false;
       for (const call of this.#leaderCalls) isLate = ++call.ticks % 2 === 0 || isLate;
+      this.#giveUpReplaced();
       const other = isLate ? this.replicas.find((one) => one !== this.leader) : undefined;
       if (other !== undefined && this.#listener.hosted !== undefined) this.#listener.hosted.doubt();
       else if (other !== undefined) for (const one of this.replicas.slice(1)) void this.#ask(one, { op: "check" });
@@ -390,13 +398,20 @@ export class Group {
     return this.members.filter(({ name }) => !present.has(name)).map(({ id }) => id);
   }
 
+  #giveUpReplaced(): void {
+    for (const call of this.#leaderCalls) if (this.#isReplaced(call)) call.giveUp();
+  }
+
   /**
-   * Whether another replica has taken this leader's place. Until then, calls to a leader that has left stay open,
-   * because no other process could answer them.
+   * Whether another replica has taken the place of a call's receiver. Until then, calls to a leader that has left stay
+   * open, because no other process could answer them.
+   *
+   * While nobody leads, calls go to a follower. Its refusal says that a call has had no effect, so it is worth a short
+   * wait. But that follower may be stalled.
    */
-  #isReplaced(leader: string): boolean {
+  #isReplaced({ leader, ticks }: LeaderCall): boolean {
     if ((this.leader?.replica.term ?? 0) > 0 && this.leader!.name !== leader)
-      return this.replicas.find(({ name }) => name === leader)?.replica.term !== 0;
+      return ticks > 1 || this.replicas.find(({ name }) => name === leader)?.replica.term !== 0;
     return this.leader !== undefined && !this.members.some(({ name }) => name === leader);
   }
 
@@ -406,7 +421,8 @@ export class Group {
     const before = leadOf(this.leader);
     this.#writable.members = members;
     this.#writable.replicas = replicasOf(members);
-    for (const { leader, giveUp } of this.#leaderCalls) if (this.#isReplaced(leader)) giveUp();
+    this.#giveUpReplaced();
+    if (this.#leaderCalls.size > 0 && this.replicas.length > 1) this.#watchCalls();
     const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
     this.#writable.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
     const hasNewLeader = leadOf(this.leader) !== before;
