@@ -5,6 +5,7 @@ import { closedError, HearsayError } from "../../peer/api/errors.ts";
 import type { ExtensionHooks } from "../../peer/api/extension.ts";
 import type { Peer } from "../../peer/api/peer.ts";
 import { fileTrouble } from "../../peer/storage/file-trouble.ts";
+import type { Address } from "../../protocol/core/model/address.ts";
 import type { PeerId } from "../../protocol/core/model/identity.ts";
 import type { FoundingWait } from "../deployment/status.ts";
 import { type Affiliation, type Host, type HostTraits, Survey } from "../deployment/survey.ts";
@@ -515,6 +516,7 @@ export class Directory implements DirectoryView {
     const { process } = announcements.self;
     const wishes = (): "one copy" | boolean =>
       this.#isWanted((copies) => copies === 1) ? "one copy" : this.#isWanted();
+    const withoutDirectory = new Set<Address>();
     this.#isAskingToStart = true;
     for (let round = 0; this.#emptyKin !== undefined && !this.changes.isEnded; round++) {
       const { others: seen, own } = announcements;
@@ -524,7 +526,9 @@ export class Directory implements DirectoryView {
       const peers = requests.processes.filter(({ id }) => id !== peer.id).map(({ id }) => id);
       const upgrade = own?.upgrade?.startWait;
       const firstStart =
-        needsNoConsent || upgrade ? undefined : await firstStartWait(hooks, () => announcements.all, peers);
+        needsNoConsent || upgrade
+          ? undefined
+          : await firstStartWait(hooks, () => announcements.all, peers, withoutDirectory);
       const wait = typeof upgrade === "object" ? upgrade : (firstStart ?? this.#waitForUnlistedFiles());
       const kin = this.#emptyKin;
       if (kin === undefined || this.changes.isEnded) break;

@@ -52,11 +52,14 @@ function oldestOf(kin: readonly Host[]): string {
  * @param hosts - the running replicas of all services, which have shown that they are not of this deployment
  * @param peers - the other processes that have a data directory. The caller's own contacts are not enough, because it may
  *   be a script that was given only the directory
+ * @param withoutDirectory - the addresses whose last answer was that they have no data directory. It is kept between calls,
+ *   because a rollout may stop those machines before the last new one has started
  */
 export async function firstStartWait(
   hooks: ExtensionHooks,
   hosts: () => readonly Host[],
   peers: readonly string[],
+  withoutDirectory: Set<Address>,
 ): Promise<FoundingWait | undefined> {
   const ask = async (id: string): Promise<PeerSetup | undefined> => {
     const answer = await hooks.ask(id, setupTopic, new Uint8Array(), answerMs);
@@ -64,12 +67,17 @@ export async function firstStartWait(
   };
   const answerAt = async (address: Address): Promise<"none" | "seed" | undefined> => {
     const id = hooks.schedule.isEnded ? undefined : hooks.peerAt(address);
-    if (id === undefined) return undefined;
+    if (id === undefined) return withoutDirectory.has(address) ? "none" : undefined;
     if (id === "seed") return "seed";
     const isOpen = (holds: (host: Host) => boolean): boolean =>
       hosts().some((host) => host.error === undefined && holds(host));
-    if (isOpen(({ peer }) => peer === id)) return "none";
+    if (isOpen(({ peer }) => peer === id)) {
+      withoutDirectory.delete(address);
+      return "none";
+    }
     const setup = await ask(id);
+    if (setup?.directory !== undefined) withoutDirectory.delete(address);
+    else if (setup !== undefined) withoutDirectory.add(address);
     const isKnown = setup?.directory === undefined || isOpen(({ process }) => process === setup.directory!.holder);
     return setup !== undefined && isKnown ? "none" : undefined;
   };

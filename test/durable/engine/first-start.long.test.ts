@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { Directory } from "../../../src/durable/engine/directory.ts";
+import { firstStartWait } from "../../../src/durable/engine/first-start.ts";
 import { deleteQueue, listQueues, openQueue, type Queue, recoverQueue } from "../../../src/durable/queue/index.ts";
 import { lostMajorityText } from "../../../src/durable/queue-admin/voters.ts";
 import { createTestNetwork, type TestNetworkOptions } from "../../../src/index.ts";
@@ -77,6 +78,25 @@ describe("a first start", () => {
     Directory.optOut(start("a"));
     const [queue] = [await open(start("b")), await open(start("c"))];
     await until(queue.add("first"));
+  });
+
+  test.each([
+    ["counts the answer of a machine without a directory", {}, undefined],
+    ["waits again for a machine with a directory", { directory: { holder: "p" } }, { addresses: ["10.0.0.1:1"] }],
+  ])("%s that stops before another machine has answered", async (_name, setup, wait) => {
+    const running = new Map([["10.0.0.1:1", setup]]);
+    const hooks = {
+      schedule: {},
+      contacts: { fixed: ["10.0.0.1:1", "10.0.0.2:1"] },
+      peerAt: (address) => (running.has(address) ? address : undefined),
+      ask: async (id) => JSON.stringify(running.get(id)),
+    };
+    const remembered = new Set();
+    const ask = () => firstStartWait(hooks, () => [{ process: "p" }], [], remembered);
+    expect(await ask()).toEqual({ cause: "unanswered", addresses: ["10.0.0.2:1"] });
+    running.clear();
+    running.set("10.0.0.2:1", {});
+    expect(await ask()).toEqual(wait && { cause: "unanswered", ...wait });
   });
 
   test("with a seed waits for three directories, until one recovery lets two begin all their queues", async () => {
