@@ -147,17 +147,21 @@ export class DeploymentClock {
   }
 
   /**
-   * Fixes the clock for a term of this replica.
+   * Fixes the clock for a term of this replica. That must happen before the term's first message, because the followers
+   * would keep a wrong time from it.
    *
-   * @param floor - the time of the last entry
    * @param voters - how many there are. With fewer than three, no majority can tell which clock is wrong
    */
-  lead(floor: number, voters: number): void {
+  lead(voters: number): void {
     this.#isLeading = false;
     if (voters < 3) this.#isFinal = true;
     else if (!this.#isFinal) this.#takeMedian();
-    if (floor > this.now) this.#set(floor);
     this.#isLeading = true;
+  }
+
+  /** Keeps a leader's clock from being behind the time of the last entry. */
+  reach(floor: number): void {
+    if (floor > this.now) this.#set(floor);
   }
 
   #takeMedian(): void {

@@ -235,7 +235,7 @@ export class RaftDriver {
     for (const open of [this.#waiting, this.#proposed, this.#reads, this.#copyWaits]) open.clear();
     this.#newReads = [];
     this.#unappliedBytes = 0;
-    if (isLeading) clock.lead(state.resources.now, raft.members.voters.length);
+    if (isLeading) clock.reach(state.resources.now);
     restarted();
     return true;
   }
@@ -284,6 +284,7 @@ export class RaftDriver {
       case "role":
         // Raft reports a member once in a term, and may do so before the term's first entry is applied.
         this.lost.clear();
+        if (effect.role === "leader") this.#parts.clock.lead(this.raft.members.voters.length);
         return void this.#parts.changed();
     }
   }

@@ -152,3 +152,22 @@ test("idle replicas that have slept keep the dates of their jobs through a crash
   await network.advance(15_000);
   expect(runs).toEqual(["a"]);
 });
+
+test.each([0, 1, 2])(
+  "followers do not keep the wrong clock with which voter %i was elected after a restart",
+  async (wrong) => {
+    const { network, replica, add, client, runs } = await worldWithClocks();
+    const startAll = (errorMs: number) =>
+      Promise.all([..."abc"].map((dataDir, index) => replica({ dataDir, copies: 2 }, index === wrong ? errorMs : 0)));
+    const before = await startAll(0);
+    await add(["a"], { delayMs: hourMs });
+    for (const { peer } of before) network.crash(peer);
+    await network.advance(5_000);
+    const after = await startAll(2 * hourMs);
+    await network.advance(5_000);
+    const { leader } = await network.until(client.status());
+    network.crash(after.find(({ peer }) => peer.id === leader)!.peer);
+    await network.advance(10_000);
+    expect([runs, await network.until(client.counts())]).toMatchObject([[], { delayed: 1 }]);
+  },
+);

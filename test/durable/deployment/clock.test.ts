@@ -36,7 +36,7 @@ test("a replica that has restarted corrects the time that it took from a message
 
 test("a leader that has stalled does not set its clock back for the old messages of its successor", () => {
   const { time, clock } = machine();
-  clock.lead(start, 2);
+  clock.lead(2);
   time.ms = 8_000;
   clock.follow(2, final(start + 3_000));
   clock.follow(2, final(start + 4_000));
