@@ -73,7 +73,7 @@ export class VirtualHost implements Host {
     this.clockAheadMs = this.#seenAheadMs = options.clockAheadMs ?? 0;
     this.virtual = new options.library.VirtualPeer(network, {
       ...options,
-      clockMs: () => network.now + this.#seenAheadMs,
+      clockMs: () => this.#clockMs + this.#seenAheadMs,
       eventLoop: {
         monotonicMs: () => this.#clockMs,
         nextTurn: () => {
