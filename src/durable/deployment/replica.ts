@@ -444,7 +444,9 @@ export class Replica {
     // A leader that has restarted, or stalls, may get no call that would reveal it. Its delayed jobs must still start.
     if (leading !== undefined && (view.suspects.includes(leading.process) || leading.leadership === undefined))
       raft.doubt();
-    clock.isAlone = [...raft.members.voters, ...raft.members.learners].every((member) => member === id);
+    // A replica that waits for its first snapshot knows no members, but its leader already sets its clock.
+    const members = [...raft.members.voters, ...raft.members.learners];
+    clock.isAlone = members.length === 0 ? history === undefined : members.every((member) => member === id);
     links.review();
   }
 
