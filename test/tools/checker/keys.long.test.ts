@@ -124,6 +124,11 @@ test("the last process takes over at once when one is killed while another close
   expect((await simulateStore(plan)).violations).toEqual([]);
 });
 
+test("a draining worker waits for the reply to its last result, although the holder has withdrawn", async () => {
+  const plan = JSON.parse(readFileSync(new URL("keys-overtaken-reply.json", import.meta.url), "utf8"));
+  expect((await simulateStore(plan)).violations).toEqual([]);
+});
+
 test("a process that has slept for hours learns at once that the leader has died", async () => {
   const steps = [
     { atMs: 11_000, slot: 3, do: "freeze", forMs: 3_600 },

@@ -29,6 +29,27 @@ test.each([0, 3_000])(
   },
 );
 
+test("a replica whose clock an old message has set back before its first snapshot starts no job early", async () => {
+  const faults = [
+    { do: "cut", roles: ["newest"], afterChanges: 1, afterMs: 0, forMs: 20_000 },
+    { do: "cut", roles: ["follower", "previous"], afterChanges: 3, afterMs: 10, forMs: 20_000 },
+  ] as const;
+  const operations = [
+    { do: "grow", gapMs: 0, role: "leader", faults, to: 3, first: "after" },
+    { do: "reboot", gapMs: 50, role: "follower", how: "drain", lags: true, losesDisk: true },
+  ] as const;
+  const settings = { randomSeed: 731_700_086, latencyMaxMs: 10, syncMaxMs: 1, machines: 1 };
+  const { violations } = await simulateMachines({
+    ...settings,
+    seeds: 0,
+    contacts: 0,
+    slots: [],
+    steps: [],
+    operations,
+  });
+  expect(violations).toEqual([]);
+});
+
 const common = { role: "leader", gapMs: 50 } as const;
 const evict = { do: "evict", ...common, third: "drain", rounds: 2, keepsDisk: false, aim: "drain" } as const;
 const excusesIn = ({ lines }) =>

@@ -105,6 +105,8 @@ export class Worker {
   readonly #results = new BusyMap<string, ResultRecord>();
   /** The results that have reached no leader yet. */
   readonly #unreported = new BusySet<ResultRecord>();
+  /** How many reports wait for their replies. */
+  #openReports = 0;
   #active: Capacity | undefined;
   /** What runs awaited jobs while the worker has stopped. */
   #forAwaited: Capacity | undefined;
@@ -260,7 +262,9 @@ export class Worker {
     // is called directly.
     if (session !== undefined && group.leader?.name === group.self)
       while (session.unsent.size > 0 && (await this.#reportPage(session)));
-    const isOver = (): boolean => !this.hasOpenWork || group.leader === undefined || group.changes.isEnded;
+    // The news that a leader has withdrawn may overtake its last reply.
+    const isHopeless = (): boolean => group.leader === undefined && this.#openReports === 0;
+    const isOver = (): boolean => !this.hasOpenWork || isHopeless() || group.changes.isEnded;
     await group.schedule.runner.settle(isOver, lastReportMs);
   }
 
@@ -524,7 +528,9 @@ export class Worker {
   async #reportPage(session: Session): Promise<boolean> {
     const group = this.#group;
     const records = takePage(session.unsent, group.pageBytes);
+    this.#openReports++;
     const reply = await group.call(group.leader, { op: "report", member: group.self, session: session.name, records });
+    this.#openReports--;
     for (const result of records) {
       if (reply?.ok) this.#unreported.delete(result);
       else session.unsent.push(result);
