@@ -19,6 +19,8 @@ import { decodeCommand } from "../rescue/commands.ts";
 
 /** A smaller difference between two clocks is mostly latency, and would only blur the times of the jobs. */
 const skewMinMs = 1_000;
+/** How long a running job waits for its worker after it was read. The workers follow only when all jobs have moved. */
+const workerWaitMs = 30_000;
 
 /** A batch of one command. */
 export function requestOf(lane: LaneName, member: string, command: Command): Request<"commands"> {
@@ -56,7 +58,8 @@ async function skewAt(call: Call, { self, schedule }: Group): Promise<number> {
 /**
  * The entries and jobs of this process's replica, whether it leads or not.
  *
- * @param target - the replica on whose clock the times are wanted. Default: they are on this machine's
+ * @param target - the replica that takes over the queue and its workers. The times are then on its clock, and otherwise
+ *   on this machine's
  * @throws InterruptedError
  */
 export async function* itemsAt(host: ReplicaHost, group: Group, target?: Member): AsyncGenerator<Item, void, void> {
@@ -70,8 +73,18 @@ export async function* itemsAt(host: ReplicaHost, group: Group, target?: Member)
     const result = resultIn<ResultOf<"export">>(await call(request));
     if (result?.value === undefined) throw new InterruptedError();
     after = result.value.cursor;
-    for (const item of assembler.take(result.records ?? [], after === undefined)) yield shifted(item, shiftMs);
+    const heldUntil = group.schedule.clockMs() + targetSkewMs + workerWaitMs;
+    for (const item of assembler.take(result.records ?? [], after === undefined))
+      yield target === undefined ? shifted(item, shiftMs) : heldIfRunning(shifted(item, shiftMs), heldUntil);
   } while (after !== undefined);
+}
+
+/**
+ * An import makes a running job wait again, so another worker could start it before its own has reached the new leader.
+ * That leader gives a delayed job back to the worker that says it still runs it.
+ */
+function heldIfRunning(item: Item, until: number): Item {
+  return isJob(item) && item.state?.phase === "running" ? { ...item, state: { ...item.state, at: until } } : item;
 }
 
 /**

@@ -19,7 +19,7 @@ import type { ReplicaHost } from "../replica-host.ts";
 import { reportDoubtful } from "../rescue/importer.ts";
 import { InterruptedError, importInto, itemsAt } from "./contents.ts";
 
-/** How long running jobs may hold up a move. A later result goes to the directory, which may start the job again first. */
+/** How long running jobs may hold up a move. A job that runs longer continues, and its result goes to the directory. */
 const finishMaxMs = 5_000;
 /** How long a move waits for the replies to the calls that were open when it began to refuse. */
 const replyMaxMs = 1_000;

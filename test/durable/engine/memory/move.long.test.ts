@@ -88,6 +88,23 @@ test("a move changes no delay, although the clocks of the two groups differ", as
   expect([local().role, Math.round((network.now - addedAt) / 1_000)]).toEqual(["client", 60]);
 });
 
+test("a job that runs throughout a move runs once, although an idle worker reaches the directory first", async () => {
+  const { network, replica, start, add, runs, counts } = await queueWorld();
+  const { local } = await replica({ copies: 1 });
+  const { peer, queue } = await start({ copies: 1 });
+  queue.work(async (job) => {
+    runs.push(job.text());
+    await sleep(peer, 60_000);
+  });
+  await add(["a"]);
+  await network.until(() => runs.length > 0);
+  (await start({ dataDir: "a", copies: 1 })).work();
+  await network.advance(50_000);
+  expect([local().role, runs, await counts()]).toEqual(["client", ["a"], { ...empty, running: 1 }]);
+  await network.advance(15_000);
+  expect([runs, await counts()]).toEqual([["a"], empty]);
+});
+
 test("a job whose key the directory has given to another becomes doubtful", async () => {
   const { network, start, add, doubtful, events } = await queueWorld();
   const [{ peer }] = [await start(), await start({ dataDir: "a", copies: 1 })];
