@@ -96,6 +96,8 @@ export interface HostTraits {
   readonly isDraining?: boolean | undefined;
   /** Whether it may be about to exit without a drain. It votes only if no other directory can. */
   readonly isOffering?: boolean | undefined;
+  /** Whether its process is about to give up the files, perhaps only to another process of the directory. */
+  readonly isExiting?: boolean | undefined;
   readonly isRetiring?: boolean | undefined;
   /** The process that this empty directory would let begin the deployment. */
   readonly firstVoter?: string | undefined;
@@ -125,6 +127,11 @@ export function areKin(one: Affiliation, other: Affiliation): boolean {
 /** Whether a replica can store, and shows no sign of leaving. */
 export function stays({ error, isDraining, isOffering, isRetiring }: Host): boolean {
   return error === undefined && !isDraining && !isOffering && !isRetiring;
+}
+
+/** Whether a leader that stops may hand over to this replica. Two that both stop would pass the lead back and forth. */
+export function mayLead(host: Host): boolean {
+  return stays(host) && !host.isExiting;
 }
 
 /** The size of a majority. */

@@ -8,7 +8,7 @@ import { isAtRest, nextMembers, wantedVoters } from "./placement.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import { type DeploymentChange, encodeDeploymentChange } from "./replicated-state.ts";
 import type { Settings, VoterRecord } from "./resources.ts";
-import { majorityOf, type Survey, stays } from "./survey.ts";
+import { majorityOf, mayLead, type Survey } from "./survey.ts";
 
 /**
  * How long a voter must be missing before the next one that leaves passes its vote to the last. Only the time tells a
@@ -117,7 +117,7 @@ export class Upkeep {
     const wanted = wantedVoters(survey);
     const isPlanned = survey.hasMajority && (!isResting || driver.raft.members.learners.length > 0);
     this.#plan = isPlanned ? { survey, wanted } : undefined;
-    if (isResting) this.#passLead(survey, view);
+    if (isResting) this.#passLead(survey);
   }
 
   /** Makes the next change of the members once Raft allows it, as when a learner has caught up. */
@@ -267,11 +267,11 @@ export class Upkeep {
   }
 
   /** A leader that is about to stop lets another voter lead first, so that no call waits for an election. */
-  #passLead(survey: Survey, { isExiting }: View): void {
+  #passLead(survey: Survey): void {
     const { raft } = this.#parts.driver;
     const own = survey.hostOf(raft.id);
-    if (own === undefined || (stays(own) && !isExiting) || !raft.acceptsProposals) return;
-    const heirs = survey.healthyVoters.filter((one) => one !== own && stays(one));
+    if (own === undefined || mayLead(own) || !raft.acceptsProposals) return;
+    const heirs = survey.healthyVoters.filter((one) => one !== own && mayLead(one));
     const [heir] = heirs.sort((one, other) => raft.matchIndexOf(other.id) - raft.matchIndexOf(one.id));
     if (heir !== undefined && raft.isCaughtUp(heir.id)) raft.transferLeadership(heir.id);
   }

@@ -3,7 +3,7 @@
  * votes by its usual rules, and the announcements show when it has finished.
  */
 import { isAtRest } from "../deployment/placement.ts";
-import { type Host, type Survey, stays } from "../deployment/survey.ts";
+import { type Host, mayLead, type Survey, stays } from "../deployment/survey.ts";
 import { Condition } from "../queue/group/condition.ts";
 import { undoAdvice } from "../queue/group/voter-shortage.ts";
 import type { DirectoryView } from "./directory-view.ts";
@@ -88,7 +88,7 @@ export class Departure {
       return (
         own?.leadership === undefined ||
         !survey.hasMajority ||
-        !survey.healthyVoters.some((one) => one !== own && stays(one))
+        !survey.healthyVoters.some((one) => one !== own && mayLead(one))
       );
     }, passLeadMs);
   }

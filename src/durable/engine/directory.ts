@@ -477,6 +477,7 @@ export class Directory implements DirectoryView {
       isDedicated: isDedicated || undefined,
       isDraining: this.#departure.isDraining || undefined,
       isOffering: this.#departure.isOffering || undefined,
+      isExiting: this.#departure.isExiting || undefined,
       isRetiring: this.retirement.isMarked || undefined,
       firstVoter: this.#firstVoter,
     };

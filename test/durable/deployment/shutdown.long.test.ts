@@ -1,9 +1,11 @@
 /** How the process of a replica ends. */
 import { expect, test } from "vitest";
+import { Directory } from "../../../src/durable/engine/directory.ts";
 import { openKeys } from "../../../src/durable/keys/index.ts";
 import { openQueue } from "../../../src/durable/queue/index.ts";
 import { createTestNetwork } from "../../../src/index.ts";
 import { diskOf } from "../../../src/sim/data-directory/virtual-disk.ts";
+import { sleep } from "../queue/support/world.ts";
 
 test("a machine that is cut off drains at once", async () => {
   await using network = await createTestNetwork({ dataDir: ["a", "b", "c"], latencyMs: [1, 3] });
@@ -13,6 +15,28 @@ test("a machine that is cut off drains at once", async () => {
   const startedAt = network.now;
   await network.until(network.peers[0].drain());
   expect(network.now - startedAt).toBeLessThan(5_000);
+});
+
+test("two holders that drain beside other processes of their directories don't pass the lead back and forth", async () => {
+  await using network = await createTestNetwork({ dataDir: ["a", "b", "c"], peers: 6, latencyMs: [1, 2] });
+  const queues = await network.until(Promise.all(network.peers.map((peer) => openQueue(peer, "mail"))));
+  const finished = Promise.withResolvers<void>();
+  for (const queue of queues) queue.work(() => finished.promise, { concurrency: 1 });
+  await network.until(Promise.all(queues.map((queue) => queue.add("job"))));
+  await network.advance(5_000);
+  const replicaOf = (peer) => Directory.of(peer)!.announcements.own;
+  const [leader, other, third] = network.peers
+    .filter(replicaOf)
+    .sort((one, next) => Number(!replicaOf(one).leadership) - Number(!replicaOf(next).leadership));
+  const { term } = replicaOf(leader);
+  // The third voter then lags, so that each of the two is the other's best successor.
+  diskOf(network, "abc"[network.peers.indexOf(third) % 3]).volume.beforeCall = () => sleep(third, 100);
+  await network.until(queues[0].add("job"));
+  const drains = Promise.all([leader.drain(), other.drain()]);
+  await network.advance(3_000);
+  expect(replicaOf(third)).toMatchObject({ leadership: {}, term: expect.toBeOneOf([term + 1, term + 2]) });
+  finished.resolve();
+  await network.until(drains);
 });
 
 test("a disk that hangs does not keep its process from closing, and the next holder has all that was confirmed", async () => {
