@@ -56,11 +56,13 @@ export function* runsKeepTheirInterval(history: History): Iterable<Violation> {
     const everyMs = calls.find(({ kind }) => kind === "schedule")?.everyMs ?? 0;
     const plans = calls.filter(isConfirmed).filter(({ answer }) => answer.run);
     const removedAtMs = calls.find(({ kind }) => kind === "unschedule")?.called.at ?? Number.POSITIVE_INFINITY;
-    // A removal also deletes a run that is overdue, and a slow upsert may then plan any earlier time.
-    const starts = startsOf(history, name).filter(({ settled }) => settled.at < removedAtMs);
+    const starts = startsOf(history, name);
     for (const [index, start] of starts.entries()) {
       const previous = starts[index - 1];
       if (previous === undefined || dueAtOf(previous) === dueAtOf(start)) continue;
+      // A removal also deletes a run that is overdue, and a slow upsert may then plan any earlier time. But a run that
+      // starts after the removal, because it had stalled, still has its place between the others.
+      if (Math.max(previous.settled.at, start.settled.at) >= removedAtMs) continue;
       const text = `the scheduler ${name} runs every ${everyMs} ms, but at ${dueAtOf(previous)} and ${dueAtOf(start)}`;
       // A slow upsert may replace a planned run with an earlier one, so plans from before that one's start don't count.
       const later = plans.filter(
