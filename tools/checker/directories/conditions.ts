@@ -194,15 +194,17 @@ function shortagesOf(history: History): Span[] {
  * its directory does not wait.
  */
 function searchesOf(history: History): Span[] {
-  const { contacts, growth } = planOf(history);
+  const { contacts, growth, latencyMaxMs } = planOf(history);
   const syncedAt = new Map<ProcessRecord, number>();
   const spans: Span[] = [];
   for (const process of history.processes) {
     const { spawned, started = spawned } = process;
     const hasPeers = (one: ProcessRecord): boolean => contacts > 0 && one.spawned.at >= (growth?.atMs ?? 0);
     const others = [...syncedAt].filter(([other]) => isBefore(spawned, other.exited));
+    // The copy takes a round trip, which its source must outlive.
+    const lasts = ({ ending }: ProcessRecord): boolean => (ending?.at ?? never) > started.at + 2 * latencyMaxMs;
     const hasSource = others.some(
-      ([other, atMs]) => atMs <= spawned.at && isBefore(started, other.ending) && hasPeers(other) === hasPeers(process),
+      ([other, atMs]) => atMs <= spawned.at && lasts(other) && hasPeers(other) === hasPeers(process),
     );
     const searches = !hasSource && (hasPeers(process) || others.length > 0);
     syncedAt.set(process, searches ? started.at + searchMs : spawned.at);
