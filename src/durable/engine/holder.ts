@@ -122,6 +122,8 @@ export class Holder {
   /** Reads the lock again, as at each check of the directory. */
   checkNow(): void {
     this.#checks++;
+    // A deletion that was first seen at a takeover would delay that, however long ago it was.
+    if (this.#parts.directory.restores !== this.#deletion.restores) this.#noteDeletion();
     this.changes.notify();
   }
 
@@ -222,8 +224,12 @@ export class Holder {
   /** Whether this process has lost its own listing within the last two checks. A deletion takes time, and may be repeated. */
   get #hasJustBeenDeleted(): boolean {
     const { isListed, restores } = this.#parts.directory;
-    if (!isListed || restores !== this.#deletion.restores) this.#deletion = { restores, checks: this.#checks };
+    if (!isListed || restores !== this.#deletion.restores) this.#noteDeletion();
     return this.#checks <= this.#deletion.checks + 2;
+  }
+
+  #noteDeletion(): void {
+    this.#deletion = { restores: this.#parts.directory.restores, checks: this.#checks };
   }
 
   async #waitForRestore(lock: DirectoryLock): Promise<void> {

@@ -82,3 +82,28 @@ test("a takeover is prompt long after the directory has been deleted twice", asy
   });
   expect(violations).toEqual([]);
 });
+
+test("a deletion of long ago does not delay the replacement of a stalled holder", async () => {
+  const { violations } = await simulateDirectories({
+    randomSeed: 731_701_319,
+    latencyMaxMs: 1,
+    pipeLatencyMaxMs: 0,
+    seeds: 0,
+    contacts: 0,
+    directories: [150],
+    slots: [
+      { directory: 0, changesAddress: true, concurrency: 0 },
+      { directory: 0, concurrency: 0, queues: ["mail"] },
+      { directory: 0, startMs: 45_821, concurrency: 0 },
+    ],
+    steps: [
+      { atMs: 11_000, slot: 1, do: "freeze", forMs: 11_533 },
+      { atMs: 43_533, slot: 0, do: "delete", forMs: 1 },
+      { atMs: 43_660, slot: 0, do: "calls", stages: [[{ kind: "remove", key: "b" }]] },
+      { atMs: 44_343, slot: 0, do: "drain", downMs: 0 },
+      { atMs: 88_190, slot: 0, do: "freeze", forMs: 54_321 },
+      { atMs: 88_195, slot: 1, do: "calls", stages: [[{ kind: "add" }]] },
+    ],
+  });
+  expect(violations).toEqual([]);
+});
