@@ -103,7 +103,7 @@ export const raftBugs: Readonly<Record<string, RaftBug>> = {
   "read-on-old-echo": bug("linearizable reads", 26, "leader", "round: ++this.#readRound", "round: this.#readRound"),
   "answer-without-directory": bug(
     "linearizable reads",
-    12,
+    18,
     "outbox",
     "this.requireSync();\n    this.send(message);",
     'if (message.type !== "AppendEntriesReply" || message.matchIndex > message.commitIndex) this.requireSync();\n    this.send(message);',

@@ -153,6 +153,8 @@ export class Process {
   /** For each open read, the last index that was committed when it began. */
   readonly #reads = new Map<number, number>();
   #readCount = 0;
+  /** The AppendEntries that have arrived while this process held the directory, and that it has not acknowledged. */
+  #unansweredCount = 0;
   #requestedSync = 0;
   #isSyncing = false;
   #isTicking = false;
@@ -337,7 +339,13 @@ export class Process {
       check(bytes <= group.settings.maxBytesPerMessage, "flow control", `a message has ${bytes} bytes`);
     }
     const received = group.settings.isEncoded ? (decodeMessage(encodeMessage(message)) as Message) : message;
-    group.transmit(message, ({ raft }) => raft.receive(received));
+    // A leader counts such a reply toward its reads, although the directory's new holder may have voted for another.
+    if (message.type === "AppendEntriesReply")
+      check(this.#unansweredCount-- > 0, "linearizable reads", `${message.from} answers without its directory`);
+    group.transmit(message, (receiver) => {
+      if (message.type === "AppendEntries" && receiver.replica.holder === receiver) receiver.#unansweredCount++;
+      receiver.raft.receive(received);
+    });
   }
 
   #install(base: Base, state: State): void {
